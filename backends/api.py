@@ -1,4 +1,7 @@
-"""Protocols that the user interface and the state layer rely on. No implementation is imported here."""
+"""The ``Protocol`` classes, such as ``Engine`` and ``Cluster``, through which other code accesses Docker.
+
+This module imports none of their implementations.
+"""
 
 from __future__ import annotations
 
@@ -43,14 +46,16 @@ class SharedConnection(Protocol):
         """Bytes received, including partial responses; 0 if unknown."""
 
     def starved(self, since: float) -> bool:
-        """Returns whether a request has been held up since ``since`` (monotonic seconds) because the open connection
-        was at capacity.
+        """Returns whether a request has had to wait because the connection had no free capacity.
+
+        Only waits after the time ``since`` (monotonic seconds) count.
         """
 
 
 class Transport(Protocol):
-    """Relays an engine endpoint to a private unix socket, so that all endpoint types use the same client code for
-    streams, exec and cancellation.
+    """Makes an engine available at a local unix socket, whether it is reached by unix socket, TCP or SSH.
+
+    The client code for streams, exec and cancellation is then the same for all of them.
     """
 
     @property
@@ -59,7 +64,7 @@ class Transport(Protocol):
 
     @property
     def shared(self) -> SharedConnection | None:
-        """The underlying connection, if its capacity is limited."""
+        """The connection that carries all requests, such as SSH, if it limits their number; otherwise ``None``."""
 
     async def open(self) -> str:
         """Returns the path of a unix socket that reaches the engine. May be called again after a disconnect.
@@ -68,7 +73,7 @@ class Transport(Protocol):
         """
 
     async def close(self) -> None:
-        """Stops the relay and removes the files that ``open`` created."""
+        """Releases whatever ``open`` set up, such as a local socket that relays to a remote engine."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,7 +138,7 @@ class ExecSession(Protocol):
 
     @property
     def command(self) -> tuple[str, ...]:
-        """The command that was started, or the shell that was detected."""
+        """The command that was started. If none was given, this is the shell that was found in the container."""
 
     async def read(self) -> bytes:
         """Returns the next chunk of output (stdout and stderr), or ``b""`` at EOF."""
@@ -162,7 +167,11 @@ class EngineSession(ExecSession, Protocol):
 
 
 class Completed(Struct, frozen=True):
-    """Result of a command. ``status`` is -1 if a signal killed it; ``skipped`` counts bytes over the output limit."""
+    """The result of a finished command.
+
+    ``status`` is the exit code, or -1 if a signal killed the command. ``skipped`` is the number of output bytes that
+    were discarded because they exceeded the size limit.
+    """
 
     status: int
     stdout: bytes
@@ -198,15 +207,16 @@ class Engine(Protocol):
 
     @property
     def shared(self) -> SharedConnection | None:
-        """The transport's connection, if its capacity is limited."""
+        """The connection that all requests to this engine share, such as SSH; ``None`` if it has no capacity limit."""
 
     @property
     def budget(self) -> RequestStats:
         """Cumulative request and byte counts."""
 
     def report_slow(self, since: float) -> None:
-        """Reports that the connection has been slow since ``since`` (monotonic seconds). That period does not count
-        towards timeouts.
+        """Reports that the connection has been slow from ``since`` (monotonic seconds) until now.
+
+        This period does not count towards the timeouts of requests.
         """
 
     async def accepts_connections(self) -> bool:
@@ -225,7 +235,10 @@ class Engine(Protocol):
         """Lists all objects of a kind. Services include their task counts, and stopped containers are included."""
 
     async def inspect(self, key: Key) -> Json:
-        """Fetches the full JSON of an object (networks verbose, services without inserted defaults)."""
+        """Fetches an object's full JSON, like ``docker inspect``.
+
+        Networks are fetched with ``verbose=true``, and services with ``insertDefaults=false``.
+        """
 
     async def network(self, network_id: str) -> Value:
         """Fetches one ``Network`` with the endpoints and peers known to this engine."""
@@ -278,8 +291,10 @@ class Engine(Protocol):
     async def write_files(
         self, container_id: str, folder: str, give: Callable[[BinaryIO], None], *, over_folders: bool = False
     ) -> None:
-        """Calls ``give`` in a thread to write a tar stream, and extracts that stream into a container directory. A file
-        may replace a directory only if ``over_folders`` is set.
+        """Extracts a tar stream into the directory ``folder`` of a container.
+
+        ``give`` is called in a thread and must write the tar stream to the file object that it receives. A file may
+        replace a directory only if ``over_folders`` is set.
         """
 
     async def aclose(self) -> None:
@@ -290,8 +305,9 @@ class Engine(Protocol):
 class Interest:
     """The data that the current screen needs, which determines what is fetched in the background.
 
-    The listings of ``kinds`` must be complete and up to date. ``services`` and ``networks`` are the IDs of the objects
-    whose tasks and endpoints are on screen.
+    ``kinds`` are the object types, such as services, whose lists must be kept complete and up to date. ``services`` has
+    the IDs of the services whose tasks are on screen. ``networks`` has the IDs of the networks whose endpoints are on
+    screen.
     """
 
     kinds: frozenset[Kind] = frozenset()
@@ -322,7 +338,7 @@ class EventLog(Protocol):
         """Returns the newest ``count`` events, oldest first."""
 
     def after(self, total: int) -> Sequence[Event]:
-        """Returns the buffered events that were added after the event count reached ``total``."""
+        """Returns the events added since ``self.total`` had the value ``total``, if they are still buffered."""
 
 
 class RequestStats(Struct, frozen=True):
@@ -342,11 +358,11 @@ class Nodes(Protocol):
 
     @property
     def over_ssh(self) -> bool:
-        """True if the engine that the application was pointed at is reached over SSH, so its host is remote."""
+        """True if the user connected to the engine over SSH, which means that it runs on another machine."""
 
     @property
     def local(self) -> bool:
-        """True if the primary engine runs on this machine."""
+        """True if the engine that dnet-tui was pointed at runs on this machine."""
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
@@ -362,17 +378,19 @@ class Nodes(Protocol):
         """
 
     def reach(self, node_id: str) -> NodeAccessStatus | None:
-        """Returns how a node is reached, or why it is unreachable.
+        """Returns how dnet-tui connects to a node, or why it cannot.
 
-        Returns ``None`` for the primary engine's node and for nodes that have not been contacted yet.
+        Returns ``None`` for a node that has not been contacted yet, and for the node whose engine dnet-tui was started
+        on.
         """
 
     async def try_again(self, node_id: str) -> None:
         """Allows new connection attempts to a node at the user's request, even after a refused login."""
 
     def host_connector(self) -> HostConnector:
-        """Returns the connector that logs in to hosts, whether or not they have joined the swarm. Raises
-        ``Unreachable``.
+        """Returns the object that opens SSH logins to hosts, including hosts that are not in the swarm.
+
+        Raises ``Unreachable``.
         """
 
     async def shell(self, node_id: str, request: ExecRequest) -> ExecSession:
@@ -390,11 +408,11 @@ class Cluster(Protocol):
 
     @property
     def nodes(self) -> Nodes | None:
-        """Access to the swarm's hosts, or ``None`` if only the engine in ``engine`` is reachable."""
+        """Access to the swarm's hosts; ``None`` if only the directly connected engine can be reached."""
 
     @property
     def engine(self) -> Engine:
-        """The primary engine, to which changes are sent."""
+        """The engine that dnet-tui was pointed at, as opposed to those of other nodes. Changes are sent to it."""
 
     @property
     def snapshot(self) -> Snapshot:
@@ -410,7 +428,7 @@ class Cluster(Protocol):
 
     @property
     def traffic(self) -> ConnectionTable:
-        """Container connections, collected while ``Interest.traffic`` is set."""
+        """The containers' network connections. They are collected only while ``Interest.traffic`` is set."""
 
     @property
     def inside(self) -> NodeProbePool:
@@ -422,12 +440,14 @@ class Cluster(Protocol):
     def processes(self, container_id: str) -> Sequence[tuple[ProcessInfo, float]]:
         """Returns a container's processes, busiest first, each with its CPU usage in percent of one core.
 
-        The result is empty if its node is not being sampled (see ``Interest.processes``).
+        The result is empty unless the processes are being monitored. To request that, set ``Interest.processes`` to the
+        container's ID.
         """
 
     def history(self, name: str) -> Sequence[Load]:
-        """Returns the recent resource usage of a container or node, oldest first. ``name`` is a 12-digit container ID
-        or a node ID.
+        """Returns the recent resource usage of a container or node, oldest first.
+
+        ``name`` is a short container ID (12 characters) or a node ID.
         """
 
     @property
@@ -465,9 +485,9 @@ class Cluster(Protocol):
         """Starts a command in a container, on any reachable node."""
 
     async def engine_at(self, node_id: str) -> Engine:
-        """Returns a node's engine, connecting if necessary.
+        """Returns a node's engine, connecting if necessary. Raises ``BackendError``.
 
-        An empty ID is the primary engine. Raises ``BackendError``.
+        An empty ID means the engine that dnet-tui was started on.
         """
 
     async def aclose(self) -> None:

@@ -1,5 +1,6 @@
-"""Implements ``Cluster`` by collecting the state of the engine that the user connected to, and of other nodes' engines,
-in one store.
+"""Implements ``Cluster``, which combines the state of several Docker engines in one snapshot.
+
+These are the engine that the user connected to and the engines of the other swarm nodes.
 """
 
 from __future__ import annotations
@@ -48,10 +49,10 @@ _PER_NODE = frozenset({Kind.VOLUME, Kind.IMAGE})
 
 
 class EngineCluster:
-    """Implements ``backends.api.Cluster`` on the given engine.
+    """Implements ``backends.api.Cluster``, starting with a single Docker engine.
 
-    Engines of other nodes can be added by node ID. They all feed the same store, and requests about a container go to
-    the engine that runs it.
+    Engines of other nodes can be added by node ID. The data of all engines is combined in one snapshot. Requests about
+    a container go to the engine that runs it.
     """
 
     def __init__(
@@ -136,8 +137,9 @@ class EngineCluster:
         return self._watchers
 
     async def _start_program(self, node_id: str, command: str) -> ExecSession:
-        """Starts a dnet-tui helper program on a node. Subclasses with shell access override this; the default raises
-        ``Unreachable``.
+        """Starts one of dnet-tui's own programs, such as the metrics collector, on a node.
+
+        This needs shell access to the node, which only subclasses have. The default raises ``Unreachable``.
         """
         raise Unreachable("Only its Docker engine is reachable.")
 
@@ -146,8 +148,9 @@ class EngineCluster:
         return False
 
     def _name_of(self, address: str) -> str:
-        """Returns the host name of an IP address outside the swarm, or the address itself. Overrides may block for
-        seconds.
+        """Returns the host name of an IP address outside the swarm, or the address itself if there is none.
+
+        This default does no lookup. Subclasses look the name up, which may block for seconds.
         """
         return address
 
@@ -275,9 +278,9 @@ class EngineCluster:
         return key.id[:12]
 
     async def engine_at(self, node_id: str) -> Engine:
-        """Returns a node's engine, connecting if necessary. An empty ID is the primary engine.
+        """Returns a node's engine, connecting if necessary. Raises ``Unreachable`` or ``WrongEngine``.
 
-        Raises ``Unreachable`` or ``WrongEngine``.
+        An empty ``node_id`` means the engine that dnet-tui connected to at startup.
         """
         await self._ensure_connected(node_id)
         return self._engine_on(node_id)

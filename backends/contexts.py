@@ -37,9 +37,10 @@ class TlsMaterial(NamedTuple):
 
 
 def engine_label(context: str, url: str) -> str:
-    """Returns the name that identifies an engine in saved files such as the journal.
+    """Returns the name that identifies an engine in saved files, such as the log of changes.
 
-    This is the docker context, or the engine's address if ``--host`` or ``DOCKER_HOST`` specified a non-default one.
+    This is normally the name of the docker context. If ``--host`` or ``DOCKER_HOST`` gives an address other than the
+    default socket, it is that address.
     """
     usual = context != DEFAULT_CONTEXT or url in ("", f"unix://{DEFAULT_SOCKET}")
     return context if usual else url
@@ -81,8 +82,9 @@ class EndpointSpec(NamedTuple):
         return urlsplit(self.url).port
 
     def is_at(self, address: str) -> bool:
-        """Whether ``address`` refers to this endpoint, ignoring differences in notation and the SSH user. Raises
-        ``BadAddress``.
+        """Whether ``address`` refers to the same engine as this endpoint. Raises ``BadAddress`` if it is invalid.
+
+        Differences in notation and in the SSH user name are ignored.
         """
         own_port = self.port if self.scheme == "tcp" else None
         other = parse_host(address, "the address", port=own_port if own_port in _DEFAULT_PORTS else 2375)
@@ -109,10 +111,10 @@ class ContextEntry(NamedTuple):
 
 
 def resolve(host: str | None, context: str | None, env: Mapping[str, str], home: Path) -> EndpointSpec:
-    """Resolves the endpoint that the user selected.
+    """Returns the Docker engine address to connect to, chosen from the options, environment or current context.
 
-    ``host`` and ``context`` come from the command line. Raises ``BadAddress`` for an invalid host or an unreadable
-    context.
+    ``host`` and ``context`` are the values of ``--host`` and ``--context``. Raises ``BadAddress`` for an invalid host
+    or an unreadable context.
     """
     if host:
         return _from_host(host, "--host", env, home)
@@ -230,7 +232,9 @@ def _material(folder: Path, *, skip_verify: bool) -> TlsMaterial:
 
 
 def _may_exist(path: Path) -> bool:
-    """Returns false only if the file certainly does not exist. A permission error is reported later, when the file is
+    """Returns whether ``path`` exists or might exist.
+
+    If that cannot be checked, as with a permission error, returns ``True``. The error is then reported when the file is
     read.
     """
     try:

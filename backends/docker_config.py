@@ -52,8 +52,9 @@ def folder(env: Mapping[str, str], home: Path) -> Path:
 
 
 def load(env: Mapping[str, str], home: Path) -> DockerConfig:
-    """Loads docker's ``config.json``. Never raises, so that a broken file does not prevent connecting to the default
-    socket.
+    """Loads docker's ``config.json``.
+
+    Never raises: even with a broken file, dnet-tui must be able to connect to Docker's default socket.
     """
     path = folder(env, home) / "config.json"
     problems: list[str] = []
@@ -169,9 +170,9 @@ def parse_first_json(data: bytes) -> object:
 
 
 def fields(parsed: object) -> dict[str, object]:
-    """Returns the non-null fields of a JSON object with lower-case keys.
+    """Returns a JSON object's fields with the keys converted to lower case. Null values are dropped.
 
-    Raises ``ValueError`` for anything but an object or ``null``.
+    Raises ``ValueError`` if ``parsed`` is neither an object nor ``None``.
     """
     if parsed is None:
         return {}

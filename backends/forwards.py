@@ -84,7 +84,10 @@ class RelayPipe:
 
 @dataclass(frozen=True, slots=True)
 class ForwardRoute:
-    """How to connect to a container's port: through an address reachable from its node, or through a relay command."""
+    """How to connect to a container's port for port forwarding.
+
+    Either the container's node connects to ``address``, or a ``command`` such as socat relays the data.
+    """
 
     description: str
     address: str = ""
@@ -111,12 +114,12 @@ class Dialer:
         return self.route.description if self.route is not None else ""
 
     async def check(self, local: int) -> str:
-        """Checks that the container listens on the forward's remote port, and returns a description of the likely
-        route.
+        """Checks that the container listens on the forwarded port, and describes how it will probably be reached.
 
-        Does not connect, since a server may accept only one client. ``local`` is the forward's local port: if the
-        container listens on that number instead, the user has mixed up the two, and ``PortsSwapped`` is raised. Raises
-        ``BackendError`` for other failures.
+        Makes no test connection, since a server may accept only one client.
+
+        Raises ``PortsSwapped`` if the container listens on the local port number ``local`` instead, which suggests that
+        the user mixed up the two. Raises ``BackendError`` for other failures.
         """
         inspected, pid = await self._inspect()
         open_ports = await self._open_ports(pid)
@@ -175,7 +178,11 @@ class Dialer:
         return RelayPipe(await self._cluster.exec(self.container.key, request))
 
     async def _addresses(self, inspected: dict[str, Json]) -> list[str]:
-        """Returns the container's bridge network addresses. Overlay addresses are unreachable from the node."""
+        """Returns the container's IP addresses that its node can connect to.
+
+        These are its addresses on bridge networks, including ``docker_gwbridge``. A node cannot reach overlay
+        addresses.
+        """
         if self._cluster.nodes is None:
             return []
         if self.container.network_mode == "host":
@@ -208,10 +215,10 @@ class Dialer:
         return listeners(table) if "local_address" in table else None
 
     async def _find_relay(self, pid: str, open_ports: Mapping[int, tuple[str, ...]] | None) -> ForwardRoute:
-        """Finds a program, such as ``socat``, that can connect to the port from inside the container's network
-        namespace.
+        """Finds a relay program, such as ``socat``, that can reach the forwarded port from inside the container.
 
-        Raises ``Unreachable`` if there is no such program or the port is closed.
+        If the image has none, ``bash`` on the node is run in the container's network namespace, which needs root.
+        Raises ``Unreachable`` if neither works, or if nothing listens on the port.
         """
         nodes, ports_known, open_ports = self._cluster.nodes, open_ports is not None, open_ports or {}
         if ports_known and self._port not in open_ports:
@@ -397,9 +404,10 @@ class Forwards:
             self._on_problem(forward)
 
     def _admits(self, forward: Forward, writer: asyncio.StreamWriter) -> bool:
-        """Returns whether the local user who opened a connection may use ``forward``. A refusal is recorded on it.
+        """Returns whether the local user who opened this connection may use the port forward.
 
-        If access is restricted and the user cannot be identified, the connection is refused.
+        If the forward is limited to certain users, an unidentified user is refused. The reason for a refusal is
+        recorded on ``forward``.
         """
         if forward.users is None:
             return True

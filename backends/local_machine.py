@@ -1,4 +1,7 @@
-"""Commands and login shells on the local machine. When dnet-tui runs in its container, they run on the host."""
+"""Runs commands and login shells on the local machine.
+
+If dnet-tui itself runs in a container, they run on that container's host.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,10 @@ _CONNECT_TIMEOUT = 3.0
 
 
 def _python() -> str:
-    """Returns the path of the running interpreter; empty inside a container, since the host cannot access that path."""
+    """Returns the path of the running Python interpreter, for starting scripts on the local host.
+
+    Returns an empty string if dnet-tui runs in a container, because the path is not valid on the host.
+    """
     return "" if own_container.inside() else sys.executable
 
 

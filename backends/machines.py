@@ -35,8 +35,9 @@ _MANY_NODES, _GC_THRESHOLD, _GC_RELAX_SECONDS = 50, 50_000, 5.0
 class Machines:
     """Manages the SSH transports to the swarm's nodes, by node ID.
 
-    ``primary`` is the transport to the engine that dnet-tui was started on; whoever creates that transport sets the
-    attribute. If that engine is reached over SSH, its host is the jump host for nodes that are not directly reachable.
+    The ``primary`` attribute is the transport to the engine that dnet-tui was started on. The code that creates that
+    transport must set it. If that engine is reached over SSH, its host serves as a jump host for nodes that are not
+    directly reachable.
     """
 
     def __init__(
@@ -58,7 +59,10 @@ class Machines:
         self._transports: dict[str, SshTransport] = {}
 
     def primary_transport(self, spec: EndpointSpec) -> SshTransport:
-        """Creates the SSH transport to the engine that dnet-tui was started on, using the nodes' connection pool."""
+        """Creates the SSH transport to the engine that dnet-tui was started on.
+
+        It shares its SSH connection pool with the transports to the other nodes.
+        """
         transport = transport_of(spec, self.pool, self.resolver, sudo=self.sudo)
         self.primary = transport
         return transport
@@ -70,10 +74,11 @@ class Machines:
         on_return: Callable[[], None],
         has_duplicate_name: Callable[[], bool] = lambda: False,
     ) -> SshTransport:
-        """Creates a transport for a node without opening it.
+        """Creates an SSH transport to a node's engine, without connecting.
 
-        ``current_node`` returns the node's state at the time of opening, and ``has_duplicate_name`` whether another
-        node has the same host name. ``on_return`` is called when a lost connection is restored.
+        Two callbacks are evaluated on connecting: ``current_node`` returns the node's latest state, and
+        ``has_duplicate_name`` returns whether another node has the same host name. ``on_return`` is called when a lost
+        connection is restored.
         """
 
         async def resolve() -> Resolution:
@@ -133,7 +138,7 @@ class Machines:
         return transport.link.target if transport is not None and transport.link is not None else None
 
     async def allow(self, node_id: str) -> None:
-        """Reloads the SSH configuration and clears refused logins, so that the user can retry a node."""
+        """Lets the user retry a node: reloads the SSH configuration and forgets that the node rejected our login."""
         self.resolver.forget()
         transport = self._transports.get(node_id)
         if transport is not None:

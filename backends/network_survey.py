@@ -1,7 +1,7 @@
-"""Fetches the networks and their attached objects from every connected node, before a prune, removal or connect.
+"""Fetches fresh network data from all connected nodes before a network prune, removal or connect.
 
-The lists on screen may be seconds old, and no attached object may be missed before a network is removed, so each node's
-networks and containers are fetched again. Nodes that cannot be queried are listed with the reason.
+The lists on screen may be seconds old, so they could miss a container that has just joined a network. Nodes that cannot
+be queried are reported with the reason.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _KINDS = (Kind.NETWORK, Kind.CONTAINER)
 
 @dataclass(frozen=True, slots=True)
 class Survey:
-    """Freshly fetched networks and containers, and the nodes that did and did not respond."""
+    """The networks and containers just fetched from the nodes, along with which nodes responded."""
 
     snapshot: Snapshot
     """Snapshot with the networks and containers of the queried nodes, and the current services and tasks."""
@@ -55,8 +55,11 @@ def skip_reason(node: Node, snapshot: Snapshot) -> str:
 async def survey(cluster: Cluster, network: str = "", *, limit: float = LIMIT, kinds: Collection[Kind] = ()) -> Survey:
     """Fetches the current networks and containers from every node.
 
-    ``network`` is the ID of a network whose endpoints are needed too. Images and volumes are included if they are in
-    ``kinds``. Raises ``BackendError`` only if the primary engine does not respond.
+    If ``network`` is a network ID, that network's endpoints are fetched too. Images and volumes are fetched if they are
+    in ``kinds``.
+
+    Raises ``BackendError`` if the engine that the user connected to does not respond. Other nodes that fail are listed
+    as missing in the result.
     """
     snapshot = cluster.snapshot
     all_kinds = (*_KINDS, *(kind for kind in (Kind.IMAGE, Kind.VOLUME) if kind in kinds))
@@ -84,7 +87,10 @@ async def survey(cluster: Cluster, network: str = "", *, limit: float = LIMIT, k
 
 
 async def _query_primary(cluster: Cluster, network: str, kinds: Sequence[Kind]) -> Mapping[Kind, Sequence[Value]]:
-    """Fetches the objects of ``kinds`` from the primary engine, plus the services and tasks if it is a manager."""
+    """Fetches the objects of ``kinds`` from the engine that the user connected to.
+
+    If that engine is a manager, also fetches the services and tasks.
+    """
     snapshot, engine = cluster.snapshot, cluster.engine
     by_kind = dict(await _query(engine, snapshot.node_id, network, kinds))
     if snapshot.is_manager:
@@ -114,7 +120,7 @@ def _with_node_id(value: Value, node_id: str) -> Value:
 
 
 def _merged(snapshot: Snapshot, by_node: Mapping[str, Mapping[Kind, Sequence[Value]]]) -> Snapshot:
-    """Returns the snapshot with the objects of the queried nodes replaced."""
+    """Returns the snapshot updated with ``by_node``, the objects that were just fetched from each node."""
     containers = {i: c for i, c in snapshot.containers.items() if c.node_id not in by_node}
     networks = {i: n for i, n in snapshot.networks.items() if not n.is_swarm and n.node_id not in by_node}
     services, tasks = dict(snapshot.services), dict(snapshot.tasks)

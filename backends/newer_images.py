@@ -56,7 +56,10 @@ async def compare(cluster: Cluster, objects: Collection[Service | Container | Im
 
 
 async def _digests(cluster: Cluster, obj: Service | Container | Image, name: str) -> tuple[set[str], str]:
-    """Returns the image's digests in the repository of ``name``, and a message to show if there are none."""
+    """Returns the registry digests of the image that ``obj`` uses, and a message to show if there are none.
+
+    ``name`` is an image reference. Digests from other repositories are left out.
+    """
     if isinstance(obj, Service):
         return {obj.image.partition("@")[2]} - {""}, "it was deployed without a digest"
     engine = await cluster.engine_at(obj.node_id)
@@ -76,10 +79,11 @@ async def _digests(cluster: Cluster, obj: Service | Container | Image, name: str
 
 
 def _may_query_registry(details: Json, image: Image, name: str) -> bool:
-    """Returns whether it is safe to ask a registry about an image from the containerd image store.
+    """Returns whether an image's name can be sent to its registry without leaking a private name.
 
-    In that store, locally built images also have a digest, so they look like pulled ones. A name without a registry
-    refers to Docker Hub, and the names of private images must not leak to it.
+    The risk is a locally built image: a name such as ``myapp`` would be looked up on Docker Hub. In the containerd
+    image store, built images have a digest just like pulled ones. So a Docker Hub name is allowed only if ``details``,
+    the image's inspect data, shows that it was pulled.
     """
     pulls = nested(details, "Identity", "Pull") or ()
     if repository(name) in {repository(with_tag(str(nested(pull, "Repository")))) for pull in pulls}:

@@ -20,7 +20,10 @@ CONFIG_HINT = 'To mount it, add -v "$HOME:$HOME" -e HOME to docker run; if you h
 
 
 class HostResource(Enum):
-    """A host resource: its display name, and the ``docker run`` options that provide it."""
+    """Something on the host that dnet-tui needs access to when it runs in a container.
+
+    Each value is (display name, the ``docker run`` options that grant the access).
+    """
 
     SOCKET = ("Docker socket", "-v /var/run/docker.sock:/var/run/docker.sock")
     NETWORK = ("network", "--network host")
@@ -35,10 +38,10 @@ def inside() -> bool:
 
 
 def missing(part: HostResource) -> str:
-    """Returns the advice on which ``docker run`` options to add if dnet-tui's container lacks the host resource
-    ``part``.
+    """Returns advice if dnet-tui runs in a container that lacks a host resource, such as the Docker socket.
 
-    The text has no trailing period, and is empty if the resource is available.
+    The advice names the ``docker run`` options to add, and has no trailing period. It is empty if ``part`` is
+    available.
     """
     if not inside() or part.name.lower() in os.environ[_VARIABLE].split():
         return ""
@@ -47,16 +50,18 @@ def missing(part: HostResource) -> str:
 
 
 def hint(part: HostResource) -> str:
-    """Returns a sentence on how to give dnet-tui's container access to ``part``; empty if it has access."""
+    """Returns advice on the ``docker run`` options that give dnet-tui access to the host resource ``part``.
+
+    Returns an empty string if dnet-tui does not run in a container, or if it already has access.
+    """
     return missing(part) and f"{missing(part)}."
 
 
 def config_missing() -> bool:
-    """Returns whether the host may have a dnet-tui configuration file that is not mounted into the container.
+    """Returns whether dnet-tui runs in a container that may be missing the host's configuration file.
 
-    Returns false outside a container, and if the file is visible. It also returns false if the user evidently has no
-    such file: either ``DNET_TUI_NO_CONFIG=1`` is set, or the file would be in the host's home directory, which is
-    mounted.
+    Returns false if the file is visible in the container, or if ``DNET_TUI_NO_CONFIG=1`` says that there is none. Also
+    returns false if the file belongs in the host's home directory and that is mounted: the user then has no such file.
     """
     path = folders.config_file()
     if not inside() or os.path.exists(path) or os.environ.get("DNET_TUI_NO_CONFIG") == "1":
@@ -65,5 +70,8 @@ def config_missing() -> bool:
 
 
 def host_command(line: str) -> list[str]:
-    """Returns the arguments that run the ``sh`` command ``line`` on the host. Requires ``HostResource.PROCESSES``."""
+    """Returns the arguments that run the shell command ``line`` on the host, from dnet-tui's own container.
+
+    The container must be privileged and share the host's processes (``HostResource.PROCESSES``).
+    """
     return [*_ENTER, "env", "-u", _VARIABLE, "sh", "-c", f'cd "$HOME" 2>/dev/null; {line}']

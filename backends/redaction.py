@@ -1,7 +1,10 @@
-"""Redacts secrets in everything that is shown or stored: screen, journal, log, reports and drafts.
+"""Redacts secrets in everything that is shown or stored: screen, journal, log, reports and form drafts.
 
-``redacted_text`` finds secrets in plain text; the other functions also use the surrounding structure. All run in linear
-time: every pattern is anchored, bounded, or consumes the input that it scans.
+``redacted_text`` handles plain text. The other functions handle structured data, such as argument lists and Engine API
+JSON.
+
+All must run in linear time. So every regular expression is anchored, has a bounded length, or consumes the input that
+it scans.
 """
 
 from __future__ import annotations
@@ -227,7 +230,8 @@ def redacted_value(name: str, value: str) -> str:
 def redacted_argument(word: str) -> str:
     """Redacts secrets in one command-line argument.
 
-    In ``NAME=value`` and ``--option=NAME=value``, the value extends to the end of the argument.
+    In ``PASSWORD=a b`` or ``--env=PASSWORD=a b``, everything after ``PASSWORD=`` counts as the secret, including
+    spaces.
     """
     option = _OPTION_WITH_EQUALS.match(word)
     for start in (0, option.end()) if option else (0,):
@@ -326,7 +330,10 @@ class _Options:
         self._may_log_in = program in _LOGIN_CLIENTS or (self._may_log_in and word not in _OTHER_COMMANDS)
 
     def attached(self, word: str) -> str:
-        """Returns the option prefix of ``word`` if a secret is attached to it, as in ``-psecret`` or ``--user=a:b``."""
+        """Returns the option part of an argument that also contains a secret; empty for other arguments.
+
+        For example, returns ``-p`` for ``-psecret``, and ``--user=`` for ``--user=name:password``.
+        """
         if _WHOLE_OPTION.match(word):
             return ""
         alone = self._without_switches(word)
@@ -399,7 +406,11 @@ def _value_of(name: re.Match[str], options: _Options, starts_argument: bool) -> 
 
 
 def _named_value(name: re.Match[str], starts_argument: bool) -> tuple[int, int] | None:
-    """Returns the span of the value assigned to ``name`` in shell, header or configuration file syntax."""
+    """Returns the (start, end) offsets of the value after a secret's name, such as ``x`` in ``PASSWORD=x``.
+
+    ``name`` is the regex match of the name. Understands shell, HTTP header and configuration file syntax. Returns
+    ``None`` if no value follows.
+    """
     text, word, (start, end) = name.string, name[0], name.span()
     if _KEY_ATTRIBUTE.match(text, start):
         return None
@@ -472,7 +483,7 @@ def _assigned_value(text: str, name: int, start: int, starts_argument: bool) -> 
 
 
 def _value_at(text: str, start: int) -> tuple[int, int]:
-    """Returns the span of the value that begins at ``start``, without its quotes."""
+    """Returns the (start, end) offsets of the value that begins at ``start``, excluding any enclosing quotes."""
     if quoted := _QUOTED.match(text, start):
         rest = _UNQUOTED.match(text, quoted.end())
         if rest is None or rest[0][0] in ",;&)]}.":

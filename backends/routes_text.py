@@ -53,7 +53,10 @@ class RouteTable:
 
 
 def sections(text: str) -> dict[str, str]:
-    """Splits the output of the shell command ``COMMAND`` at its ``== name`` lines; returns the text by name."""
+    """Splits shell output into sections, keyed by name. A line such as ``== name`` starts each section.
+
+    ``text`` is the output of this module's ``COMMAND``.
+    """
     by_name: dict[str, list[str]] = {}
     rows: list[str] = []
     for row in text.splitlines():
@@ -96,7 +99,10 @@ def _routes4(text: str) -> tuple[list[RouteLine], str]:
 
 
 def _byte_order(masks: Iterable[str]) -> str:
-    """Infers the kernel's byte order from the netmasks, whose bits are contiguous only in the correct order."""
+    """Infers the kernel's byte order, ``big`` or ``little``, from the hexadecimal netmasks of its routes.
+
+    A netmask consists of ones followed by zeros only if it is read in the correct byte order.
+    """
     for mask in masks:
         try:
             number = int(mask, 16)

@@ -1,6 +1,6 @@
-"""A cluster that connects to the other nodes' engines over SSH as soon as the UI needs their data.
+"""A ``Cluster`` that also connects to the other nodes' engines over SSH, once the UI needs their data.
 
-All SSH code is behind ``backends.machines``, which is not imported until a node is needed.
+The SSH code is used only through ``backends.machines``, which is not imported until then.
 """
 
 from __future__ import annotations
@@ -53,9 +53,10 @@ class SwarmCluster(EngineCluster):
         interest: Interest = FIRST_INTEREST,
         reach: bool = True,
     ) -> None:
-        """``machines`` is a factory that imports the SSH code on first use.
+        """``machines`` creates the manager of SSH access. It is called on first use, to delay the SSH imports.
 
-        ``engine_for`` creates the client for a node's transport. If ``reach`` is false, the other nodes are ignored.
+        ``engine_for`` creates the Docker client for a connection to a node. If ``reach`` is false, only ``engine`` is
+        used and no other node is contacted.
         """
         super().__init__(engine, interest=interest)
         self._machines_of, self._engine_for, self._reach = machines, engine_for, reach
@@ -75,7 +76,10 @@ class SwarmCluster(EngineCluster):
         return self._machines_instance
 
     def init_ssh(self) -> None:
-        """Loads the SSH code now rather than on first use, so that an ``ssh://`` endpoint can show login prompts."""
+        """Sets up SSH support now rather than on first use.
+
+        This is needed if the first engine is at an ``ssh://`` address, because connecting to it may show login prompts.
+        """
         _ = self._machines
 
     # -- interface for the screen -----------------------------------------------------------------------
@@ -192,7 +196,10 @@ class SwarmCluster(EngineCluster):
             _log.warning("SSH connections did not close in time")
 
     def _reach_changed(self) -> None:
-        """Schedules a debounced notification that an SSH connection's state changed; hundreds may change at once."""
+        """Schedules a notification that the state of an SSH connection has changed.
+
+        Hundreds of connections may change at once, so changes within ``REACH_DEBOUNCE`` seconds share one notification.
+        """
         if self._notify_timer is None:
             self._notify_timer = asyncio.get_running_loop().call_later(REACH_DEBOUNCE, self._notify_reach)
 
@@ -337,11 +344,12 @@ def open_swarm(
     interest: Interest = FIRST_INTEREST,
     reach: bool = True,
 ) -> SwarmCluster:
-    """Creates the cluster for an endpoint without connecting.
+    """Creates the ``SwarmCluster`` for the Docker endpoint ``spec``, without connecting yet.
 
-    ``first`` creates the client for the endpoint's own engine, and ``engine_for`` those for other nodes. ``sudo``
-    allows trying ``sudo -n docker`` on them. Without ``reach``, other nodes are ignored. Raises ``BackendError`` for an
-    invalid endpoint.
+    ``engine_for`` creates the API client for each node. ``first``, if given, is used instead for the engine at
+    ``spec``. ``sudo`` allows trying ``sudo -n docker`` over SSH. If ``reach`` is false, no other node is contacted.
+
+    Raises ``BackendError`` for an invalid endpoint.
     """
     instances: list[Machines] = []
 

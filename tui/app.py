@@ -79,10 +79,10 @@ class DnetApp(App[object], inherit_bindings=False):
         problems: Sequence[str] = (),
         takeover: Takeover | None = None,
     ) -> None:
-        """``problems`` are configuration warnings shown at startup.
+        """``problems`` are configuration warnings to show at startup.
 
-        ``takeover`` replaces the startup screen that was drawn before Textual loaded; it is set only in a real
-        terminal.
+        A first screen is drawn before Textual has loaded. ``takeover`` lets the app take the terminal over from that
+        screen. It is set only in a real terminal.
         """
         self.appearance = appearance or Appearance()
         super().__init__(driver_class=FrameDriver, ansi_color=self.appearance.choice.ansi)
@@ -129,7 +129,11 @@ class DnetApp(App[object], inherit_bindings=False):
             await super().on_event(event)
 
     def deliver(self, event: Event) -> None:
-        """Forwards a key or paste to the main screen, bypassing its widgets, which would only add latency."""
+        """Passes a key press or paste straight to the main screen.
+
+        Textual would route it through the focused widget first, which only adds latency. If another screen is active,
+        the event takes that normal route.
+        """
         self.app_focus = True
         (self.main if self.screen is self.main else self.focused or self.screen)._forward_event(event)
 
@@ -157,7 +161,10 @@ class DnetApp(App[object], inherit_bindings=False):
             self._driver.write(notification_sequence(text, os.environ))
 
     async def on_load(self) -> None:
-        """Connects and waits briefly for data, if the screen drawn before Textual loaded already shows that data."""
+        """Connects to the cluster and waits briefly for data, if the start-up screen already shows cluster data.
+
+        The start-up screen is drawn before Textual loads. Waiting keeps the app from replacing it with an empty screen.
+        """
         if self._takeover is not None:
             await self._takeover.catch_up(self.session.cluster)
 
@@ -261,13 +268,17 @@ class DnetApp(App[object], inherit_bindings=False):
 
     @property
     def _has_screen(self) -> bool:
-        """Whether the main screen is mounted. On exit, Textual unmounts it before ``on_unmount`` stops the updates."""
+        """Whether the main screen is still mounted.
+
+        During exit, cluster updates can arrive without it: Textual unmounts the screen before ``on_unmount`` stops
+        them.
+        """
         return self.is_running and self.main.is_mounted
 
     # Switching sessions
 
     def use(self, session: Session) -> None:
-        """Switches to another session and closes the current one."""
+        """Switches the app to another cluster connection (``session``), and closes the current one."""
         old = self.session
         if self._bridge is not None:
             self._bridge.stop()

@@ -1,4 +1,4 @@
-"""The composition root: builds sessions from concrete backends and runs the app.
+"""Creates the backend objects for a cluster connection, wires them together and runs the app.
 
 This module is imported only after the startup screen has been drawn.
 """
@@ -192,7 +192,10 @@ def _demo_routes(cluster: Cluster) -> RouteSource:
 
 
 def _first_interest(view: str) -> Interest:
-    """Returns the kinds of Docker objects to fetch at startup for ``view``, until the screen requests its own."""
+    """Returns the kinds of Docker objects to fetch at startup for ``view``.
+
+    This applies only until the screen opens and reports what it needs.
+    """
     from backends.api import Interest
     from backends.model import Kind
 

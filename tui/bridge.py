@@ -1,8 +1,10 @@
-"""Batches cluster changes into frames for the screen, and ticks the clock for age columns.
+"""Batches cluster changes into screen updates (frames), and keeps the displayed ages current.
 
-A change on an idle screen is shown immediately. Frequent changes are limited to ten frames per second (two over a slow
-link), a sustained flood to half that rate, and an event storm to one frame every two seconds, so that key presses keep
-priority. This module does not depend on widgets.
+A change on an idle screen is shown immediately. Frequent changes are limited to ten frames per second, or two over a
+slow connection, so that key presses stay responsive. If changes keep pouring in, that rate is halved. Above
+``STORM_RATE`` events per second, it drops to one frame every two seconds.
+
+This module does not depend on widgets.
 """
 
 from __future__ import annotations
@@ -46,7 +48,10 @@ class Frame(Struct, frozen=True):
 
 
 class Bridge:
-    """Batches the changes of one cluster into screen updates (frames), delivered on the event loop's thread."""
+    """Connects a cluster to the UI: collects changes in the cluster's state and batches them into redraws.
+
+    Each batch is a ``Frame``, delivered on the event loop's thread.
+    """
 
     def __init__(
         self,
@@ -93,7 +98,7 @@ class Bridge:
         self.flush(whole=True)
 
     def stop(self) -> None:
-        """Stops delivering frames. Idempotent."""
+        """Stops sending cluster updates to the screen. Safe to call more than once."""
         if self._unsubscribe is not None:
             self._unsubscribe()
             self._unsubscribe = None
@@ -103,7 +108,10 @@ class Bridge:
         self._next = self._tick_next = None
 
     def pause(self) -> None:
-        """Stops delivering frames while another program has the terminal; only records that something changed."""
+        """Stops sending cluster updates to the UI while another program, such as a shell, uses the terminal.
+
+        While paused, the bridge only notes that something has changed.
+        """
         self._paused = True
 
     def resume(self) -> None:
@@ -165,7 +173,10 @@ class Bridge:
         self._tick_next = asyncio.get_running_loop().call_later(self._tick_delay, self._on_tick)
 
     def _reset_tick(self) -> None:
-        """Goes back to refreshing the age columns every second, since a row that just changed shows seconds."""
+        """Goes back to refreshing the age columns every second.
+
+        A row that has just changed shows its age in seconds, such as ``3s``, so a slower rate is not enough.
+        """
         if self._tick_delay > TICK and self._tick_next is not None:
             self._tick_next.cancel()
             self._tick_delay = TICK

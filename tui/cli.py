@@ -218,7 +218,10 @@ def _wrapped(text: str, indent: int, width: int) -> str:
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Runs ``dnet-tui``. Returns the exit code: 0, 1 for a crash or an unresolvable engine, 2 for a usage error."""
+    """Runs ``dnet-tui`` and returns the exit code.
+
+    The code is 1 after a crash or if the engine's address cannot be determined, and 2 for a usage error.
+    """
     # Libraries and child processes must use the same home directory, even in a systemd unit without HOME.
     os.environ["HOME"] = folders.home()
     _drop_relative_search_paths()
@@ -326,8 +329,8 @@ def show(text: str) -> int:
 def report_failure(command: str, args: list[str], text: str, code: int) -> int:
     """Prints why a command failed and returns the exit code.
 
-    ``check`` is a special case: monitoring systems read the first line of its stdout and treat exit codes 1 and 2 as
-    check results.
+    For ``dnet-tui check``, prints a Nagios-style ``UNKNOWN`` status to stdout and returns 3. Monitoring systems read
+    that line, and would mistake exit code 1 or 2 for the result of a check.
     """
     if command == "check":
         try:

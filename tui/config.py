@@ -1,8 +1,10 @@
-"""The user's configuration: ``$XDG_CONFIG_HOME/dnet-tui/config.toml``, overridden by ``DNET_TUI_*`` variables.
+"""The user's configuration: ``$XDG_CONFIG_HOME/dnet-tui/config.toml``, overridden by ``DNET_TUI_*``.
 
-Configuration errors never prevent startup: an invalid setting is reported and keeps its default. The safety settings
-(guards) are ``readonly`` and ``mark``, which labels a context as production or staging. They fail closed: if an invalid
-setting may have been meant as one of them, all changes are refused.
+Configuration errors never prevent startup: an invalid setting is reported and keeps its default.
+
+Two safety settings, called guards, are stricter: ``readonly``, and ``mark``, which labels a docker context as
+production or staging. If an invalid setting may have been meant as a guard, dnet-tui refuses to change anything in
+Docker.
 """
 
 from __future__ import annotations
@@ -144,7 +146,10 @@ class Settings:
     """
 
     def mappings(self) -> dict[str, NodeMapping]:
-        """Returns the SSH settings of the ``[nodes.NAME]`` tables, by node hostname, ID or name pattern."""
+        """Returns the per-node SSH settings from the config file's ``[nodes.NAME]`` sections.
+
+        The keys are the ``NAME`` parts: a node's hostname, its ID or a name pattern.
+        """
         from backends.ssh.target import NodeMapping
 
         return {
@@ -168,9 +173,10 @@ class Settings:
         return self.readonly_reason or requested or self.readonly
 
     def marks(self, spec: EndpointSpec) -> ContextSettings:
-        """Returns the merged ``[contexts.NAME]`` settings that match an engine's context name or address.
+        """Returns the user's settings for an engine, such as read-only mode or a ``production`` mark.
 
-        ``[contexts.default]`` applies to engines that are used without a context and have no entry of their own.
+        Merges the ``[contexts.NAME]`` config sections whose NAME is the engine's docker context or address.
+        ``[contexts.default]`` applies only if no context is used and no section has the engine's address.
         """
         names = [name for name in self.contexts if name.casefold() == spec.context.casefold()]
         names = [spec.context] if spec.context in names else names
@@ -204,11 +210,11 @@ class SettingsProblem(Struct, frozen=True):
 
 
 def load_user_config() -> tuple[Settings, tuple[SettingsProblem, ...]]:
-    """Loads the user's configuration and returns it with the problems found.
+    """Loads the user's configuration. Returns (settings, problems found).
 
-    A ``[contexts.NAME]`` table that sets ``mark`` or ``readonly`` may name a docker context that does not exist here.
-    That is allowed, since the file may be shared between machines. But if the name looks like a typo of an existing
-    context (swapped letters, other punctuation, or close to ``default``), read-only mode is forced.
+    A ``[contexts.NAME]`` section can protect a docker context with ``mark`` or ``readonly``. A typo in NAME would
+    silently leave that context unprotected. So if NAME looks like a misspelling of an existing context, read-only mode
+    is forced. Other unknown names are allowed, because the file may be shared between machines.
     """
     from backends.contexts import list_contexts
 
@@ -326,9 +332,10 @@ def _line_of(text: str, at: _SettingPath) -> int:
 
 
 def _guard(name: str, value: Any) -> str:
-    """Returns the safety setting (``readonly`` or ``mark``) that an unknown setting may be a typo of; empty if none.
+    """Returns ``readonly`` or ``mark`` if an unknown setting looks like a typo of one of them; else empty.
 
-    Nested settings are checked too.
+    Both are safety settings: ``mark`` flags a context as production or staging. Settings nested in ``value`` are
+    checked too.
     """
     letters = _letters(name)
     if "readonly" in letters or (isinstance(value, str) and "readonly" in _letters(value)):
@@ -348,16 +355,19 @@ def _letters(name: str) -> str:
 
 
 def _misplaced(name: str, value: Any) -> bool:
-    """Returns whether an entry under ``[keys]`` is really the ``readonly`` or ``mark`` setting, in the wrong table.
+    """Returns whether an entry under ``[keys]`` is really a misplaced ``readonly`` or ``mark`` setting.
 
-    This is an easy mistake, since TOML assigns everything below a heading to that table. The name ``mark`` alone is not
-    enough, because it is also the name of an action that can be bound to a key.
+    This is an easy mistake, since TOML assigns everything below a heading to that table. ``mark`` is also the name of
+    an action that can be bound to a key. That setting is therefore recognized by its value, such as ``production``.
     """
     return _guard(name, value) == "readonly" or bool(_guard("", value))
 
 
 def _is_typo(word: str, correct: str) -> bool:
-    """Returns whether two words differ by one missing, extra, wrong or misplaced letter after the first."""
+    """Returns whether ``word`` is ``correct`` with at most one missing, extra, wrong or misplaced letter.
+
+    The first letters must be the same.
+    """
 
     def without_one(text: str) -> set[str]:
         return {text, *(text[:at] + text[at + 1 :] for at in range(len(text)))}
@@ -366,7 +376,11 @@ def _is_typo(word: str, correct: str) -> bool:
 
 
 def _same_name(word: str, correct: str) -> bool:
-    """Checks whether one context name is a misspelling of another; ``prod-eu`` and ``prod-us`` are distinct."""
+    """Returns whether ``word`` is a misspelling of the Docker context name ``correct``.
+
+    Only a misplaced letter counts, as in ``prdo`` for ``prod``. A different letter may well mean a different context.
+    For the name ``default``, any one-letter typo counts.
+    """
     return _is_typo(word, correct) and (correct == "default" or sorted(word) == sorted(correct))
 
 
@@ -676,8 +690,10 @@ class _SettingsReader:
 
 
 def _with_environment(config: Settings, environ: Mapping[str, str], problems: list[SettingsProblem]) -> Settings:
-    """Applies ``DNET_TUI_THEME``, ``_COLOR``, ``_ASCII``, ``_KEYMAP``, ``_READONLY``, ``_SLOW_LINK``, ``_MOUSE``,
-    ``_SSH`` and ``_FPS``.
+    """Returns ``config`` with the overrides from ``DNET_TUI_*`` environment variables applied.
+
+    The suffixes are ``THEME``, ``COLOR``, ``ASCII``, ``KEYMAP``, ``READONLY``, ``SLOW_LINK``, ``MOUSE``, ``SSH`` and
+    ``FPS``.
     """
     table: dict[str, Any] = {}
     for name in ("theme", "color", "keymap"):

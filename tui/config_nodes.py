@@ -1,4 +1,4 @@
-"""Writes the SSH settings of nodes and muted alarms to the configuration file, preserving its comments."""
+"""Saves node SSH settings and alarm mutes in the configuration file, preserving the file's comments."""
 
 from __future__ import annotations
 
@@ -82,9 +82,9 @@ def mute_alarm(path: Path, rule: str, name: str) -> None:
 
 
 def _edit(path: Path, heading: str, edit: Callable[[Any], None]) -> None:
-    """Edits one table of the file, preserving everything else: comments, order, line endings and byte-order mark.
+    """Calls ``edit`` on the TOML table ``heading`` of the configuration file, and saves the file atomically.
 
-    The file is replaced atomically. Raises ``ConfigWriteError``.
+    Everything else is preserved: comments, order, line endings and byte-order mark. Raises ``ConfigWriteError``.
     """
     import tomlkit
     from tomlkit.exceptions import TOMLKitError

@@ -89,7 +89,10 @@ class DemoCluster(EngineCluster):
         self.subscribe(self._sync_nodes)
 
     def watch(self, interest: Interest) -> None:
-        """Sets which data the screen needs, and connects to the other nodes once any of it is per-node data."""
+        """Sets which data the UI needs.
+
+        The first request for per-node data, such as volumes, connects to all simulated nodes.
+        """
         super().watch(interest)
         if (interest.load or interest.kinds & PER_NODE) and not self._all:
             self._all = True
@@ -103,7 +106,7 @@ class DemoCluster(EngineCluster):
     async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
         """Starts a command in a simulated container.
 
-        If ``request.tools`` is set, the shell also finds the node's programs, as a real debug shell does.
+        Setting ``request.tools`` asks for a debug shell, which can also run the programs installed on the node.
         """
         from backends.fake.routes.execs import NODE_TOOLS
 

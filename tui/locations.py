@@ -1,4 +1,4 @@
-"""Navigation locations, as used by the history, the screen and ``--view``."""
+"""Defines ``Location``, a place in the UI that the user can navigate to, such as one service's task list."""
 
 from __future__ import annotations
 

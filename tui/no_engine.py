@@ -1,4 +1,4 @@
-"""A placeholder transport that raises the error explaining why no engine is available."""
+"""Stand-in transport for an invalid engine address. Opening it raises the error for the UI to display."""
 
 from __future__ import annotations
 

@@ -63,7 +63,10 @@ class ExitDeadline:
         self._exit_process(code)
 
     def _restore_and_log(self) -> None:
-        """Restores the terminal and logs that shutdown timed out. Runs on its own thread, since both may block."""
+        """Restores the terminal and logs that shutdown timed out.
+
+        Runs on its own thread, because writing to the terminal or the log may block.
+        """
         threads = ", ".join(thread.name for thread in threading.enumerate())
         self._restore_terminal()
         _log.warning("still running %g s after exit was requested; threads: %s", self._limit, threads)

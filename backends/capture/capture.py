@@ -77,10 +77,11 @@ def _is_down(snapshot: Snapshot, node_id: str) -> bool:
 
 
 class Capture:
-    """Captures the traffic of the running containers that belong to ``keys``, and of containers that replace them.
+    """Captures the packets of the running containers that belong to ``keys``, such as a service's replicas.
 
-    With several keys, only traffic between them is captured; with a network, only traffic on that network. ``changed``
-    is called ten times a second.
+    Containers that replace them later are captured too. With several keys, only the traffic between those objects is
+    captured. If a key is a network, only the traffic on that network is captured. ``changed`` is called ten times a
+    second.
     """
 
     def __init__(
@@ -159,7 +160,10 @@ class Capture:
     # Names
 
     def _refresh(self) -> list[tuple[str, list[str]]]:
-        """Refreshes the container names and returns newly found containers, grouped by node."""
+        """Looks for new containers to capture, and returns them as (node ID, container IDs) pairs.
+
+        Also clears the cached names of IP addresses.
+        """
         snapshot, self._refreshed_at = self._cluster.snapshot, time.monotonic()
         self._owners, self._names = Owners(snapshot, tasks=True), {}
         new = defaultdict[str, list[str]](list)
@@ -178,8 +182,9 @@ class Capture:
         return list(new.items())
 
     def _resolve(self, container_id: str, address: str) -> tuple[str, frozenset[str]]:
-        """Returns the display name of an IP address seen in a container, and the IDs of the containers that may own the
-        address.
+        """Identifies an IP address in a packet that was captured in the container ``container_id``.
+
+        Returns a display name for the address, and the IDs of the containers that it may belong to.
         """
         resolved = self._names.get((container_id, address))
         if resolved is None:

@@ -44,7 +44,10 @@ class PacketHeaders(NamedTuple):
 
     @property
     def span(self) -> int:
-        """Number of TCP sequence numbers that the packet occupies; the same at both ends regardless of segmentation."""
+        """The number of TCP sequence numbers that the packet uses: one per data byte, and one per SYN or FIN.
+
+        Sender and receiver see the same total, even if packets are split or merged on the way.
+        """
         return self.length + bool(self.flags & _SYN) + bool(self.flags & _FIN) if self.protocol == "tcp" else 0
 
 
@@ -133,7 +136,7 @@ def _describe_dns(data: bytes) -> tuple[str, str]:
 
 
 def _addresses(data: bytes, at: int, count: int) -> list[str]:
-    """Returns the addresses in the captured part of a DNS answer."""
+    """Returns the IP addresses in a DNS response. ``data`` may be cut short by the packet capture."""
     addresses = []
     for _ in range(count):
         if len(data) <= at:

@@ -101,9 +101,10 @@ AddressResolver = Callable[[str, str], tuple[str, frozenset[str]]]
 
 
 class PacketLog:
-    """Log of captured packets, ordered by time, that tracks whether each one arrived.
+    """Captured packets in time order. Also tracks whether each packet reached its destination.
 
-    ``save`` is called once for each packet. The ``containers`` attribute maps container IDs to names.
+    ``save`` is called once for each packet with its time, data and size. The ``containers`` attribute maps container
+    IDs to names.
     """
 
     def __init__(
@@ -143,7 +144,7 @@ class PacketLog:
         """Maps container ID to (time of the latest gap in its capture, number of that gap's log entry)."""
 
     def record(self, captured: CapturedPacket) -> None:
-        """Queues a packet until ``settle`` adds it to the log."""
+        """Queues a captured packet. It is added to the log later, by ``settle()``."""
         head = parse_headers(captured.data)
         if head is not None and self.accepts(
             captured.container_id, head.target if captured.direction == 1 else head.source
@@ -174,8 +175,10 @@ class PacketLog:
             self._add(Packet(number=number, time=now, source=name, target="", what="missed", text=text))
 
     def settle(self, until: float) -> bool:
-        """Adds the queued packets up to time ``until`` to the log, and marks those that did not arrive as lost. Every
-        node must already have sent its packets up to that time.
+        """Moves the queued packets that were captured up to time ``until`` into the log.
+
+        Packets that were sent but never seen at their destination are marked as lost. Call this only after every node
+        has reported its packets up to ``until``.
 
         Returns ``False`` if it stopped early to let other asyncio tasks run.
         """
@@ -303,8 +306,9 @@ class PacketLog:
         )
 
     def _mark_arrived(self, captured: CapturedPacket, head: PacketHeaders, pending: list[_Sent]) -> None:
-        """Matches an incoming packet with the sent packets in ``pending`` and marks those as arrived. Several may
-        match, because TCP data can be split or merged in transit.
+        """Marks the sent packets in ``pending`` whose data the incoming packet ``captured`` contains as arrived.
+
+        There can be several, because TCP data may be split or merged in transit.
         """
         at, rest = head.sequence, head.span or 1
         while pending:
@@ -343,7 +347,10 @@ class PacketLog:
 
 
 def _key(head: PacketHeaders) -> tuple[object, ...]:
-    """Returns the fields that identify a packet at both ends, even across NAT."""
+    """Returns the header fields by which a packet captured at the sender is recognized at the receiver.
+
+    IP addresses are left out, because NAT may change them.
+    """
     if head.span:
         return head.source_port, head.target_port, head.sequence
     if head.protocol == "tcp":

@@ -1,4 +1,4 @@
-"""Writes packets to a pcap file for tcpdump and Wireshark; the file is valid at all times."""
+"""Writes packets to a pcap file for tcpdump and Wireshark. The file can be read while the capture runs."""
 
 from __future__ import annotations
 

@@ -1,5 +1,7 @@
-"""Plans, sends and watches changes, whether they come from a form, the command line or a pasted docker command.
+"""Plans, sends and watches changes, whether they come from a form, the command line or pasted text.
 
-Independent of the UI, and pure except for engine queries. Flags, defaults and requests match the docker CLI (docker/cli
-28.2, ``cli/command/{service,network,swarm,node}`` and ``opts``); the tests verify this against recorded CLI requests.
+This package does not depend on the UI, and has no side effects other than its requests to the engine.
+
+Flags, defaults and requests match docker CLI 28.2 (see ``cli/command/{service,network,swarm,node}`` and ``opts`` in
+docker/cli). The tests check this against requests recorded from the CLI.
 """

@@ -58,7 +58,7 @@ def candidates(source: Source, context: CompletionContext) -> tuple[Candidate, .
 
 
 def path_candidates(typed: str, context: CompletionContext, suffixes: tuple[str, ...] = ()) -> tuple[Candidate, ...]:
-    """Returns the full paths that match a typed prefix. Directories can be completed further."""
+    """Returns the file paths that complete ``typed``. After a directory is chosen, completion continues in it."""
     return tuple(Candidate(path, what, more=path.endswith("/")) for path, what in context.paths(typed, suffixes))
 
 

@@ -1,5 +1,7 @@
-"""Determines what a cleanup removes. Uses the planners of the prune commands and the ``pruneFilters`` in docker's
-``config.json``, so it never lists or removes more than those commands would.
+"""Determines what cleaning up a node would remove: stopped containers, unused images and build cache.
+
+It shares its code with the ``docker ... prune`` commands and honours ``pruneFilters`` in docker's ``config.json``. It
+therefore never lists or removes more than those commands would.
 """
 
 from __future__ import annotations
@@ -29,7 +31,10 @@ _ALL_IMAGES = ImagePrune(options=OptionSet.of(ImagePrune.flags, {"all": ["true"]
 
 @dataclass(frozen=True, slots=True)
 class CleanUp:
-    """The objects that ``container prune``, ``image prune --all`` and ``builder prune --all`` remove on one node."""
+    """The objects that a cleanup removes from one node.
+
+    A cleanup combines ``container prune``, ``image prune --all`` and ``builder prune --all``.
+    """
 
     containers: frozenset[str] = frozenset()
     images: frozenset[str] = frozenset()

@@ -33,9 +33,9 @@ from backends.model import Node, Service, Snapshot
 
 @dataclass(frozen=True, slots=True)
 class Completion:
-    """Completion candidates that replace the text between ``start`` and ``end`` of the command line.
+    """The tab completions for the text between positions ``start`` and ``end`` of a command line.
 
-    Each candidate is a whole argument, shell-quoted. A space is inserted after it unless its ``more`` is set.
+    Each candidate is a whole argument, shell-quoted. A space is inserted after it unless ``Candidate.more`` is set.
     """
 
     start: int
@@ -165,9 +165,11 @@ def _value(flag: Flag, prefix: str, typed: str, context: CompletionContext) -> C
 def _split_value(
     flag: Flag, typed: str, context: CompletionContext
 ) -> tuple[str, str, Iterable[Candidate], Source, bool]:
-    """Splits a partly typed flag value, such as ``type=bind,source=/ho``, for completion.
+    """Splits a partly typed flag value for completion, and finds candidates for its last part.
 
-    Returns (text before the part being typed, that part, its candidates, their source, whether more fields may follow).
+    Returns a tuple. For ``type=bind,source=/ho``, it holds the finished text (``type=bind,source=``), the part being
+    typed (``/ho``), the candidates, the kind of candidates (``Source.FILE``), and whether more comma-separated fields
+    may follow.
     """
     keys = _FIELDS.get(flag.type.name)
     done, comma, field = typed.rpartition(",")
@@ -191,7 +193,10 @@ def _split_value(
 
 
 def value_candidates(flag: Flag, typed: str, context: CompletionContext) -> tuple[Candidate, ...]:
-    """Returns completion candidates for a flag's value in a form field. Each is the whole value, unquoted."""
+    """Returns the completions for a flag's value that is being typed in a form field.
+
+    Each completion is the entire value, not just the missing part, and has no shell quoting.
+    """
     prefix, rest, options, source, more = _split_value(flag, typed, context)
     existing = tuple(Candidate(prefix + c.text, c.detail, c.more or more) for c in _matching(rest, options, source))
     return (*existing, *_new_network_candidates(flag, prefix, rest, source, context))
@@ -200,15 +205,20 @@ def value_candidates(flag: Flag, typed: str, context: CompletionContext) -> tupl
 def _new_network_candidates(
     flag: Flag, prefix: str, typed: str, source: Source, context: CompletionContext
 ) -> Iterator[Candidate]:
-    """Yields a candidate that creates the typed network; it is listed below the existing networks."""
+    """Yields a completion that offers to create a network named ``typed``, for flags such as ``--network``.
+
+    It is listed below the existing networks.
+    """
     if flag.type is NETWORK and source is Source.NETWORK and not flag.name.endswith("-rm"):
         for candidate in new_network(typed, context):
             yield replace(candidate, text=prefix + candidate.text)
 
 
 def _mount_types(flag: Flag) -> tuple[str, ...]:
-    """Returns the values that ``type=`` can have in a ``--mount`` flag. ``image`` is offered for containers but not for
-    services, whose flags have ``Flag.part`` set.
+    """Returns the values to offer for ``type=`` in a ``--mount`` flag.
+
+    ``image`` is offered for containers but not for services. A service's flag is recognized by having ``flag.part``
+    set.
     """
     return MOUNT_TYPES if flag.part is not None else (*MOUNT_TYPES, "image")
 

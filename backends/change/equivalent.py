@@ -30,10 +30,10 @@ class EquivalentRequest:
 
 
 async def read_equivalent(cluster: Cluster, key: Key, *, addresses: bool = True) -> EquivalentRequest:
-    """Builds the request that recreates an object. Raises ``BackendError``.
+    """Builds the docker command that would recreate an existing object. Raises ``BackendError``.
 
-    Services and containers are fetched from their engine; networks and volumes come from the snapshot. With
-    ``addresses``, a container keeps its static addresses.
+    Services and containers are inspected on their engine. Networks and volumes are read from ``cluster.snapshot``. With
+    ``addresses``, the command includes a container's static IP addresses.
     """
     if key.kind in (Kind.NETWORK, Kind.VOLUME):
         network, volume = cluster.snapshot.networks.get(key.id), cluster.snapshot.volumes.get(key.id)

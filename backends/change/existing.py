@@ -1,4 +1,4 @@
-"""Finds settings that Docker silently ignores because their network or volume already exists."""
+"""Finds network and volume options that Docker silently ignores because the object already exists."""
 
 from __future__ import annotations
 
@@ -59,8 +59,10 @@ def _driver(noun: str, name: str, wanted: str) -> list[str]:
 
 
 def _entries(noun: str, existing: Spec, wanted: Spec, removable: set[str]) -> Iterator[str]:
-    """Describes each difference between existing and wanted labels or options. A key that is only in ``existing`` is
-    reported only if it is in ``removable``.
+    """Yields a phrase for each difference between two sets of labels or options, such as ``no label env``.
+
+    ``noun`` is the word to use, such as ``label``. A key that is in ``existing`` but not in ``wanted`` is ignored,
+    unless it is in ``removable``.
     """
     for key in sorted(wanted.keys() | removable):
         if key not in existing:

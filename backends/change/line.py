@@ -35,9 +35,10 @@ def parse_line(text: str, env: CommandEnvironment | None = None) -> Request | tu
 
 
 def parse_words(words: Sequence[str], env: CommandEnvironment | None = None) -> Request | tuple[FlagError, ...]:
-    """Like ``parse_line``, for arguments that a shell has already split.
+    """Parses a docker command that a shell has already split into arguments, or returns its errors.
 
-    Error positions refer to ``quoting.join(words)``. A single argument may be a whole quoted line.
+    Error positions are offsets in ``quoting.join(words)``. If the only argument contains a space, it is parsed as a
+    whole command line with ``parse_line``.
     """
     if len(words) == 1 and " " in words[0].strip():
         return parse_line(words[0], env)
@@ -181,8 +182,9 @@ def _expand_shorthand(words: Sequence[Word]) -> list[Word]:
 
 
 def _engine(words: Sequence[Word]) -> tuple[str, int]:
-    """Returns the node selected by ``docker -H ssh://NODE`` and the number of tokens that the option takes; ``("", 0)``
-    without the option.
+    """Finds ``-H ssh://NODE`` in a docker command. Returns (NODE, number of words that the option occupies).
+
+    Returns ``("", 0)`` if the command has no such option.
     """
     at = next((n + 1 for n, word in enumerate(words) if word.text.rpartition("/")[2] == "docker"), len(words))
     if at > 1 and words[0].text != "sudo":

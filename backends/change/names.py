@@ -1,7 +1,9 @@
 """Resolves Docker objects by name, ID or ID prefix, and validates the names of new objects. Does no I/O.
 
-A name takes precedence over an ID prefix. Networks and containers on different nodes can share a name, which then
-resolves to the swarm-scoped object or the one on the engine's own node. If neither exists, the name is ambiguous.
+A name takes precedence over an ID prefix.
+
+Networks and containers on different nodes can share a name. In that case, a swarm-scoped object or one on the connected
+engine's node is preferred. If there is no such object, the name is ambiguous.
 """
 
 from __future__ import annotations
@@ -81,8 +83,9 @@ find_volume, find_image = _finder(Kind.VOLUME, Volume), _finder(Kind.IMAGE, Imag
 
 
 def unlisted_nodes(snapshot: Snapshot, kind: Kind) -> list[str]:
-    """Returns the names of the other nodes from which the objects of ``kind`` (containers, volumes or images) have not
-    been fetched.
+    """Returns the names of the other nodes whose objects of ``kind`` are not in the snapshot yet.
+
+    ``kind`` is containers, volumes or images.
     """
     others = (node for node in snapshot.nodes.values() if node.id != snapshot.node_id)
     return sorted(node.name for node in others if (kind, node.id) not in snapshot.listed_on)

@@ -73,7 +73,7 @@ class Plan(PlanSummary):
 
     @property
     def all_warnings(self) -> tuple[str, ...]:
-        """The warnings of the plan, its checks and the CLI, without duplicates."""
+        """All warnings to show for this change, including those that the docker CLI prints, without duplicates."""
         findings = [finding for finding in self.findings if finding.severity is Severity.WARNING]
         return tuple(
             dict.fromkeys((*self.cautions, *(format_diagnostic(finding) for finding in findings), *self.warnings))
@@ -86,10 +86,11 @@ class Plan(PlanSummary):
 
     @property
     def confirmation_text(self) -> str:
-        """The text that the user must type to confirm a change that would lose the quorum, or any change in a
-        production context.
+        """The text that the user must type to confirm a dangerous change.
 
-        This is the object's name, or the subcommand (such as ``prune``) if there is not exactly one object.
+        Typing is required if the change would lose the quorum, or if the Docker context is marked as production. The
+        text is the name of the changed object. If there is not exactly one object, it is the subcommand, such as
+        ``prune``.
         """
         names = self.request.subjects
         return names[0] if len(names) == 1 else verb_of(self.request).words[-1]
@@ -101,7 +102,7 @@ class Plan(PlanSummary):
 
     @property
     def errors(self) -> tuple[Diagnostic, ...]:
-        """Diagnostics that block the plan."""
+        """The errors that prevent the change from being applied."""
         return tuple(f for f in self.findings if f.severity is Severity.ERROR)
 
     @property
@@ -116,7 +117,7 @@ class Plan(PlanSummary):
 
     @property
     def verdict(self) -> ConfirmationLevel:
-        """The confirmation level that the plan needs."""
+        """Whether the change is refused, can be sent at once, or needs confirmation, given its errors and risk."""
         if self.refusal is not None or self.errors:
             return ConfirmationLevel.REFUSE
         return {
@@ -176,7 +177,11 @@ async def plan_of(compiled: Compiled, inspector: Inspector, env: CommandEnvironm
 def preview(
     request: Request, snapshot: Snapshot, compiled: Compiled | None = None, *, env: CommandEnvironment | None = None
 ) -> Plan:
-    """Builds a plan without any I/O. Without ``compiled``, the plan has no API calls, predicted effects or undo."""
+    """Describes what a docker command would do, for the user to confirm. Does no I/O.
+
+    ``compiled`` holds the command's API calls. Without it, the result has no API calls, predicted effects or undo
+    command.
+    """
     env, verb = env or CommandEnvironment(environ={}), verb_of(request)
     pairs: list[tuple[Spec | None, Spec | None]] = [
         (t.before, t.after)
@@ -217,8 +222,10 @@ def preview(
 
 
 def _limit_undo(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
-    """Removes or qualifies an undo command that could not restore everything, such as the data in deleted anonymous
-    volumes.
+    """Adjusts an undo command for the ``effects`` that it cannot reverse.
+
+    For example, the data in a deleted anonymous volume cannot be restored. The command either gets a note that says so,
+    or is dropped.
     """
     if effects and all(effect.missing for effect in effects):
         return Undo()
@@ -260,10 +267,12 @@ def check(
     env: CommandEnvironment | None = None,
     routes: Sequence[SubnetRoute] = (),
 ) -> tuple[Diagnostic, ...]:
-    """Returns the diagnostics of a request, most severe first.
+    """Returns the errors, warnings and notes about a request, most severe first.
 
-    For a service update, ``before`` and ``after`` are the old and new specs, and pre-existing problems are omitted.
-    ``routes`` are the routes of all reachable nodes. Without ``env``, no files or environment variables are read.
+    For a service update, ``before`` and ``after`` are the old and new specs. Problems that the old spec already had are
+    omitted.
+
+    ``routes`` are the IP routes of all reachable nodes. Without ``env``, no files or environment variables are read.
     """
     env = env or CommandEnvironment(environ={})
     context = CheckContext(env, routes, before, after)
@@ -279,8 +288,9 @@ def _general(request: Request, env: CommandEnvironment) -> Iterator[Diagnostic]:
 
 
 def _redacted_secrets(request: Request) -> Iterator[Diagnostic]:
-    """Yields an error for each value that still has ``***`` in place of a secret, as in a command reused from the
-    journal or a saved draft.
+    """Yields an error for each value that still has ``***`` in place of a secret.
+
+    This happens when a command is reused from the change history or from a saved form.
     """
     table = verb_of(request).table
     values = [(name, value, table[name]) for name, texts in request.options.items for value in texts]

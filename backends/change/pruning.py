@@ -68,10 +68,10 @@ class Prune(Request):
         return PruneFilter(by_name.get("label", ()), by_name.get("label!", ()), until)
 
     def required_keys(self, label: str, snapshot: Snapshot) -> tuple[str, ...]:
-        """Returns the label keys that an object must have to be pruned under ``--filter label!=LABEL``.
+        """Returns the label keys that an object must have to be pruned with ``--filter label!=LABEL``.
 
-        Empty by default. Image prunes override this, because the containerd image store treats ``label!=KEY=VALUE`` as
-        also keeping images that lack ``KEY``.
+        Normally there are none. Image prunes override this: with ``label!=env=prod``, the containerd image store prunes
+        only images that have an ``env`` label.
         """
         return ()
 
@@ -110,8 +110,10 @@ def _has_label(labels: Mapping[str, str], label: str) -> bool:
 
 
 def parse_until(text: str, snapshot: Snapshot) -> float:
-    """Parses an ``until`` value into seconds since the epoch, using the engine's clock for durations and its time zone
-    for dates.
+    """Parses the ``until`` filter of a prune command into seconds since the epoch.
+
+    A duration such as ``24h`` counts back from the engine's current time. A date without a time zone is in the engine's
+    time zone.
     """
     engine = snapshot.engine
     if _UNIX_TIME.fullmatch(text):
@@ -150,8 +152,9 @@ def check_filters(request: Prune, snapshot: Snapshot, context: CheckContext) -> 
 
 
 def _keeps_nothing(request: Prune, label: str, snapshot: Snapshot) -> Iterator[Diagnostic]:
-    """Warns about a likely typo in ``label!=``. The engine accepts any label, so a typo would remove objects that the
-    user meant to keep.
+    """Warns if no object has the label in a prune's ``label!=`` filter, which suggests a typo.
+
+    The engine accepts any label, so a typo would remove the objects that the user meant to keep.
     """
     labels = [
         thing.labels
@@ -169,10 +172,10 @@ def _keeps_nothing(request: Prune, label: str, snapshot: Snapshot) -> Iterator[D
 
 
 def with_default_filters(request: P, environ: Mapping[str, str]) -> P:
-    """Adds ``pruneFilters`` from the CLI's ``config.json`` as flags, so that the plan shows them.
+    """Returns ``request`` with the ``pruneFilters`` of docker's ``config.json`` added as ``--filter`` flags.
 
-    A label on the command line overrides its opposite in the file. Raises ``BadCommand`` for a filter that the engine
-    would reject.
+    The user then sees them before confirming. The command line wins a conflict: ``label=x`` there overrides
+    ``label!=x`` in the file, and vice versa. Raises ``BadCommand`` for a filter that the engine would reject.
     """
     config = docker_config.load(environ, Path(folders.home()))
     for text in config.prune_filters:
@@ -189,20 +192,18 @@ def with_default_filters(request: P, environ: Mapping[str, str]) -> P:
 
 
 def default_matcher(snapshot: Snapshot) -> Callable[[Container | Image | Network | Volume], bool]:
-    """Returns a predicate for whether the ``pruneFilters`` in docker's ``config.json`` allow an object to be removed.
-    Used by cleanups other than the prune commands.
+    """Returns a function that tells whether ``pruneFilters`` in docker's config allows removing an object.
 
-    Raises ``BadCommand``.
+    It is for dnet-tui's own cleanup dialogs, which do not run ``docker … prune``. Raises ``BadCommand``.
     """
     return with_default_filters(Prune(), os.environ).validate(snapshot).matches
 
 
 async def complete(request: P, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment) -> tuple[P, Snapshot]:
-    """Adds the ``pruneFilters`` from docker's ``config.json`` to a prune request and validates its filters. Raises
-    ``BadCommand``.
+    """Adds the ``pruneFilters`` from Docker's ``config.json`` to a prune request, and validates its filters.
 
-    The filters must be validated here because the engine never sees them: objects are deleted one by one, without its
-    prune endpoint.
+    The engine cannot validate them, because we delete the objects one by one instead of calling its prune endpoint.
+    Raises ``BadCommand``.
     """
     request = with_default_filters(request, env.environ)
     request.validate(snapshot)
@@ -220,11 +221,10 @@ def prune_query(request: Prune, **more: str) -> str:
 def prunes(
     collection: str, more: Callable[[Request], Mapping[str, str]] = lambda _: {}
 ) -> Callable[[Prune, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns the function that translates a ``docker ... prune`` command into its API call, ``POST
-    /COLLECTION/prune``.
+    """Returns a function that translates a ``docker … prune`` command into ``POST /COLLECTION/prune``.
 
-    ``more`` returns additional query arguments. The call is not sent as it is: ``delete_each`` later replaces it with
-    one ``DELETE`` per object, so that only the objects in the plan are removed.
+    ``more`` returns additional filters. The ``POST`` is never sent. ``delete_each`` later replaces it with one
+    ``DELETE`` per object, so that only the objects shown to the user are removed.
     """
 
     async def compile(request: Prune, recorder: Recorder, env: CommandEnvironment) -> None:
@@ -236,10 +236,10 @@ def prunes(
 def delete_each(
     collection: str, names: Callable[[Any, Snapshot], Iterable[str]]
 ) -> Callable[[Any, Snapshot], tuple[ApiCall, ...]]:
-    """Returns a function that builds one ``DELETE`` call for each object that a prune's plan lists.
+    """Returns a function that builds the API calls for a prune: one ``DELETE`` per object shown to the user.
 
-    The engine's own prune is avoided, because it would also remove objects that became unused since the plan, images
-    that a rollback needs, and networks that stopped containers need.
+    Docker's own prune endpoint would remove too much: objects that became unused after the user saw the list, images
+    needed for a rollback, and networks of stopped containers.
     """
     return lambda request, snapshot: tuple(
         ApiCall("DELETE", f"/{collection}/{image_segments(name)}", missing_ok=True) for name in names(request, snapshot)

@@ -38,7 +38,7 @@ class Lookup(Protocol):
         headers: Mapping[str, str] | None = None,
         timeout: float | None = None,
     ) -> Json:
-        """Sends a request with the API version prefix. Raises ``backends.errors``."""
+        """Sends an Engine API request; the version prefix is added to ``path``. Raises ``BackendError``."""
         ...
 
 
@@ -171,7 +171,7 @@ class Compiled:
 
     @property
     def changed(self) -> tuple[SpecChange, ...]:
-        """The spec changes in which the old and new spec differ."""
+        """The entries of ``targets`` whose new spec differs from the old one."""
         return tuple(target for target in self.targets if target.before != target.after)
 
     @property
@@ -185,7 +185,11 @@ class Compiled:
         return tuple(effect for step in self.steps for effect in step.effects)
 
     def with_ids(self, created_ids: Mapping[str, str]) -> Compiled:
-        """Returns a copy with ``awaited_id`` placeholders replaced by the IDs of the created objects."""
+        """Returns a copy of the API requests with ID placeholders replaced by real IDs.
+
+        A placeholder (see ``awaited_id``) stands for an object that an earlier command creates. ``created_ids`` maps
+        placeholders to IDs.
+        """
 
         def substitute(value: Json) -> Json:
             if isinstance(value, dict):
@@ -224,21 +228,24 @@ class Recorder:
     async def get(
         self, path: str, headers: Mapping[str, str] | None = None, timeout: float | None = None
     ) -> dict[str, Any]:
-        """Fetches a JSON object and records the call. Raises ``backends.errors``."""
+        """Fetches a JSON object and adds the request to the command's list of API calls. Raises ``BackendError``."""
         response = await self.fetch(path, headers, timeout)
         if not isinstance(response, dict):
             raise _unexpected_response(path, response)
         return response
 
     async def list(self, path: str) -> list[Any]:
-        """Fetches a JSON list and records the call. Raises ``backends.errors``."""
+        """Fetches a JSON list from the engine and records the call. Raises ``BackendError``."""
         response = await self.fetch(path)
         if not isinstance(response, list | None):
             raise _unexpected_response(path, response)
         return response or []
 
     async def fetch(self, path: str, headers: Mapping[str, str] | None = None, timeout: float | None = None) -> Any:
-        """Fetches any JSON value and records the call. Raises ``backends.errors``."""
+        """Sends a GET request, records it, and returns the response, which may be any JSON value.
+
+        Raises ``BackendError``.
+        """
         self.steps.append(ApiCall("GET", path, None, dict(headers or {})))
         response = await self._lookup.call("GET", path, headers=headers or None, timeout=timeout)
         if isinstance(response, str):
@@ -265,7 +272,10 @@ class Recorder:
         )
 
     def replaces(self, kind: str, id: str, name: str, before: Spec, after: Spec) -> None:
-        """Records an object's settings before and after the last recorded request, for the plan and its undo."""
+        """Records an object's settings before and after the most recently recorded API call.
+
+        They are used to show the user what will change, and to build the undo command.
+        """
         self._targets.append(SpecChange(kind, id, name, 0, before, after))
 
     async def peek(self, path: str) -> dict[str, Any]:
@@ -347,13 +357,16 @@ def query(**params: str) -> str:
 
 
 def filters(**values: Mapping[str, Any] | list[str]) -> str:
-    """Encodes the ``filters`` parameter as Go does: ``{"name":{"web":true}}``."""
+    """Encodes the Engine API's ``filters`` query parameter as the docker CLI does: ``{"name":{"web":true}}``."""
     by_name = {name: dict.fromkeys(sorted(entries), True) for name, entries in sorted(values.items())}
     return json.dumps(by_name, separators=(",", ":"), ensure_ascii=False)
 
 
 def removes(collection: str) -> Callable[[MultiTargetRequest, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns the ``compile`` function for an ``rm`` subcommand, which records one ``DELETE`` request per name."""
+    """Returns a function that translates ``docker … rm NAME…`` into one ``DELETE`` request per name.
+
+    ``collection`` is the first part of the API path, such as ``volumes``.
+    """
 
     async def compile(request: MultiTargetRequest, recorder: Recorder, env: CommandEnvironment) -> None:
         tail = "?force=1" if request.options.flag("force") else ""

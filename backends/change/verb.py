@@ -1,4 +1,7 @@
-"""Declares a mutating docker command: how it is parsed, checked, planned, sent, watched and reported."""
+"""Defines ``Verb``, which describes one docker subcommand that makes changes, such as ``service update``.
+
+A verb says how the subcommand is parsed, checked, previewed and sent, and how its result is awaited and reported.
+"""
 
 from __future__ import annotations
 

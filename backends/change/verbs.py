@@ -52,14 +52,18 @@ def verb_named(*words: str) -> AnyVerb | None:
 
 
 def verb_for(request: type[Request]) -> AnyVerb:
-    """Returns the subcommand definition for a request class, from the ``verbs.py`` in the class's package."""
+    """Returns the ``Verb`` that defines the docker subcommand of a request class.
+
+    It is looked up in the ``verbs.py`` of the package that contains the class.
+    """
     declared: Sequence[AnyVerb] = import_module(f"{request.__module__.rpartition('.')[0]}.verbs").VERBS
     return next(verb for verb in declared if verb.request is request)
 
 
 def verb_of(request: Request) -> AnyVerb:
-    """Returns the definition of the docker subcommand that a request runs; for a batch (``RequestSequence``), that of
-    the first command.
+    """Returns the definition of the docker subcommand that ``request`` runs, such as ``service create``.
+
+    For a ``RequestSequence`` of several commands, the first command is used.
     """
     while isinstance(request, RequestSequence):
         request = request.parts[0]

@@ -45,9 +45,10 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
 
 
 def grouped(bad: set[Pair], pairs: Iterable[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
-    """Groups the failing (``bad``) node pairs by common source or target.
+    """Groups the node pairs that cannot connect (``bad``), so that a broken node is reported only once.
 
-    Yields (source, target, pairs in the group). An empty source or target stands for all other nodes.
+    Yields (source, target, pairs in the group). An empty source or target means all other nodes. For example, ``("",
+    "n1", …)`` means that no node reaches ``n1``. ``pairs`` has all the tested pairs.
     """
     rest, all_pairs = set(bad), set(pairs)
     if len(all_pairs) > 2 and all_pairs <= rest:
@@ -71,7 +72,10 @@ def _names(view: NetworkState, source: str, target: str) -> tuple[str, str]:
 
 
 def _where(view: NetworkState, source: str, target: str) -> FaultLocation:
-    """Returns the fault's location: both nodes, or a single node if its paths to all others are affected."""
+    """Returns the location of a connectivity fault: the pair of nodes ``source`` and ``target``.
+
+    If one of the two is empty, it stands for "all other nodes", and the location is just the remaining node.
+    """
     if source and target:
         return FaultLocation("", view.name(source), view.name(target))
     return FaultLocation(view.name(source or target) if source or target else "")
@@ -133,10 +137,10 @@ def _blocked_port_fault(
 
 
 def _fix_command(view: NetworkState, source: str, target: str, ports: Iterable[str], *, arrived: bool) -> str:
-    """Returns shell commands that unblock ``ports`` on the target node, by deleting the firewall rules that block them
-    or else adding rules that allow them.
+    """Returns shell commands that open ``ports`` in the firewall of the node ``target``.
 
-    Such commands cannot help if the packets are dropped before they reach the node.
+    The commands delete the rules that block the ports or, if there are none, add ACCEPT rules. ``arrived`` says whether
+    the test packets reached the node. The result is empty if they seem to be lost elsewhere.
     """
     node, address = view.nodes.get(target), view.address(source) if source else ""
     return allow_command(node.rules if node is not None else (), address, *ports, arrived=arrived)
@@ -168,7 +172,10 @@ def _overlay_faults(
 
 
 def _grouped_undirected(bad: set[Pair], pairs: set[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
-    """Groups the node pairs whose pings failed by a common node, treating (a, b) and (b, a) as the same pair."""
+    """Groups the node pairs whose pings failed (``bad``), like ``grouped``, but ignoring direction.
+
+    The pairs (a, b) and (b, a) count as the same pair, so each failure is reported once.
+    """
     both = bad | {(b, a) for a, b in bad}
     reported: set[frozenset[str]] = set()
     for source, target, within in grouped(both, pairs | both):
@@ -178,8 +185,9 @@ def _grouped_undirected(bad: set[Pair], pairs: set[Pair]) -> Iterator[tuple[str,
 
 
 def _stale_entry_faults(view: NetworkState, network: Network, a: str, b: str) -> tuple[NetworkFault, ...]:
-    """Returns a fault for each missing or wrong ARP or VXLAN forwarding entry that node ``a`` or ``b`` has for the
-    other's load balancer on an overlay network.
+    """Returns the missing or wrong ARP and VXLAN forwarding entries between nodes ``a`` and ``b``.
+
+    Each node needs these entries to reach the other node's load balancer on the overlay ``network``.
     """
     directions: tuple[Pair, Pair] = ((a, b), (b, a))
     readable = [(one, other) for one, other in directions if (one, network.id) in view.overlays]

@@ -1,5 +1,7 @@
-"""Runs the doctor, a swarm-wide network check: collects state, tests connectivity, rechecks faults and reports them,
-most severe first.
+"""Runs the "doctor", which diagnoses network problems across the whole swarm.
+
+It collects the network state, tests connectivity and rechecks the faults it finds. Faults are reported most severe
+first.
 """
 
 from __future__ import annotations
@@ -132,9 +134,10 @@ def is_minor(fault: NetworkFault) -> bool:
 
 
 async def examine(cluster: Cluster) -> DoctorReport:
-    """Runs the doctor's network checks on all nodes and overlay networks, and stores the findings in the snapshot.
+    """Runs the network checks of ``dnet-tui doctor`` on all nodes and overlay networks, and returns the report.
 
-    Nodes, services, tasks and networks must already be listed. Never raises ``BackendError``.
+    The problems found are also stored in ``cluster.snapshot``. That snapshot must already contain the nodes, services,
+    tasks and networks. Never raises ``BackendError``.
     """
     started, at = time.monotonic(), time.time()
     view, measured = await _collect(cluster, ())
@@ -196,7 +199,7 @@ async def _collect(cluster: Cluster, pairs: Collection[frozenset[str]]) -> tuple
 
 
 def _faults(view: NetworkState, measurements: Measurements) -> list[NetworkFault]:
-    """Returns all faults except those explained by another fault."""
+    """Returns the network faults found, leaving out those that are only symptoms of another fault."""
     connectivity_faults = list(connectivity.faults(view, measurements))
     ends = {frozenset((one.where.source, one.where.target)) for one in connectivity_faults if one.where.source}
     nodes = {one.where.node for one in connectivity_faults if not one.where.source and one.cause in _BREAKS_DISCOVERY}

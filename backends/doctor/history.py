@@ -24,7 +24,10 @@ class Run(Value, frozen=True, kw_only=True):
 
 
 def load_runs(path: Path | None, snapshot: Snapshot) -> tuple[Run, ...]:
-    """Returns the saved doctor runs for the snapshot's swarm, newest first; empty if the file is unreadable."""
+    """Returns the saved results of this swarm's ``:doctor`` network checks, newest first.
+
+    The result is empty if the file cannot be read.
+    """
     return tuple(_read(path).get(_swarm(snapshot), ()))
 
 
@@ -53,8 +56,9 @@ def _read(path: Path | None) -> dict[str, list[Run]]:
 
 
 def first_seen(message: str, runs: Sequence[Run]) -> float | None:
-    """Returns the time since which every doctor run has reported the finding ``message``; ``None`` if the latest run
-    did not. ``runs`` is newest first.
+    """Returns when ``:doctor`` began to report the problem ``message`` in every run.
+
+    ``runs`` are its past runs, newest first. Returns ``None`` if the latest run did not report the problem.
     """
     since = None
     for run in runs:

@@ -67,9 +67,10 @@ async def _request(cluster: Cluster, node: str, kind: type[_Response], do: str, 
 
 
 async def ports_between(cluster: Cluster, view: NetworkState, *, retry: bool) -> dict[PortCheck, str]:
-    """Tests the swarm's ports between every pair of nodes.
+    """Tests the ports that Swarm needs between every pair of nodes.
 
-    TCP ports are tested by connecting; UDP and ESP by sending tagged packets while the target node captures traffic.
+    TCP ports are tested by connecting. UDP ports and ESP (IPsec) are tested by sending recognizable packets while the
+    receiving node captures its traffic.
     """
     ready = [one.id for one in view.snapshot.nodes.values() if one.state == "ready"]
     ends = {id: a for id in ready if (a := view.address(id)) and ":" not in a}
@@ -144,7 +145,8 @@ def balancer_address(view: NetworkState, node_id: str, network: Network) -> tupl
 def _ping_targets(view: NetworkState) -> dict[tuple[str, str], dict[str, str]]:
     """Returns the addresses to ping, as ``{(source node ID, network ID): {address: target node ID}}``.
 
-    Every node pair is tested once per combination of encryption and MTU, since only those affect the result.
+    Two nodes are not tested on every overlay network that they share. Networks with the same encryption setting and MTU
+    give the same result, so only one of them is used.
     """
     seen: set[tuple[str, str, bool, int]] = set()
     targets: dict[tuple[str, str], dict[str, str]] = {}
@@ -188,8 +190,9 @@ async def _overlays(
 
 
 def resolvable_services(view: NetworkState, network: Network) -> dict[str, Service]:
-    """Returns the services whose DNS names should resolve on a network, by name: those with a task there that has run
-    for longer than ``SETTLE_TIME``.
+    """Returns the services whose DNS names should resolve on ``network``, keyed by name.
+
+    A service qualifies once one of its tasks on that network has run for longer than ``SETTLE_TIME``.
     """
     services = view.snapshot.services
     return {s.name: s for task, _ in view.settled_tasks(network) if (s := services.get(task.service_id)) is not None}

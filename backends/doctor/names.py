@@ -1,4 +1,4 @@
-"""DNS faults: answers that differ from the swarm's state, and references to services with no shared network."""
+"""Finds DNS faults: wrong answers, and services that name another service but share no network with it."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ _FIXED_BY_REDEPLOY = frozenset({FaultCause.DNS_BROKEN, FaultCause.NAME_NOT_FOUND
 
 
 def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]:
-    """Finds names that do not resolve or resolve to the wrong address; one fault covers all affected nodes."""
+    """Finds DNS names that do not resolve, or that resolve to the wrong address.
+
+    A problem that occurs on several nodes is reported as one fault.
+    """
     affected: dict[tuple[FaultCause, str, str], set[str]] = {}
     for (node, task_id), names in measured.names.items():
         if names and all(lookup.result in ("timed out", "refused") for lookup in names):
@@ -52,9 +55,10 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
 
 
 def _check_answer(view: NetworkState, task_id: str, answer: responses.LookupResult) -> tuple[FaultCause | None, str]:
-    """Checks a DNS answer that a task received against the swarm's task IPs and virtual IPs.
+    """Checks whether a DNS answer that a task received holds the right service's addresses.
 
-    Returns (fault cause, the wrong address or its service's name); the cause is ``None`` if the answer is correct.
+    Returns (fault cause, detail); the cause is ``None`` if no fault was found. The detail is the wrong address. If that
+    address belongs to another service, the detail is that service's name instead.
     """
     short, networks = answer.name.removeprefix("tasks."), networks_of(view, task_id)
     service = next(
@@ -77,8 +81,9 @@ def _check_answer(view: NetworkState, task_id: str, answer: responses.LookupResu
 
 
 def missing_network_faults(view: NetworkState) -> Iterator[NetworkFault]:
-    """Yields a fault for each service whose environment, command or labels name another service as a host, although the
-    two share no network.
+    """Yields a fault for each service that refers to another service but shares no network with it.
+
+    A reference is a host name in the service's environment, command or labels, such as ``DB_HOST=db``.
     """
     index = relations(view.snapshot)
     for caller in view.snapshot.services.values():

@@ -39,7 +39,10 @@ class Chunked:
         return self._left
 
     def feed(self, data: bytes) -> bytes:
-        """Returns the body bytes in ``data``. Raises ``BadResponse`` for a missing or invalid chunk size."""
+        """Decodes the next piece of a chunked HTTP body, and returns its content without the chunk framing.
+
+        Raises ``BadResponse`` for a missing or invalid chunk size.
+        """
         parts: list[bytes] = []
         ends: list[int] = []
         position = body_size = 0
@@ -103,11 +106,13 @@ class LineSplitter:
 
 
 class Frames:
-    """Demultiplexes stdout and stderr of a container without a TTY.
+    """Splits the output stream of a container without a TTY into stdout and stderr.
 
-    Each frame is an 8-byte header (stream and length) followed by data (Engine API, "Stream format" of ``POST
-    /containers/{id}/attach``). A frame over ``FRAME_LIMIT`` is returned in pieces; with ``cut_mark``, only its first
-    piece is returned, followed by that mark.
+    Each frame is an 8-byte header (stream and length) followed by data. See "Stream format" under ``POST
+    /containers/{id}/attach`` in the Engine API.
+
+    A frame larger than ``FRAME_LIMIT`` is returned in pieces. If ``cut_mark`` is given, such a frame is instead
+    truncated after its first piece, and ``cut_mark`` is appended.
     """
 
     def __init__(self, cut_mark: bytes | None = None) -> None:
@@ -152,9 +157,9 @@ class Frames:
 
 
 def is_multiplexed(first: bytes) -> bool:
-    """Returns whether a log stream is multiplexed, given its first bytes (not empty).
+    """Returns whether a log stream has Docker's stdout/stderr frame headers, given its first bytes (not empty).
 
-    A plain log starts with a digit, because timestamps are always requested, so there is no need to check whether the
-    container has a TTY.
+    A frame header starts with a byte from 0 to 3. A log without frames starts with a digit, because timestamps are
+    always requested. This saves checking whether the container has a TTY.
     """
     return first[0] <= 3

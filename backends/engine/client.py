@@ -342,7 +342,7 @@ class SdkEngine:
                 await self._transport.close()
 
     def _versioned(self, path: str) -> str:
-        """Adds the negotiated version prefix, unless the path already has one."""
+        """Prefixes ``path`` with the negotiated API version, such as ``/v1.51``, unless it already has one."""
         return f"/v{self._api_version}{path}" if self._api_version and not _VERSION.match(path) else path
 
     async def _node(self) -> str:
@@ -357,8 +357,8 @@ class SdkEngine:
     async def _fetch_timed(self, path: str, limit: float, parse: _Decoder[_T], *, prefix: bool = True) -> _T:
         """Sends a ``GET`` and returns the result of ``parse(body, Date header, time sent)``.
 
-        A response that was prefetched at startup replaces the first request for its path. Large bodies are parsed in a
-        worker thread.
+        If the response for ``path`` was already fetched during startup, the first call uses that response and sends
+        nothing. Large bodies are parsed in a worker thread.
         """
         prefetched = self._prefetch if self._prefetch and self._prefetch.socket_path == self._socket_path else None
         small = prefetched.take_small(path) if prefetched is not None else None
@@ -390,7 +390,10 @@ class SdkEngine:
 
     @property
     def _direct(self) -> DirectClient | None:
-        """The asyncio HTTP client for GET requests without a worker thread; ``None`` unless the transport is SSH."""
+        """The asyncio HTTP client that sends GET requests without needing a worker thread.
+
+        Only SSH transports have one; otherwise this is ``None``.
+        """
         return getattr(self._transport, "direct", None)
 
     def _build_get(self, path: str) -> bytes:
@@ -493,8 +496,9 @@ class SdkEngine:
         channel: Channel[_T],
         what: str,
     ) -> asyncio.Task[None]:
-        """Opens a never-ending stream, such as ``/events``, without a worker thread. Returns the task that puts the
-        parsed items into ``channel``.
+        """Opens an endless stream, such as ``/events``, and reads it on the event loop instead of in a thread.
+
+        Returns the asyncio task that puts the parsed items into ``channel``.
         """
         from backends.engine.streams import Overflow
 

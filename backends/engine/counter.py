@@ -25,8 +25,9 @@ class Counter:
         self._parts = 0
 
     def request(self, method: str, path: str) -> None:
-        """Counts one API request under its endpoint. Methods other than GET are counted separately, as ``METHOD
-        endpoint``.
+        """Counts one API request under its endpoint, such as ``/services``.
+
+        For methods other than GET, the endpoint is prefixed with the method, as in ``POST /services/create``.
         """
         name = path_template(path) if method == "GET" else f"{method} {path_template(path)}"
         with self._lock:
@@ -39,16 +40,18 @@ class Counter:
             self._bytes += size
 
     def arrived(self, since: float, size: int) -> None:
-        """Records the arrival of ``size`` bytes after a wait that began at monotonic time ``since``.
+        """Records that ``size`` bytes arrived, and counts the wait for them as transfer time.
 
-        If waits for several responses overlap, the overlapping time is counted once.
+        The wait began at the monotonic time ``since``. Time spent waiting for several responses at once is counted only
+        once.
         """
         self._parts += 1
         self._add_transfer_time(since, size / _MIN_RATE)
 
     def slow(self, since: float) -> None:
-        """Counts the time from ``since`` until now as transfer time, because the connection was too slow to deliver any
-        response.
+        """Counts all the time from ``since`` until now as time spent receiving responses.
+
+        Used when the connection was so slow that a request timed out while data was still arriving.
         """
         self._add_transfer_time(since, float("inf"))
 

@@ -1,7 +1,7 @@
 """Runs commands in a container: input and output, window size and exit code.
 
-``POST /exec/ID/start`` is sent on a dedicated connection with ``Upgrade: tcp``, which preserves output that arrives in
-the same segment as the response headers. The SDK sometimes loses those first bytes in a lower-level buffer.
+The Docker SDK sometimes loses output that arrives together with the response headers. So ``POST /exec/ID/start`` is
+sent without the SDK, on a dedicated connection with ``Upgrade: tcp``.
 """
 
 from __future__ import annotations
@@ -153,8 +153,10 @@ class HijackedExec:
         self._listeners.append(listener)
 
     async def read_shell_name(self) -> bool:
-        """Reads the first output line, in which ``_EXEC_SHELL_SCRIPT`` names the shell it started, and stores the name
-        in ``command``. Returns false if the line is not a known shell.
+        """Reads which shell was started, and stores its name in ``self.command``.
+
+        ``_EXEC_SHELL_SCRIPT`` prints the shell's path as the first output line. Returns ``False`` if that line is not a
+        known shell.
         """
         try:
             async with asyncio.timeout(_PROBE_LIMIT):
@@ -171,8 +173,10 @@ class HijackedExec:
         return (await self.read_stream())[1]
 
     async def read_stream(self) -> tuple[str, bytes]:
-        """Returns the next bytes with their stream, ``stdout`` or ``stderr`` (always ``stdout`` with a terminal);
-        ``("stdout", b"")`` at the end."""
+        """Returns the next chunk of output as (stream, data), where the stream is ``stdout`` or ``stderr``.
+
+        With a TTY, the stream is always ``stdout``. At EOF, returns ``("stdout", b"")``.
+        """
         while not self._pieces:
             try:
                 data = await self._reader.read(CHUNK)
@@ -302,7 +306,10 @@ class AttachedContainer(HijackedExec):
         self.on_close(self._remove)
 
     async def wait(self) -> int:
-        """Waits until the container exits. It is then removed, so its exit code is unavailable."""
+        """Waits until the container exits, and always returns 0.
+
+        The real exit code is unavailable, because the container is removed when it exits.
+        """
         await self._ended.wait()
         return 0
 
@@ -342,9 +349,10 @@ async def start(engine: Caller, container_id: str, request: ExecRequest) -> Hija
 
 
 async def _start_shell_directly(engine: Caller, container_id: str, request: ExecRequest) -> HijackedExec | None:
-    """Finds and starts a shell with a single exec, saving the round trip of a separate search.
+    """Starts the best shell in a container with a single exec, in which ``sh`` finds the shell and runs it.
 
-    Returns ``None`` if ``sh`` cannot start the shell or would alter the environment variables.
+    This saves a separate exec for the search. Returns ``None`` if it fails, or if ``sh`` might alter the environment.
+    For example, dash drops variables with names like ``node.role``.
     """
     try:
         container = await engine.call("GET", f"/containers/{segment(container_id)}/json")

@@ -9,8 +9,9 @@ from msgspec import Struct
 
 
 class Timeouts(Struct, frozen=True):
-    """Timeouts for Engine API requests, in seconds. ``write`` is long because, without quorum, a change hangs for 10 to
-    20 s before the engine reports the error.
+    """Timeouts for Engine API requests, in seconds.
+
+    ``write`` is long on purpose. Without quorum, the engine takes 10 to 20 s to report that a change failed.
     """
 
     read: float = 10.0

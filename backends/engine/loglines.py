@@ -99,7 +99,10 @@ class LogParser:
             self._continued = self._flush(False, lines)
 
     def _flush(self, whole: bool, lines: list[LogLine]) -> _PartialLine | None:
-        """Parses the buffered bytes, which contain no newline, as one message."""
+        """Parses the buffered bytes, which contain no newline, as one log message and adds it to ``lines``.
+
+        ``whole`` says that the message is complete. If the line turns out to be unfinished, it is returned instead.
+        """
         if not self._raw:
             self._continued = None
             return None
@@ -152,7 +155,10 @@ class LogParser:
         return self._epoch + nanos / 1e9, nanos, message[match.end() :]
 
     def _origin(self, message: bytes) -> tuple[str, str, bytes]:
-        """Splits a log message, after its timestamp, into (task or container ID, node ID, text)."""
+        """Splits a log message into (task or container ID, node ID, text).
+
+        The timestamp must already have been removed from ``message``.
+        """
         if not self._details:
             return self._source, "", message
         attributes, space, text = message.partition(b" ")
@@ -179,10 +185,10 @@ class _PartialLine:
         """
 
     def add(self, data: bytes, whole: bool) -> list[LogLine]:
-        """Appends data and returns the lines that are complete or have reached the limit. ``whole`` marks the final
-        part.
+        """Appends part of a log message, and returns the lines that are now complete or exceed ``LINE_LIMIT``.
 
-        There can be several lines if the log driver keeps newlines inside a message.
+        ``whole`` is true for the message's last part. One message can contain several lines, because some log drivers
+        keep newlines.
         """
         texts: list[str] = []
         parts = data.split(b"\n") if b"\n" in data else [data]  # much faster than splitting
@@ -199,9 +205,10 @@ class _PartialLine:
         return [LogLine(self.time, self.stream, text, self.source, self.node, nanos) for nanos, text in numbered]
 
     def _overflow(self) -> Iterator[str]:
-        """Yields and removes buffered text until at most ``LINE_LIMIT`` bytes remain.
+        """Removes and yields text from the front of the buffer until at most ``LINE_LIMIT`` bytes remain.
 
-        The text is split at a carriage return if possible, so that a progress bar keeps its last state.
+        Splits at a carriage return if possible. Progress bars redraw themselves with that character, so their latest
+        state stays in one piece.
         """
         while len(self._text) - self._text.endswith(b"\r") > LINE_LIMIT:
             end = self._text.rfind(b"\r", 1, LINE_LIMIT + 1)

@@ -79,7 +79,8 @@ def logs(key: Key) -> str:
 def log_query(key: Key, options: LogOptions) -> dict[str, str]:
     """Returns the query parameters for a ``/logs`` request.
 
-    Timestamps are always requested. So are details for service and task logs, where they identify the task and node.
+    ``timestamps`` is always set. For service and task logs, ``details`` is also set, because it identifies each line's
+    task and node.
     """
     query = {
         "stdout": "1",
@@ -98,8 +99,9 @@ def log_query(key: Key, options: LogOptions) -> dict[str, str]:
 
 
 def local_name(key: Key) -> str:
-    """Returns an object's ID or name as its engine knows it. Volume and image keys have a ``NODE/`` prefix, which is
-    removed.
+    """Returns the ID or name under which an object's own engine knows it.
+
+    For volumes and images, this removes the ``NODE/`` prefix from the key.
     """
     return key.id.partition("/")[2] if key.kind in _PER_NODE and "/" in key.id else key.id
 

@@ -71,7 +71,7 @@ class CallPool:
         raise TimedOut(f"The engine did not respond to {what} within {limit:.3g} s.")
 
     def close(self) -> None:
-        """Rejects new calls. Running calls finish or are abandoned by their callers."""
+        """Rejects new calls. Calls that are already running are not interrupted."""
         self._closed = True
 
     def _work(self) -> None:

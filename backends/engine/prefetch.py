@@ -39,7 +39,10 @@ class _Pending:
 
 
 class Prefetch:
-    """Responses to the API requests that are sent in the background at startup, by path. Each can be consumed once."""
+    """Holds the responses to API requests that were sent in the background at startup.
+
+    Responses are looked up by request path, and each can be taken only once.
+    """
 
     def __init__(self, socket_path: str, responses: dict[str, _Pending]) -> None:
         self.socket_path = socket_path
@@ -64,8 +67,9 @@ class Prefetch:
         return all(response.done.wait(end - time.monotonic()) for response in self._responses.values())
 
     def peek(self, path: str) -> bytes:
-        """Returns the prefetched response body for ``path`` without consuming it; empty if there is no successful
-        response.
+        """Returns the prefetched response body for ``path``, and keeps it available for later use.
+
+        Returns ``b""`` if there is no successful response.
         """
         return self._responses[path].body or b""
 
@@ -74,9 +78,9 @@ class Prefetch:
         return path in self._responses
 
     def take_small(self, path: str) -> bytes | None:
-        """Returns a response body if it has arrived and is small enough to decode inline, else ``None``.
+        """Returns the prefetched response body for ``path``, or ``None`` if it has not arrived. Never blocks.
 
-        Never blocks.
+        Also returns ``None`` if the body is so large that decoding it would stall the event loop.
         """
         response = self._responses.get(path)
         if response is None or not response.done.is_set() or response.body is None:
@@ -157,8 +161,9 @@ def get(socket_path: str, defaults: RequestDefaults, path: str, timeout: float) 
 
 
 def _set_timeout(connection: socket.socket, left: float) -> None:
-    """Sets a socket's timeout with ``SO_RCVTIMEO`` and ``SO_SNDTIMEO``. With ``socket.settimeout``, ``MSG_WAITALL``
-    would not wait for all bytes.
+    """Sets a socket's timeout to ``left`` seconds, using ``SO_RCVTIMEO`` and ``SO_SNDTIMEO``.
+
+    ``socket.settimeout`` is avoided, because it stops ``MSG_WAITALL`` from waiting for all bytes.
     """
     if left <= 0:
         raise TimeoutError("the response timed out")

@@ -207,10 +207,10 @@ _MIN_RESOLUTION = 0.001
 
 
 def measure_offset(engine_time: float, sent: float, received: float, resolution: float = 0.0) -> ClockOffset:
-    """Computes the engine's clock offset from one round trip.
+    """Estimates how far the engine's clock is ahead of the local clock, from one request.
 
-    ``sent`` and ``received`` are by the local clock; ``engine_time`` is rounded down to ``resolution``. All are in
-    seconds.
+    ``sent`` and ``received`` are the local times of the request and the response. ``engine_time`` is the time in the
+    response, and ``resolution`` is its precision, such as 1 for an HTTP ``Date`` header. All are in seconds.
     """
     trip = max(0.0, received - sent)
     return ClockOffset(
@@ -221,9 +221,10 @@ def measure_offset(engine_time: float, sent: float, received: float, resolution:
 
 
 def clock_offset(engine_time: float | None, date: str, sent: float, received: float) -> ClockOffset | None:
-    """Computes the clock offset from ``engine_time``, or else from the ``Date`` header (whole seconds).
+    """Returns how far the engine's clock is from the local clock, measured with one request.
 
-    Returns ``None`` if neither is available.
+    Uses ``engine_time`` if given, otherwise the HTTP ``Date`` header, which has only whole seconds. Returns ``None`` if
+    neither is available.
     """
     if engine_time is not None:
         return measure_offset(engine_time, sent, received)

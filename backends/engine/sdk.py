@@ -42,8 +42,9 @@ _MAX_IDLE_CONNECTIONS = 8
 
 @functools.cache
 def _pool_class() -> Callable[[str, Counter], HTTPConnectionPool]:
-    """Returns a subclass of the Docker SDK's connection pool that uses ``TransferAwareSocket``, so that a slow
-    connection does not time out while data is still arriving.
+    """Returns a Docker SDK connection pool class that does not time out while data is still arriving.
+
+    Its connections use ``TransferAwareSocket``.
     """
     from docker.transport.unixconn import UnixHTTPConnection, UnixHTTPConnectionPool
 
@@ -189,9 +190,10 @@ class TransferAwareSocket(socket.socket):
 
 
 def _read_all(response: BaseHTTPResponse, deadline: Deadline, what: str) -> bytes:
-    """Reads a whole response body. Raises ``TimedOut`` at ``deadline``, which excludes time spent receiving data.
+    """Reads a whole response body. Raises ``TimedOut`` if ``deadline`` passes.
 
-    The socket's own timeout is not enough, because it restarts with every byte.
+    Time spent receiving data does not count towards the deadline. The socket's own timeout is not enough, because it
+    restarts with every byte.
     """
     parts: list[bytes] = []
     connection, compressed = _socket_of(response), is_compressed(response.headers)

@@ -39,10 +39,10 @@ def _log_bytes(items: Iterable[object]) -> int:
 
 
 class Channel(Generic[_T]):
-    """Bounded queue from a producer thread to the event loop that created it.
+    """Bounded queue that passes items from a thread to the event loop that created the queue.
 
-    When ``capacity`` is exceeded, a ``dropping`` channel discards the oldest items and counts them; otherwise ``put``
-    raises ``Overflow``. Log lines are also limited to ``CHANNEL_BYTES``.
+    It holds ``capacity`` items, and at most ``CHANNEL_BYTES`` of log lines. If it is full and ``dropping`` is set, the
+    oldest items are discarded and counted. Without ``dropping``, ``put`` raises ``Overflow``.
     """
 
     def __init__(self, capacity: int, *, dropping: bool) -> None:
@@ -165,7 +165,10 @@ class SampleParser:
         self._lines = LineSplitter()
 
     def feed(self, data: bytes, ends: Sequence[int] = ()) -> list[Json]:
-        """Parses ``data`` and returns one sample for each complete line. Raises ``BadResponse``."""
+        """Parses the next bytes of a stats stream; returns one JSON object per complete line.
+
+        Raises ``BadResponse`` for invalid JSON.
+        """
         whole = self._lines.feed(data)
         try:
             return [msgspec.json.decode(line) for line in whole.split(b"\n") if line.strip()]
@@ -173,7 +176,7 @@ class SampleParser:
             raise BadResponse("The engine sent a line that is not JSON.", original=str(error)) from error
 
     def finish(self) -> list[Json]:
-        """Discards an incomplete last line."""
+        """Returns no items at the end of the stream: an incomplete last line is discarded."""
         return []
 
 
@@ -201,9 +204,10 @@ STATS_CAPACITY = 60
 
 
 class ReadThrottle:
-    """Paces the reads of an event stream.
+    """Limits how often the engine's event stream is read, so that events are handled in batches.
 
-    It never pauses while the socket buffer may be full, because the engine drops events for a reader that falls behind.
+    If the socket buffer may be full, the next read follows almost at once. The engine drops events for a reader that
+    falls behind.
     """
 
     def __init__(self) -> None:
@@ -212,7 +216,7 @@ class ReadThrottle:
         self._next_read, self._size = 0.0, 0
 
     def record_read(self, size: int, now: float) -> None:
-        """Records that ``size`` bytes were available and have been read."""
+        """Records a read of ``size`` bytes, and sets the earliest time of the next read (``until``)."""
         self._size += size
         if size >= _FULL_BUFFER_BYTES:
             self.until = now + _REFILL_DELAY
@@ -242,8 +246,9 @@ class StreamOpener(Protocol):
 
 
 class Reader(Generic[_T]):
-    """Reads a streaming API response on a thread and puts the parsed items into a ``Channel``. With ``endless``, even a
-    clean EOF counts as a lost connection.
+    """Reads a streaming API response on a thread, and puts the parsed items into a ``Channel``.
+
+    Set ``endless`` for a stream that should never end, such as ``/events``. Any EOF then counts as a lost connection.
     """
 
     def __init__(
@@ -425,10 +430,10 @@ class Reader(Generic[_T]):
 
 
 class Batches(Generic[_T, _B]):
-    """Async iterator that yields a channel's items in batches.
+    """Async iterator that yields the items of a ``Channel`` (a queue filled by a reader thread) in batches.
 
-    ``shape`` builds a batch from the items and the number of dropped items. The first item is delivered immediately;
-    items that arrive within the next ``BATCH_INTERVAL`` seconds are delivered together.
+    The first item is yielded at once. Items that arrive in the next ``BATCH_INTERVAL`` seconds are yielded together.
+    ``shape(items, number_dropped)`` builds each batch.
     """
 
     def __init__(self, channel: Channel[_T], shape: Callable[[list[_T], int], _B]) -> None:

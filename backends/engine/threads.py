@@ -106,7 +106,7 @@ class StreamPoller:
                         key.data.on_unregistered()
 
     def _register_new(self, selector: selectors.BaseSelector) -> bool:
-        """Registers new streams; returns whether any stream is left."""
+        """Adds newly queued streams to ``selector``. Returns ``False`` if there are no streams left to poll."""
         while True:
             with self._lock:
                 new, self._new = self._new, []

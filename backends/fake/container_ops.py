@@ -92,7 +92,10 @@ def _attaches(task: Obj, container_id: str) -> bool:
 
 
 def pause(world: World, host: FakeHost, container: Obj, *, on: bool) -> None:
-    """Pauses or unpauses a container. Raises ``HttpError`` 409 in the wrong state."""
+    """Pauses a container, or unpauses it if ``on`` is false.
+
+    Raises ``HttpError`` if the container is in the wrong state: 409 when pausing, 500 when unpausing.
+    """
     state = container["State"]
     if on and (not state["Running"] or state["Paused"]):
         raise HttpError(409, f"Container {container['Id']} is {'already paused' if state['Paused'] else 'not running'}")

@@ -16,7 +16,7 @@ _PREFIX_LENGTH = 16
 
 
 class DemoRoutes:
-    """``backends.routes.RouteSource`` for the demo, which makes up an IP routing table for each node."""
+    """Makes up an IP routing table for each node in the demo. Implements ``backends.routes.RouteSource``."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster

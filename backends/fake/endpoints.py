@@ -13,7 +13,7 @@ from backends.fake.world import FakeHost, World
 
 
 class FakeEndpoint(NamedTuple):
-    """Owner of an address: a container, or a node's load balancer on that network."""
+    """The owner of an IP address on a simulated network: a container, or a node's load balancer."""
 
     address: str
     host: FakeHost

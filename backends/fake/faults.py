@@ -37,13 +37,16 @@ class Faults:
         self._by_path[path] = InjectedFault(kind, times, message)
 
     def clear(self) -> None:
-        """Removes all faults; hanging requests are dropped."""
+        """Removes all injected faults. Requests that a fault caused to hang are ended without a response."""
         self._by_path.clear()
         self._released.set()
         self._released = asyncio.Event()
 
     def take(self, path: str) -> InjectedFault | None:
-        """Returns the fault to inject into a request for ``path``, if any, and decrements its ``times``."""
+        """Returns the fault to inject into a request for ``path``, if any.
+
+        A fault that is limited to a number of requests uses up one of them.
+        """
         prefix = max((p for p in self._by_path if path.startswith(p)), key=len, default=None)
         if prefix is None:
             return None

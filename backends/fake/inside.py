@@ -48,9 +48,9 @@ _STATES = {1: "open", _CONNECTING: "connecting", _CLOSED: "closed"}
 
 @dataclass(eq=False)
 class Sniffer:
-    """State of a packet count on a simulated node.
+    """A simulated packet capture on one node, which counts the packets that it sees.
 
-    ``marks`` is the number of dnet-tui's own test packets to expect. If it is 0, all overlay packets are counted
+    ``marks`` is the number of test packets from dnet-tui to wait for. If it is 0, ordinary overlay traffic is counted
     instead.
     """
 
@@ -79,7 +79,10 @@ class FakeInside:
         return await self._responses.get()
 
     async def write(self, data: bytes) -> None:
-        """Starts handling each JSON request line in ``data``. Ignores other lines, such as the probe's source code."""
+        """Starts handling each JSON request line in ``data``.
+
+        Other lines are ignored. They include the source code of the probe, the script that this class simulates.
+        """
         for line in data.split(b"\n"):
             if line.startswith(b"{"):
                 task = asyncio.create_task(self._respond(json.loads(line)))
@@ -126,7 +129,7 @@ class FakeInside:
         return {"packets": [[*key, count] for key, count in sniffer.captured.items()]}
 
     async def _capture(self, request: Obj) -> Obj:
-        """Streams captured packets until the client stops renewing the capture with ``hold`` requests."""
+        """Streams simulated packets until the capture expires. Each ``hold`` request from the client extends it."""
         last = time.time()
         while time.monotonic() < self._held[request["name"]]:
             last = await self._send_packets(request, last)
@@ -158,9 +161,10 @@ class FakeInside:
 
 
 def handle_request(world: World, node_id: str, request: Obj) -> Obj:
-    """Simulates the probe's response to a request (see ``backends/inside/on_node/main.py``).
+    """Simulates one response of the probe, the script that inspects a node's networking.
 
-    The response's ``takes`` field is the simulated duration in seconds.
+    The real probe is ``backends/inside/on_node/main.py``. The response's ``takes`` field is the simulated duration in
+    seconds.
     """
     host = _host(world, node_id)
     try:
@@ -180,7 +184,10 @@ def _host(world: World, node_id: str) -> FakeHost:
 
 @dataclass(frozen=True)
 class _Namespace:
-    """The network namespace in which a request runs: a node's, a container's, or one that Docker manages."""
+    """The simulated network namespace in which a diagnostic, such as a ping, runs.
+
+    It belongs to a node, to a container, or to Docker itself, like ``ingress_sbox``.
+    """
 
     world: World
     host: FakeHost
@@ -191,9 +198,10 @@ class _Namespace:
 
     @classmethod
     def find(cls, world: World, host: FakeHost, at: str) -> _Namespace:
-        """Returns the namespace named by ``at``: a container ID, a Docker namespace name, or empty for the node.
+        """Returns the simulated network namespace named by ``at``.
 
-        Raises ``OSError`` with the real probe's message if the namespace does not exist.
+        ``at`` is a container ID, a Docker namespace such as ``ingress_sbox``, or empty for the node's own. If there is
+        no such namespace, raises the same ``OSError`` as the real script in ``backends.inside.on_node``.
         """
         if not at:
             return cls(world, host, None, None, interfaces_of(world, host, None))
@@ -240,7 +248,10 @@ def _ip_of(nic: Nic) -> str:
 
 
 def _send(world: World, source: FakeHost, target: FakeHost, network: Obj, inner: str, size: int) -> bool:
-    """Simulates sending an overlay packet and records it in the nodes' sniffers. Returns whether it arrives."""
+    """Simulates sending a packet over an overlay network. Returns whether it arrives.
+
+    Packet sniffers running on the two nodes record the packet.
+    """
     stages = overlay_stages(world, source, target, network, size)
     if source is not target and network["Driver"] == "overlay":
         _notify_sniffers(world, source, target, "encrypted" if "encrypted" in network["Options"] else inner, stages)
@@ -259,7 +270,10 @@ def _notify_sniffers(
 
 
 def _mark(namespace: _Namespace, request: Obj) -> Obj:
-    """Handles a ``mark`` request: sends test packets to other nodes, whose sniffers record each packet's text."""
+    """Simulates the ``mark`` request, which sends test packets to other nodes.
+
+    Each packet carries a text that identifies it. Packet sniffers on the receiving node record that text.
+    """
     for address, port, text in request["to"]:
         target = next((one for one in namespace.world.hosts.values() if one.address == address), namespace.host)
         stages = delivery_stages(namespace.world, namespace.host, target, f"{port} udp" if port else "ESP")
@@ -495,7 +509,10 @@ def _resolve(namespace: _Namespace, request: Obj) -> Obj:
 
 
 def _dials(namespace: _Namespace, request: Obj) -> Obj:
-    """Simulates a container's outgoing connection attempts, extrapolated from the last minute's connections."""
+    """Returns simulated counts of a container's outgoing connection attempts, by address and port.
+
+    The counts for the last minute are scaled to ``request["limit"]`` seconds.
+    """
     container, listens = (
         namespace.container,
         {one["port"] for one in listeners(namespace.world, namespace.host, namespace.container)},

@@ -22,7 +22,10 @@ Rule = tuple[str, str, str, int]
 
 
 class FakeNet:
-    """Simulated network between the machines, with its listeners and blocked traffic."""
+    """Simulated network for the port tests that run before a machine joins the swarm.
+
+    It tracks who is listening on each machine and which traffic is blocked.
+    """
 
     def __init__(self) -> None:
         self.blocked: set[Rule] = set()
@@ -88,7 +91,7 @@ class FakeAgent:
         return await self._out.get()
 
     async def write_eof(self) -> None:
-        """Does nothing; no more requests follow."""
+        """Does nothing: the simulated agent needs no notice that its input has ended."""
 
     async def resize(self, columns: int, rows: int) -> None:
         """Does nothing; the session has no terminal."""
@@ -184,8 +187,8 @@ class _CandidateTransport:
 class FakeHostConnector:
     """Provides simulated hosts to add to the swarm, in place of SSH connections.
 
-    A host named ``slow`` times out when joining. A host whose address ends in ``.28`` has the same name as another node
-    and drops incoming UDP. The name ``nowhere`` does not resolve.
+    Some hosts simulate problems. The host ``slow`` times out when joining, and the name ``nowhere`` does not resolve. A
+    host whose address ends in ``.28`` has the same name as another node and drops incoming UDP.
     """
 
     def __init__(

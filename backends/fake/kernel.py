@@ -116,7 +116,7 @@ def route_to(nics: list[Nic], address: str) -> tuple[Nic | None, str]:
 
 
 def endpoint_at(world: World, host: FakeHost, container: Obj | None, nic: Nic, address: str) -> FakeEndpoint | None:
-    """Returns the endpoint that receives packets sent to an address through an interface."""
+    """Returns the simulated container or host that receives packets sent to ``address`` through ``nic``."""
     index = endpoint_index(world)
     if nic is LOOPBACK:
         return FakeEndpoint(address, host, container)

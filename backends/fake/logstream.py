@@ -113,7 +113,7 @@ class _LogFlood:
         self._at = None
 
     def due(self, rate: float) -> int:
-        """Returns the number of lines due since the last call, at ``rate`` lines per second."""
+        """Returns how many log lines to emit now, to keep up a pace of ``rate`` lines per second."""
         clock = time.monotonic()
         count = 0 if self._at is None else int(rate * (clock - self._at))
         self._at = clock if self._at is None else self._at + count / rate

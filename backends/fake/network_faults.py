@@ -1,8 +1,10 @@
 """Network faults of the simulated swarm.
 
-Each fault is a small function that modifies a node's responses to the network probe's requests. Tests add their own to
-``World.network_faults``, for example ``lambda do, host, response: response.update(forwards=False) if (do, host) ==
-("node", "worker-1") else None``.
+dnet-tui diagnoses networks by sending requests to a script on each node (the probe). A fault is a small function that
+alters the simulated responses. It receives the request's name, the host name and the response.
+
+Tests add their own to ``World.network_faults``. This one turns off IP forwarding on one node: ``lambda do, host,
+response: response.update(forwards=False) if (do, host) == ("node", "worker-1") else None``.
 """
 
 from __future__ import annotations
@@ -15,9 +17,9 @@ DELIVERED = ("arrived", "passed")
 
 
 def apply_faults(world: World, do: str, host: FakeHost, response: Obj) -> Obj:
-    """Applies the simulated network faults to ``response`` in place, and returns it.
+    """Modifies a simulated network test result so that it shows the injected network faults, and returns it.
 
-    ``response`` is the reply of the network probe on ``host`` to a request of type ``do``.
+    ``response`` is the result of the test ``do``, such as ``ping``, on ``host``. It is modified in place.
     """
     for change in world.network_faults:
         change(do, host.name, response)
@@ -40,15 +42,20 @@ def arrives(world: World, source: FakeHost, target: FakeHost, port: str, size: i
 
 
 def overlay_stages(world: World, source: FakeHost, target: FakeHost, network: Obj, size: int = 84) -> tuple[str, ...]:
-    """Returns the ``delivery_stages`` of a container's packet on ``network``, sent as VXLAN or, if encrypted, ESP."""
+    """Returns how far a container's packet on ``network`` gets between two hosts (see ``delivery_stages``).
+
+    An overlay network sends the packet as VXLAN, or as ESP if it is encrypted. On other networks, the packet always
+    arrives.
+    """
     port = "ESP" if "encrypted" in network["Options"] else "4789 udp"
     return DELIVERED if network["Driver"] != "overlay" else delivery_stages(world, source, target, port, size)
 
 
 def lost(source: str, target: str, port: str = "", above: int = 0) -> NetworkFault:
-    """Returns a fault that drops packets from the node ``source`` to the node ``target``.
+    """Returns a simulated fault that drops packets from the node ``source`` to the node ``target``.
 
-    ``port`` limits it to one port, and ``above`` to packets larger than that size.
+    If ``port`` is given, only packets to that port are dropped. If ``above`` is given, only packets larger than that
+    many bytes are dropped.
     """
 
     def change(do: str, host: str, response: Obj) -> None:

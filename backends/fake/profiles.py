@@ -1,4 +1,4 @@
-"""Contents of the simulated images: shells, processes, default user, kind of log, files."""
+"""Defines what each simulated image contains: its shells, processes, default user, log style and files."""
 
 from __future__ import annotations
 
@@ -105,7 +105,10 @@ _PROFILES: dict[str, Profile] = {
 
 
 def profile_of(image: str) -> Profile:
-    """Returns the profile of an image reference; unknown images get a plain Debian profile."""
+    """Returns how containers of an image are simulated: their shells, user, command and log format.
+
+    An unknown image behaves like plain Debian.
+    """
     name = image.partition("@")[0]
     repository = name.rpartition(":")[0] if ":" in name.rpartition("/")[2] else name
     if repository in _PROFILES:

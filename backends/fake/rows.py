@@ -178,7 +178,10 @@ def rows(
     *,
     cache: bool = True,
 ) -> HttpResponse:
-    """Returns a JSON array of ``objects``. With ``cache``, rendered rows are cached under ``kind``."""
+    """Returns an HTTP response with ``objects`` as a JSON array.
+
+    With ``cache``, each object's JSON is cached under ``(kind, key(obj))``.
+    """
     parts = []
     for obj in objects:
         cache_key = (kind, key(obj))

@@ -49,11 +49,13 @@ _VERSIONED = re.compile(r"^/v(\d+)\.(\d+)(/.*)$")
 
 
 class FakeServer:
-    """Simulated engine: ``async with FakeServer("demo") as server: connect(server.socket_path)``.
+    """A simulated Docker engine that listens on a Unix socket.
 
-    ``scenario`` is a name from ``backends.fake.scenario``, or an existing ``Scene`` so that several servers can share
-    one swarm. ``node`` is the host name of the node to serve; the scenario provides a default. To serve a host outside
-    the swarm instead, pass it as ``engine``. ``api`` overrides the highest API version.
+    Use it as ``async with FakeServer("demo") as server: connect(server.socket_path)``.
+
+    ``scenario`` is a name from ``backends.fake.scenario``. To let several servers share one swarm, pass the same
+    ``Scene`` instead. ``node`` is the host name of the node to simulate; each scenario has a default. To simulate a
+    host outside the swarm, pass that host as ``engine``. ``api`` overrides the highest API version.
     """
 
     def __init__(
@@ -107,7 +109,10 @@ class FakeServer:
         await self.stop()
 
     async def start(self) -> None:
-        """Starts listening and, unless another server already runs them, starts the scenario's background tasks."""
+        """Starts listening, and starts the background tasks of the simulated scenario.
+
+        If several servers share a scenario, only the first one starts those tasks.
+        """
         if not self._path:
             self._folder = tempfile.mkdtemp(prefix="dnet-fake-")
             self._path = os.path.join(self._folder, "engine.sock")
@@ -136,7 +141,10 @@ class FakeServer:
             os.unlink(self._path)
 
     async def restart(self, downtime: float = 0.0) -> None:
-        """Drops all connections and listens again after ``downtime`` seconds, keeping the replay buffer."""
+        """Drops all connections and listens again after ``downtime`` seconds.
+
+        Past events are kept, so clients can still request them after reconnecting.
+        """
         await self.hang_up()
         await asyncio.sleep(downtime)
         await self.listen()

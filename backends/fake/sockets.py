@@ -134,7 +134,7 @@ def _cached_connections(world: World, changes: int, now: int) -> dict[str, list[
 
 
 def listens(world: World, container: Obj) -> tuple[int, ...]:
-    """Returns the TCP ports that a container listens on; negative ones are bound to loopback only."""
+    """Returns the TCP ports that a container listens on. A loopback-only port is negated, such as ``-8080``."""
     image = container["Config"]["Image"].partition("@")[0].partition(":")[0]
     if image in _LISTENS:
         return _LISTENS[image]
@@ -150,7 +150,10 @@ def bridge_address(container_id: str) -> str:
 
 
 def _connections(world: World, flow: _SimulatedFlow, first: int, now: int) -> Iterator[FakeConnection]:
-    """Yields both ends of a flow's connections. Source ports start at ``first``."""
+    """Yields the simulated TCP connections of ``flow``, once for the client's end and once for the server's.
+
+    Source ports start at ``first``.
+    """
     network = next((key for key, one in world.networks.items() if one["Name"] == flow.network), "")
     callers, callees = _task_endpoints(world, flow.caller, network), _task_endpoints(world, flow.callee, network)
     if flow.resolves_once:
@@ -219,7 +222,7 @@ def _reachable(world: World, network: str, caller: str, target: _TaskEndpoint) -
 
 
 def _replaced(world: World, name: str, network: str) -> list[_TaskEndpoint]:
-    """Returns the former addresses of a service's tasks that a rolling update in progress has replaced."""
+    """Returns the old IP addresses of the tasks that the service's ongoing rolling update has replaced."""
     service = next((one for one in world.services.values() if one["Spec"]["Name"] == name), {})
     update, taken = service.get("UpdateStatus") or {}, world.taken(network) if service else set()
     by_slot = {}

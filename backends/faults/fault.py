@@ -9,9 +9,10 @@ from backends.redaction import redacted_text
 
 
 class FaultCause(StrEnum):
-    """Causes of network faults, as named in machine-readable output.
+    """Causes of network faults. The values appear in machine-readable output.
 
-    They are grouped by network layer. The doctor lists later members first.
+    The members are grouped by network layer. Their order matters: ``dnet-tui doctor`` sorts faults in reverse of this
+    order.
     """
 
     # names

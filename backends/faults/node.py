@@ -123,7 +123,8 @@ def rules(texts: Iterable[str]) -> Iterator[tuple[str, int, str, str]]:
 def delete_rule(table: str, chain: str, rule: str) -> str:
     """Returns the ``iptables -D`` command that deletes a firewall rule.
 
-    The rule is requoted: with the quoting of ``iptables-save``, a shell would run a ``$(…)`` in a comment.
+    ``rule`` comes from ``iptables-save`` and is quoted again for the shell. Its original double quotes would let a
+    shell execute a ``$(…)`` in the rule's comment.
     """
     args = (
         re.sub(r"\\(.)", r"\1", quoted) or plain for quoted, plain in re.findall(r'"((?:[^"\\]|\\.)*+)"|(\S+)', rule)
@@ -132,9 +133,10 @@ def delete_rule(table: str, chain: str, rule: str) -> str:
 
 
 def unblock_commands(texts: Iterable[str], port: str, source: str = "") -> list[str]:
-    """Returns commands that delete the iptables rules in ``texts`` that block ``port``, e.g. ``7946 tcp`` or ``ESP``.
+    """Returns the commands that delete the iptables rules that block ``port``.
 
-    A rule is included only if it has matched packets and applies to the address ``source`` or to all senders.
+    ``texts`` are a node's firewall rules. ``port`` is a value such as ``7946 tcp`` or ``ESP``. Rules that have never
+    matched a packet are skipped. If the sender's address ``source`` is given, so are rules for other senders.
     """
     number, _, protocol = port.partition(" ")
     commands = []
@@ -152,11 +154,12 @@ def unblock_commands(texts: Iterable[str], port: str, source: str = "") -> list[
 
 
 def allow_command(texts: Iterable[str], source: str, *ports: str, arrived: bool = False) -> str:
-    """Returns a shell command line that lets packets from ``source`` to ``ports`` through a node's firewall.
+    """Returns a shell command that opens a node's firewall for packets from ``source`` to ``ports``.
 
-    ``texts`` are the node's iptables rules. The command is the first of these that applies. If rules block the packets,
-    it deletes those rules. If the packets ``arrived`` at the node or its INPUT policy is DROP, it adds ACCEPT rules. In
-    all other cases it is empty, because the packets are lost elsewhere.
+    ``texts`` are the node's iptables rules. If some of them block the packets, the command deletes those rules.
+
+    Otherwise it adds ACCEPT rules, but only if the INPUT policy is DROP or ``arrived`` is true (the packets were seen
+    on the node). Failing that, the result is empty, because the packets are lost elsewhere.
     """
     texts = tuple(texts)
     deletions = dict.fromkeys(line for port in ports for line in unblock_commands(texts, port, source))
@@ -235,7 +238,10 @@ def _within(address: str, subnet: str) -> bool:
 
 
 def _taken_ports(view: NetworkState, node_id: str, node: responses.NodeNetState) -> Iterator[NetworkFault]:
-    """Finds non-Docker processes and VXLAN interfaces on a node that use the overlay port or a published port."""
+    """Finds ports that the swarm needs on a node, but that a non-Docker process or VXLAN interface holds.
+
+    The ports checked are the overlay data port (UDP 4789 by default) and the services' published ports.
+    """
     name, swarm = view.name(node_id), view.snapshot.swarm
     data = swarm.data_path_port if swarm is not None else 4789
     published = {(port.port, port.protocol): port.name for port in relations(view.snapshot).ports if port.service_id}

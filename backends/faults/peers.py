@@ -21,7 +21,10 @@ _PARTS = {
 
 
 def faults(view: NetworkState) -> Iterator[NetworkFault]:
-    """Finds nodes that have lost gossip contact, and entries that send packets to the wrong node."""
+    """Finds nodes that have lost gossip contact, and overlay faults that stop traffic between nodes.
+
+    These faults are interfaces that are down, and missing or wrong ARP or VXLAN forwarding entries.
+    """
     reported: set[frozenset[str]] = set()
     for (node_id, network_id), local_network in view.networks.items():
         peers = {peer.address for peer in local_network.peers}

@@ -1,4 +1,4 @@
-"""All faults that can be detected passively, without sending packets."""
+"""Runs all checks for network faults that only inspect the nodes' state and send no packets."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from backends.faults.view import NetworkState
 
 
 def faults(view: NetworkState) -> tuple[NetworkFault, ...]:
-    """Returns all faults, without duplicates."""
+    """Returns all network faults that can be detected without sending packets. Duplicates are removed."""
     return tuple(dict.fromkeys(_all(view)))
 
 

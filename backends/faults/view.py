@@ -64,7 +64,7 @@ class NetworkState:
         return next((address for address in own if address in peer_addresses), advertised)
 
     def seen_at(self, node_id: str) -> str:
-        """Returns the address at which the managers see a node, if it advertises a different one; else empty."""
+        """Returns a node's IP address as the managers see it; empty if it is the advertised address or unknown."""
         node = self.snapshot.nodes.get(node_id)
         address = node.address if node is not None else ""
         return address if address not in ("", "0.0.0.0", self.address(node_id)) else ""
@@ -120,8 +120,10 @@ async def read(
 ) -> NetworkState:
     """Collects the network state of ``nodes`` (node IDs), of ``networks`` on each node, and of ``containers``.
 
-    ``containers`` are (node ID, container ID) pairs. Their environment variables are included if the value contains one
-    of ``env_terms``. Sends no test packets and never raises ``BackendError``.
+    ``containers`` are (node ID, container ID) pairs. A container's environment variable is included only if its value
+    contains one of the strings in ``env_terms``.
+
+    Sends no test packets and never raises ``BackendError``.
     """
     inside, snapshot = cluster.inside, cluster.snapshot
     access = {one.node_id: one for one in await inside.check_access(nodes)}

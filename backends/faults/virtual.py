@@ -13,7 +13,7 @@ from backends.state.wording import listing
 
 
 def faults(view: NetworkState) -> Iterator[NetworkFault]:
-    """Finds load balancers that do not forward, or have missing or stale backends."""
+    """Yields faults in the load balancers behind virtual IPs: no forwarding, or missing or stale backends."""
     for (node_id, network_id), balancer in view.balancers.items():
         network = view.snapshot.networks.get(network_id)
         if network is None or not balancer.balances or not balancer.marked:

@@ -1,8 +1,7 @@
 """Access to the file system of one container.
 
-The engine's archive API needs no program in the image, but it cannot see the runtime's mounts: tmpfs, ``/dev``,
-``/proc`` and ``/sys``. It returns the empty mount point instead, so those paths are read by running programs in the
-container.
+Docker's archive API (``docker cp``) works without any program in the image. However, it shows tmpfs mounts, ``/dev``,
+``/proc`` and ``/sys`` as empty directories. Those paths are read by running programs in the container instead.
 """
 
 from __future__ import annotations
@@ -81,7 +80,10 @@ class ContainerFiles:
 
     @classmethod
     async def open(cls, cluster: Cluster, container: Container, *, writing: bool = False) -> ContainerFiles:
-        """Creates an instance from the container's inspect data, since the container list omits ``--tmpfs`` mounts."""
+        """Returns an object for accessing a container's files.
+
+        Inspects the container to find its mounts, because the container list omits ``--tmpfs`` mounts.
+        """
         engine = await cluster.engine_at(container.node_id)
         try:
             response = await engine.call("GET", f"/containers/{segment(container.id)}/json")
@@ -124,9 +126,10 @@ class ContainerFiles:
         return BackendError(f"{message} {reason}".strip(), hint=f"Use a command in the container: {command}")
 
     async def resolve(self, path: str, *, follow: bool = True) -> str:
-        """Resolves the symlinks in a container path; without ``follow``, the last component is not resolved.
+        """Resolves the symlinks in a container path. Without ``follow``, the last component is left as it is.
 
-        As in ``docker cp``, ``a/../b`` is ``b``. Symlinks on tmpfs, ``/proc`` and ``/sys`` stay unresolved.
+        As in ``docker cp``, ``a/../b`` always means ``b``, even if ``a`` is a symlink. Symlinks on tmpfs mounts and in
+        ``/proc`` and ``/sys`` stay unresolved.
         """
         resolved, names = "/", [name for name in posixpath.normpath(f"/{path}").split("/") if name]
         for count, name in enumerate(names, 1):
@@ -155,7 +158,10 @@ class ContainerFiles:
         return path, entry
 
     async def stat(self, path: str) -> PathStat | None:
-        """Returns the metadata of a resolved path; ``None`` if it does not exist."""
+        """Returns the metadata of a path in the container, or ``None`` if it does not exist.
+
+        ``path`` must already have been passed through ``resolve``.
+        """
         if not self.is_runtime_mount(path):
             return await self.engine.path_stat(self.container.id, path)
         for user in _USERS:

@@ -1,7 +1,7 @@
 """Copies files between this machine and containers.
 
-Paths work as in ``docker cp``. Unlike ``docker cp``, data is staged until the copy is complete, and an existing
-directory or symlink is never replaced.
+Paths work as in ``docker cp``, but copying differs in two ways. Data goes to a temporary location until the copy is
+complete. An existing directory or symlink is never replaced.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ def _means_folder(path: str) -> bool:
 
 
 def absolute(path: str) -> str:
-    """Makes a local path absolute, keeping a trailing ``/`` or ``/.``."""
+    """Makes a local path absolute. Keeps a trailing ``/`` or ``/.``, which changes what ``docker cp`` copies."""
     ending = "/." if _means_contents(path) else "/" if _means_folder(path) else ""
     return os.path.abspath(path).rstrip("/") + ending or "/"
 
@@ -93,9 +93,9 @@ def _overwrite_of(file: Path, mode: int) -> Overwrite:
 async def _download(
     files: ContainerFiles, path: str, destination: Path, progress: CopyProgress, confirm: Confirm, *, merge: bool
 ) -> None:
-    """Downloads a file or directory from a container to ``destination``, through a staging directory.
+    """Downloads a container's file or directory to a temporary directory, then moves it to ``destination``.
 
-    With ``merge``, ``confirm`` is called after the transfer, once it is known which files would be replaced.
+    With ``merge``, ``confirm`` is called before the move if any existing files would be replaced.
     """
     copy = StagedCopy(destination, progress, merge=merge)
     try:
@@ -118,9 +118,10 @@ async def copy_in(
     follow_link: bool = False,
     archive: bool = False,
 ) -> str:
-    """Copies a file or directory into a container, into ``target`` if that is a directory.
+    """Copies the local file or directory ``source`` to the path ``target`` in a container.
 
-    Returns the destination path. Raises ``BackendError``.
+    If ``target`` is an existing directory, the copy is placed inside it. Returns the path of the copy. Raises
+    ``BackendError``.
     """
     try:
         name, items = await asyncio.to_thread(_scan_source, source, follow_link, progress)

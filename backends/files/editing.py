@@ -62,7 +62,7 @@ async def read_for_editing(cluster: Cluster, container: Container, path: str) ->
 
 
 async def read_file(files: ContainerFiles, path: str, max_bytes: int = MAX_EDIT_SIZE) -> FileContent:
-    """Like ``read_content``, but uses an existing ``ContainerFiles``."""
+    """Reads up to ``max_bytes`` of a file in a container. Raises ``BackendError``."""
     path, info = await files.find(path)
     if info is None or info.is_folder:
         raise NotFound(f"There is no file {path} in the container.", status=404)

@@ -69,7 +69,10 @@ async def list_folder(cluster: Cluster, container: Container, path: str) -> Fold
 
 
 async def entries_in(files: ContainerFiles, path: str) -> Folder:
-    """Lists the directory at a resolved path. Raises ``BackendError``."""
+    """Lists a directory in a container. Raises ``BackendError``.
+
+    Symlinks in ``path`` must already be resolved.
+    """
     with contextlib.suppress(BackendError):
         base = f"{path.rstrip('/')}/./"
         command = ("find", base, "-mindepth", "1", "-maxdepth", "1", "-exec", "stat", "-c", _FORMAT, "{}", "+")

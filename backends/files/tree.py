@@ -124,7 +124,7 @@ def scan(source: str, progress: CopyProgress) -> list[Item]:
 
 
 def pack(out: BinaryIO, entries: Iterable[tuple[tarfile.TarInfo, Item | None]], progress: CopyProgress) -> None:
-    """Writes ``entries`` as a tar stream. Each file's header is followed by the content of its item."""
+    """Writes ``entries`` to ``out`` as a tar stream. Each entry is (tar header, the ``Item`` with its content)."""
     with tarfile.open(fileobj=out, mode="w|", bufsize=BLOCK, format=tarfile.PAX_FORMAT, encoding="utf-8") as tar:
         tar.copybufsize = BLOCK  # type: ignore[attr-defined]
         for header, item in entries:
@@ -141,9 +141,9 @@ def pack(out: BinaryIO, entries: Iterable[tuple[tarfile.TarInfo, Item | None]], 
 
 
 def read_member(stream: BinaryIO, path: str, consume: Callable[[tarfile.TarInfo, IO[bytes]], _T]) -> _T:
-    """Returns ``consume(header, data)`` for the single file in ``stream``, the tar stream of ``path``.
+    """Reads the single file in a tar ``stream``, and returns ``consume(tar header, file object)``.
 
-    Raises ``BackendError`` if ``path`` is not a regular file.
+    Raises ``BackendError`` if it is not a regular file. ``path`` names the file in that error.
     """
     with tarfile.open(fileobj=stream, mode="r|") as tar:
         member = tar.next()
@@ -265,9 +265,10 @@ class StagedCopy:
         return describe_changes(files, done)
 
     def commit(self) -> None:
-        """Moves the staged copy to the target. Raises ``BackendError`` or ``OSError``.
+        """Moves the copied files from the temporary directory to their destination.
 
-        The target is checked again first, since it may have changed while the user was being prompted.
+        First checks again that the move is allowed, because the destination may have changed while the user was being
+        asked to confirm. Raises ``BackendError`` or ``OSError``.
         """
         moves = _moves(self._part, self._target, merge=self._merge)
         for part in (part for part, path in moves if path.exists()):
@@ -333,9 +334,9 @@ def _unpack(tar: tarfile.TarFile, part: Path, progress: CopyProgress) -> tuple[d
 
 
 def _inside(part: Path, name: str) -> Path | None:
-    """Returns the path to extract the tar member ``name`` to, or ``None`` if it would be outside ``part``.
+    """Returns where to extract the tar member ``name``; ``None`` if it would escape the directory ``part``.
 
-    ``part`` replaces the first component of ``name``.
+    The first component of ``name`` is dropped: ``app/conf/a.txt`` becomes ``<part>/conf/a.txt``.
     """
     components = name.split("/")
     if len(components) > _MAX_DEPTH:
@@ -350,9 +351,9 @@ def _set_metadata(path: Path, member: tarfile.TarInfo) -> None:
 
 
 def _moves(part: Path, target: Path, *, merge: bool) -> list[tuple[Path, Path]]:
-    """Returns the (source, destination) renames that commit a staged copy.
+    """Returns the (source, destination) renames that move the temporary copy ``part`` to ``target``.
 
-    Raises ``BackendError`` if any rename is not allowed.
+    Raises ``BackendError`` if one is not allowed, for example because a file would replace a directory.
     """
     old, new = _kind_at(target), _kind_at(part)
     if merge and old == new == FOLDER:

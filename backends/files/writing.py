@@ -1,11 +1,11 @@
 """Writes files into a container without risking damage to existing files.
 
-All data is first uploaded to a uniquely named staging directory on the destination's file system, and then moved to the
-destination with the image's ``mv``.
+The data is first uploaded to a temporary staging directory on the destination's file system. The container's own ``mv``
+then moves it into place.
 
-``mv`` cannot be used if the container is stopped, the image lacks it, root has no capabilities, or directories are
-being merged. In those cases the engine extracts hard links to the staged files, which replaces the old files without
-using extra space.
+``mv`` cannot be used if the container is stopped, has no ``mv``, or gives root no capabilities. It also cannot merge
+directories. In those cases, a tar archive of hard links to the staged files is uploaded instead. Extracting it replaces
+the old files without using extra space.
 """
 
 from __future__ import annotations
@@ -81,7 +81,10 @@ Confirm = Callable[[Overwrite], Awaitable[None]]
 
 
 async def refuse_risk(overwrite: Overwrite) -> None:
-    """Default ``Confirm`` callback: allows an overwrite, unless bind-mounted files would be written in place."""
+    """Raises ``Declined`` if a copy would overwrite a bind-mounted file, which cannot be replaced atomically.
+
+    This is the default ``Confirm`` callback. It allows all other overwrites without asking.
+    """
     if overwrite.risk:
         raise Declined(overwrite.risk)
 
@@ -94,7 +97,10 @@ def kind_at(entry: PathStat | None) -> str:
 
 
 def check_writable(files: ContainerFiles, path: str) -> None:
-    """Raises ``BackendError`` if the resolved ``path`` is on a mount that cannot be written to."""
+    """Raises ``BackendError`` if ``path`` is on a mount that cannot be written to.
+
+    Symlinks in ``path`` must already be resolved.
+    """
     if files.is_runtime_mount(path):
         raise files.runtime_mount_error(path, writing=True)
     if files.mount_of(path).read_only:
@@ -110,10 +116,11 @@ async def put(
     *,
     merge: bool = False,
 ) -> None:
-    """Uploads ``items``, a file or a directory tree, to ``path`` in a container. Symlinks in ``path`` must be resolved.
+    """Uploads ``items``, a file or a directory tree, to ``path`` in a container.
 
-    With ``merge``, the items are merged into the existing directory. Raises ``BackendError``. On failure or
-    cancellation, the exception's message describes any files that were changed or left behind.
+    The caller must already have resolved any symlinks in ``path``. With ``merge``, the items are merged into the
+    existing directory. Raises ``BackendError``. On failure or cancellation, the exception's message describes any files
+    that were changed or left behind.
     """
     await _Upload(files, path, items, progress, confirm, merge).run()
 
@@ -249,9 +256,10 @@ class _Upload:
     # Staging
 
     async def _spool_sources(self) -> None:
-        """Copies the local source files to a temporary directory before they are written in place.
+        """Copies the local source files to a temporary directory, so that the upload reads from the copies.
 
-        Through a bind mount, a source and its destination could be the same file.
+        This is needed before overwriting a container's file in place. Through a bind mount, that file could be the
+        source file itself.
         """
         if self._spool is not None:
             return
@@ -274,10 +282,10 @@ class _Upload:
         return posixpath.join(self._stage_of(path), "new", posixpath.relpath(path, self._base))
 
     def _header(self, path: str, name: str, link_to: str = "") -> tarfile.TarInfo:
-        """Returns the tar header for uploading a file under the container path ``name``.
+        """Returns the tar header for the uploaded file whose final path in the container is ``path``.
 
-        ``path`` is the file's final path in the container, which may differ from ``name``. If ``link_to`` is given, the
-        header describes a hard link to ``link_to``.
+        ``name`` is where the tar entry is extracted: ``path`` itself, or a temporary path. If ``link_to`` is given, the
+        entry is a hard link to that path.
         """
         header = copy.copy(self._items[path].header)
         header.name = posixpath.relpath(name, self._base)
@@ -320,9 +328,10 @@ class _Upload:
     # Moving the staged files into place
 
     async def _commit(self) -> bool:
-        """Moves the staged files to their destinations, with ``mv`` or else with hard links.
+        """Moves the uploaded files from their staging directory to their destinations.
 
-        Returns ``False``, having changed nothing, if hard links are needed and the file system does not support them.
+        Uses ``mv`` if possible, and hard links otherwise. If the file system does not support the hard links, changes
+        nothing and returns ``False``.
         """
         if not self._stages or (not self._merge and await self._rename()):
             return True
@@ -361,9 +370,9 @@ class _Upload:
         return True
 
     async def _rename(self) -> bool:
-        """Tries to move the staged copy into place with the container's ``mv``, and returns whether that worked.
+        """Moves the uploaded temporary copy to its final path by running ``mv`` in the container.
 
-        ``mv`` is atomic: a running program sees either the old file or the new one.
+        Returns whether that worked. ``mv`` is atomic: a running program sees either the old file or the new one.
         """
         files, path, staged = self._files, self._path, self._staged(self._path)
         kind = self._items[path].kind
@@ -382,7 +391,10 @@ class _Upload:
         return False
 
     async def _write_directly(self) -> None:
-        """Writes the files without staging, as ``docker cp`` does. Used as a last resort."""
+        """Writes the files straight to their final paths, as ``docker cp`` does.
+
+        This is a last resort, because a failure can destroy the files being overwritten.
+        """
         await self._clean_up()
         if (task := asyncio.current_task()) is not None and task.cancelling():
             raise asyncio.CancelledError  # the cancellation was deferred during _commit, which changed nothing
@@ -434,7 +446,7 @@ class _Upload:
 
 
 class _Damaged(BackendError):
-    """Raised if an in-place write fails. The message describes what happened to the old contents."""
+    """Raised if overwriting a file in place fails. The message says what happened to the file's old contents."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -450,9 +462,10 @@ class _InPlace:
 
     @classmethod
     async def open(cls, files: ContainerFiles, path: str) -> _InPlace:
-        """Returns a writer for ``path`` that runs as a container user who may write to it. Raises ``BackendError``.
+        """Returns a writer that overwrites the container's file ``path`` as a user who has permission to do so.
 
-        Root cannot always be used: without capabilities, it cannot write to other users' files.
+        Tries root, the file's owner, then the container's user. Root can fail if the container has dropped
+        capabilities. Raises ``BackendError``.
         """
         owner = await files.read(path, lambda stream: read_member(stream, path, lambda member, _: member.uid))
         for user in dict.fromkeys(("0", str(owner), files.user or "0")):

@@ -1,1 +1,4 @@
-"""Inspects the network namespaces of nodes and containers with the probe, a Python script run on each node."""
+"""Inspects the network namespaces of nodes and containers.
+
+The work is done by "the probe", a Python script that dnet-tui runs on each node.
+"""

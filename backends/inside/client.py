@@ -1,4 +1,4 @@
-"""Client for a remote program that exchanges requests and responses as JSON lines."""
+"""Client for the scripts that dnet-tui runs on nodes. Each request and response is one line of JSON."""
 
 from __future__ import annotations
 
@@ -32,7 +32,10 @@ _decode_envelope = msgspec.json.Decoder(_Envelope).decode
 
 
 class RequestFailed(BackendError):
-    """The program on the node could not carry out a request; the message is a short reason."""
+    """Raised when a program that dnet-tui runs on a node, such as its network probe, fails to serve a request.
+
+    The message is a short reason.
+    """
 
 
 class NodeProgram:
@@ -57,10 +60,11 @@ class NodeProgram:
     async def request(
         self, kind: type[_Response], do: str, *, at: str = "", limit: float = 2.0, **values: object
     ) -> _Response:
-        """Sends a request of type ``do`` to the remote program and returns the response, decoded as ``kind``.
+        """Sends a request to the script on the node, and returns the response decoded as the type ``kind``.
 
-        ``at`` is the network namespace to run the request in. ``limit`` is the timeout in seconds for each test in the
-        request. Raises ``RequestFailed``, ``TimedOut`` or ``Disconnected``.
+        ``do`` names the operation, such as ``ping``. ``at`` is the network namespace to run it in. ``limit`` is the
+        timeout in seconds for each single test, such as one ping. Raises ``RequestFailed``, ``TimedOut`` or
+        ``Disconnected``.
         """
         async with contextlib.aclosing(self.stream_request(do, at=at, limit=limit, **values)) as parts:
             async for line in parts:

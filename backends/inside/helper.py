@@ -1,7 +1,7 @@
-"""Helper container: a short-lived privileged container that runs dnet-tui's network probe on a node.
+"""Helper container: a short-lived privileged container in which dnet-tui inspects a node's networking.
 
-It is used where the user may use Docker but is not root, and it runs the node's own binaries. It is equivalent to root
-access, so it is never started without the user's consent.
+It is needed on nodes where the user can use Docker but is not root. It runs the node's own binaries. Starting it
+amounts to root access, so it always requires the user's consent.
 """
 
 from __future__ import annotations
@@ -51,7 +51,11 @@ def equivalent_command(api_version: str = "", *, rootless: bool = False) -> str:
 
 
 def _image() -> bytes:
-    """Returns the helper image's root file system as a tar archive: empty directories and symlinks into the node."""
+    """Returns the root file system of the helper container's image as a tar archive.
+
+    It holds only empty directories and symlinks. The symlinks point into ``/node``, where the node's own root is
+    mounted.
+    """
     file = io.BytesIO()
     with tarfile.open(fileobj=file, mode="w") as tar:
         for name in ("proc", "sys", "dev", "etc", "tmp", "run"):
@@ -150,9 +154,9 @@ async def _run(
 
 
 async def sweep(engine: Engine) -> None:
-    """Removes helper containers that never started, and the helper image if it is unused.
+    """Removes leftover dnet-tui helper containers that never started, and their image if it is unused.
 
-    Such containers are left behind if dnet-tui is killed between create and start; the engine auto-removes those that
+    They are left behind if dnet-tui is killed between creating and starting one. The engine itself removes those that
     did start. Never raises ``BackendError``.
     """
     params = {"all": "1", "filters": f'{{"label":["{HELPER}"],"status":["created"]}}'}

@@ -1,4 +1,8 @@
-"""Starts the network probe on each node: as root (over SSH or locally), with ``sudo``, or in a helper container."""
+"""Starts the network probe, dnet-tui's diagnostic script, on each node.
+
+The probe needs root. It gets root from the login itself (SSH or local), from ``sudo``, or by running in a privileged
+helper container.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +43,10 @@ class PrivilegeMethod(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class NodeAccess:
-    """How the network probe got root on a node (``method``), or why it could not (``problem``)."""
+    """Whether dnet-tui can run its network inspection program (the probe) as root on a node.
+
+    ``method`` says how it got root. If it could not, ``problem`` says why.
+    """
 
     node_id: str
     method: PrivilegeMethod | None = None
@@ -56,14 +63,17 @@ class NodeAccess:
 
 
 class NeedsHelper(PermissionRefused):
-    """The probe can get root on the node only in a privileged helper container, which the user has not allowed."""
+    """Raised if inspecting a node needs a privileged helper container, and the user has not allowed one.
+
+    The container is needed when dnet-tui has no other way to get root on the node.
+    """
 
 
 class NodeProbePool:
-    """Manages the network probe process of each node, starting it on first use.
+    """Manages the network probe on each node: a Python script that inspects the node's network namespaces.
 
-    ``start(node_id, command)`` runs a command on a node as the login user, or raises ``BackendError``.
-    ``sudo(node_id)`` returns whether ``sudo -n`` may be used on that node.
+    Each probe is started on first use. ``start(node_id, command)`` runs a command on a node as the login user, or
+    raises ``BackendError``. ``sudo(node_id)`` returns whether ``sudo -n`` may be used on that node.
     """
 
     def __init__(
@@ -75,14 +85,18 @@ class NodeProbePool:
         self._programs: dict[str, asyncio.Task[tuple[NodeProgram, PrivilegeMethod]]] = {}
 
     async def probe(self, node_id: str) -> NodeProgram:
-        """Returns a client for a node's network probe, starting the probe if needed.
+        """Returns a client for the network diagnostics script on a node, starting the script if needed.
 
-        Raises ``NeedsHelper`` or another ``BackendError``.
+        Raises ``NeedsHelper`` if that needs a privileged container that the user has not allowed. Raises
+        ``BackendError`` for other failures.
         """
         return (await self._get_or_connect(node_id))[0]
 
     async def request(self, node_id: str, kind: type[_Response], do: str, **values: Any) -> _Response | None:
-        """Sends one request to a node's probe; returns ``None`` on failure."""
+        """Sends the request ``do`` to the probe, the script that inspects a node's networking.
+
+        Returns the response decoded as ``kind``, or ``None`` on failure.
+        """
         try:
             return await (await self.probe(node_id)).request(kind, do, **values)
         except BackendError:
@@ -106,9 +120,9 @@ class NodeProbePool:
         return result
 
     async def check_access(self, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
-        """Starts the network probe on each node, and returns how it got root there or why it could not.
+        """Starts the diagnostic script on each node. Returns how it got root there, or why it could not.
 
-        Starts privileged helper containers only if the user has allowed them. Never raises ``BackendError``.
+        Privileged helper containers are started only if the user has allowed them. Never raises ``BackendError``.
         """
 
         async def check(node_id: str) -> NodeAccess:
@@ -124,7 +138,7 @@ class NodeProbePool:
         return tuple(await asyncio.gather(*map(check, dict.fromkeys(node_ids))))
 
     async def aclose(self) -> None:
-        """Stops all probes and their helper containers."""
+        """Stops the network probe process on every node, along with any container started to run it."""
         tasks, self._programs = tuple(self._programs.values()), {}
         for task in tasks:
             if not task.done():
@@ -133,9 +147,10 @@ class NodeProbePool:
         await asyncio.gather(*(program.close() for program in done), return_exceptions=True)
 
     async def _connect_and_ping(self, node_id: str) -> PrivilegeMethod:
-        """Starts a node's probe, or checks that a running one still responds. Returns how the probe got root.
+        """Makes sure that the network probe, our diagnostic script, is running on a node and responds.
 
-        The check is needed because a probe's session stays open for a while after its node disconnects.
+        Returns how the probe got root access. A probe that is already running is pinged, because its session stays open
+        for a while after the node disconnects.
         """
         was_running = node_id in self._programs
         program, method = await self._get_or_connect(node_id)

@@ -1,4 +1,7 @@
-"""The network probe's source code: the modules of ``on_node``, bundled so that any shell can start them."""
+"""Bundles the network probe, a script that inspects a node's networking, so that any shell can start it.
+
+The probe consists of the modules in ``on_node``.
+"""
 
 from __future__ import annotations
 
@@ -47,9 +50,10 @@ LINE = 'read -r line; eval "$line"'
 
 
 def command() -> str:
-    """Returns the shell command that launches the network probe on a node. Works in any login shell.
+    """Returns the shell command that starts the network probe, dnet-tui's inspection script, on a node.
 
-    The command first changes to ``/``, so that relative ``PATH`` entries cannot pick up other users' files.
+    The command works in any login shell. It first changes to ``/``, so that a relative ``PATH`` entry cannot run
+    another user's file.
     """
     return f"cd /; exec sh -c '{LINE}' '{TITLE}'"
 
@@ -64,7 +68,10 @@ def launcher_line(*, sudo: bool) -> bytes:
 
 @functools.cache
 def source() -> bytes:
-    """Returns the probe's source as one line, which is sent to Python before any requests."""
+    """Returns the source code of the network diagnostics script that runs on nodes, packed into one line.
+
+    This line is sent to the node's Python interpreter before any requests.
+    """
     folder = files(_PACKAGE)
     modules = [(name, folder.joinpath(f"{name}.py").read_text(encoding="utf-8")) for name in _MODULES]
     text = f"{_LOAD}load({json.dumps(modules)})"

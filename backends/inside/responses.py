@@ -147,7 +147,7 @@ class ConnectResult(Value, frozen=True, kw_only=True):
 
 
 class ConnectResults(Value, frozen=True, kw_only=True):
-    """Response to a ``connect`` request."""
+    """Response to a ``connect`` request, which asks a node to test connections to addresses and ports."""
 
     connected: tuple[ConnectResult, ...] = ()
 
@@ -193,7 +193,7 @@ class LookupResult(Value, frozen=True, kw_only=True):
 
 
 class LookupResults(Value, frozen=True, kw_only=True):
-    """Response to a ``resolve`` request."""
+    """The results of the DNS lookups that a ``resolve`` request asked for."""
 
     named: tuple[LookupResult, ...] = ()
 
@@ -205,7 +205,7 @@ class RouteResults(Value, frozen=True, kw_only=True):
 
 
 class Rules(Value, frozen=True, kw_only=True):
-    """Firewall rules of one namespace, in the format of ``NodeNetState.rules``."""
+    """The iptables rules of one network namespace, in the same format as ``NodeNetState.rules``."""
 
     rules: tuple[str, ...] = ()
 
@@ -244,7 +244,7 @@ class CaptureChunk(Value, frozen=True, kw_only=True):
 class MarkResults(Value, frozen=True, kw_only=True):
     """Response to a ``mark`` request, which sends test packets to other nodes.
 
-    ``problems`` has one error message per packet; it is empty for a packet that was sent.
+    ``problems`` has one entry per packet: an error message, or an empty string if the packet was sent.
     """
 
     problems: tuple[str, ...] = ()

@@ -42,8 +42,10 @@ async def has_image(cluster: Cluster, node_id: str, image: str) -> bool:
 async def start(cluster: Cluster, key: Key, request: ExecRequest) -> ExecSession:
     """Runs a command in the network namespace of a container, task or node.
 
-    If ``request.tools`` names an image, the command runs in a temporary container of that image. Otherwise it uses the
-    node's own binaries, as root or in a helper container. Raises ``NeedsHelper`` or another ``BackendError``.
+    If ``request.tools`` names an image, the command runs in a temporary container of that image. Otherwise it runs as
+    root with the node's own binaries. Getting root may require a privileged helper container.
+
+    Raises ``NeedsHelper`` if the user has not allowed that container, and ``BackendError`` for other failures.
     """
     node_id, container = locate(cluster.snapshot, key)
     if not request.tools:

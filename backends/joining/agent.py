@@ -1,7 +1,7 @@
-"""Script that runs on a host, before a join, to test whether the swarm's TCP and UDP ports are reachable.
+"""Script that tests whether the swarm's TCP and UDP ports are reachable, before a machine joins.
 
-Its source is sent verbatim, and it uses only the standard library of Python 3.6. Each input line is a JSON request, and
-each output line is a response with the same ``id``. The agent exits at end of input or when idle.
+This file is sent to the machine as is, so it may use only the standard library of Python 3.6. Each input line is a JSON
+request. Each output line is a response with the same ``id``. The script exits at end of input or when idle.
 """
 
 import json
@@ -111,9 +111,10 @@ class Agent:
             self.datagrams.add((port, data[:200].decode("ascii", "replace")))
 
     def connect(self, request: Dict[str, Any]) -> Dict[str, Any]:
-        """Tries a TCP connection to each (host, port) in the request, and returns ``[host, port, result]`` for each.
+        """Tries a TCP connection to each (host, port) in ``request["to"]``.
 
-        The result is ``ours`` (another agent answered), ``open``, ``refused``, ``timed out``, or an error message.
+        Reports ``[host, port, result]`` for each. The result is ``open``, ``refused``, ``timed out``, an error message,
+        or ``ours`` if this same script answered on the other host.
         """
         results: List[List[Any]] = []
 

@@ -284,7 +284,10 @@ def _port(ports: PortResults, port: int, protocol: str, role: str) -> Check:
 
 
 def _untested(probes: Sequence[Probe]) -> str:
-    """Formats the nodes for which a port could not be tested, e.g. ``with worker-4: its host key has changed``."""
+    """Lists the nodes with which a port could not be tested, grouped by reason.
+
+    The text follows the words "Not tested", for example ``with worker-4: its host key has changed``.
+    """
     by_reason: dict[str, dict[str, None]] = {}
     for probe in probes:
         by_reason.setdefault(probe.note, {})[probe.node] = None

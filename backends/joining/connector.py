@@ -1,4 +1,4 @@
-"""Protocols for connecting to join candidates and to the swarm's nodes."""
+"""Protocols for connecting to the swarm's nodes, and to machines that are about to join the swarm."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class JoinTarget(Protocol):
 
 
 class HostConnector(Protocol):
-    """Creates connections to join candidates and swarm nodes."""
+    """Opens connections to swarm nodes, and to machines that are about to join the swarm."""
 
     def target(self, text: str) -> JoinTarget:
         """Returns an unopened connection to ``text``, which is ``[user@]host[:port]`` or an ssh_config ``Host``.
@@ -44,9 +44,10 @@ class HostConnector(Protocol):
         """Returns a ``Machine`` for running shell commands on a swarm node, or a message saying why there is none."""
 
     def remember(self, hostname: str, text: str) -> None:
-        """Remembers the SSH destination ``text`` for ``hostname``, to reach the machine once it is a swarm node.
+        """Remembers that the machine ``hostname`` is reached at the SSH destination ``text``.
 
-        It is kept until the program exits. A destination in the user's configuration takes priority.
+        This is used to connect to the machine after it has joined the swarm, until dnet-tui exits. A destination in the
+        user's configuration takes priority.
         """
 
     def known_hosts(self) -> tuple[str, ...]:

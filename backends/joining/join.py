@@ -90,9 +90,10 @@ class JoinOperation:
         self.on_progress(self.progress)
 
     async def run(self, role: str) -> JoinProgress:
-        """Joins the machine as a ``worker`` or ``manager``. Failures are reported in the returned ``JoinProgress``.
+        """Joins the machine to the swarm as a ``worker`` or ``manager``. Failures are reported in the result.
 
-        Raises ``ReadOnly``, or ``OSError`` if the journal cannot be written; in both cases nothing has been sent.
+        Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the journal (the log of changes) cannot be
+        written. In both cases the join request was not sent.
         """
         self.progress = JoinProgress(role, started_at=self.clock.time())
         self._update(done="connect")

@@ -1,6 +1,7 @@
-"""Queue of machines to join to the swarm.
+"""Queue of machines to add to the swarm.
 
-Machines are checked when added, joined concurrently, and kept until the program exits.
+Each machine is checked when it is queued. Several machines can join at the same time. Entries stay in the queue until
+dnet-tui exits.
 """
 
 from __future__ import annotations
@@ -82,13 +83,16 @@ class JoinQueue:
 
     @property
     def rows(self) -> tuple[JoinCandidate, ...]:
-        """All machines in the order they were added, with checks evaluated against the current swarm state."""
+        """The machines queued to join, in the order they were added.
+
+        Their pre-join checks are re-evaluated against the current state of the swarm.
+        """
         managers = sum(row.role == "manager" and row.status != "joined" for row in self._rows.values())
         return tuple(self._with_checks(row, managers) for row in self._rows.values())
 
     @property
     def pending(self) -> tuple[JoinCandidate, ...]:
-        """Candidates whose join is still pending and may yet succeed."""
+        """The machines that are still waiting for their join to complete, and may yet succeed."""
         return tuple(row for row in self.rows if row.status == "pending")
 
     def row(self, id: int) -> JoinCandidate | None:
@@ -139,7 +143,10 @@ class JoinQueue:
             await target.close()
 
     def check(self, id: int, *, again: bool = True) -> None:
-        """Reruns a machine's checks. With ``again`` (a user-initiated retry), refused logins are tried again."""
+        """Reruns the checks of whether a machine can join the swarm.
+
+        Set ``again`` if the user asked for the retry. An SSH login that was refused is then tried again too.
+        """
         row = self._rows.get(id)
         if row is None or row.status in ("joining", "pending", "gave up"):
             return

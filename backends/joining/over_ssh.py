@@ -22,7 +22,7 @@ from backends.transport.ssh import SshTransport
 
 
 class SshHostConnector:
-    """``HostConnector`` that reaches joining machines and existing nodes over SSH."""
+    """Connects over SSH to the swarm's nodes, and to machines that are about to join it."""
 
     def __init__(
         self, cluster: Cluster, machines: Machines, engine_for: Callable[[Transport], Engine], sudo: bool
@@ -47,7 +47,10 @@ class SshHostConnector:
         return target
 
     def machine(self, node_id: str) -> Machine | str:
-        """Returns the ``Machine`` for the local node or a connected node, or else the reason why it is unavailable."""
+        """Returns a ``Machine`` for running commands on a node, or the reason why the node is unavailable.
+
+        The node must be the local machine or connected over SSH.
+        """
         snapshot, nodes = self._cluster.snapshot, self._cluster.nodes
         node, own = snapshot.nodes.get(node_id), node_id == snapshot.node_id
         name = node.name if node is not None else "this machine"
@@ -62,8 +65,9 @@ class SshHostConnector:
         return SshMachine(name, self._machines, target, sudo=sudo)
 
     def remember(self, hostname: str, text: str) -> None:
-        """Saves the SSH destination ``text`` as the way to reach node ``hostname``, unless the node already has an SSH
-        mapping.
+        """Saves ``text``, such as ``user@host:22``, as the SSH destination of the node ``hostname``.
+
+        Does nothing if the node already has its own SSH settings.
         """
         resolver, hop = self._machines.resolver, names.parse_hop(text)
         if hostname and mapping_of(resolver.mappings, hostname)[1] is None:
@@ -123,7 +127,7 @@ class SshJoinTarget:
         return machine
 
     async def machine(self) -> SshMachine | None:
-        """Returns a machine for running shell commands, or ``None`` until the login has succeeded."""
+        """Returns an ``SshMachine`` for running commands on the joining host; ``None`` while not logged in."""
         link = self._transport.link
         if link is None or not link.is_connected:
             return None

@@ -1,6 +1,7 @@
-"""Tests ports between a machine and the swarm's nodes, with a listener on each end.
+"""Tests whether the swarm's ports are open between a joining machine and the existing nodes.
 
-Without a listener a timeout is inconclusive, so a test that cannot run is reported as unknown, with the reason.
+A temporary listener is started on each side, because a timeout proves nothing if nobody is listening. A test that
+cannot run is reported as unknown, with the reason.
 """
 
 from __future__ import annotations

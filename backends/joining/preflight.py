@@ -78,7 +78,10 @@ async def run_preflight(
 
 
 def nodes_to_try(snapshot: Snapshot) -> tuple[Node, ...]:
-    """Returns up to ``MAX_NODES`` ready nodes for the port tests: the local node first, then managers, then workers."""
+    """Returns the swarm nodes against which to test the ports of a machine that is about to join.
+
+    Picks up to ``MAX_NODES`` ready nodes: the local node first, then managers, then workers.
+    """
     up = [node for node in snapshot.nodes.values() if node.state == "ready"]
     up.sort(key=lambda node: (node.id != snapshot.node_id, node.role != "manager", node.name))
     return tuple(up[:MAX_NODES])

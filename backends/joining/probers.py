@@ -1,4 +1,7 @@
-"""Runs port tests on one machine, using ``agent.py`` or else bash. Without Python or bash, the tests are skipped."""
+"""Runs the port tests on one machine before it joins the swarm, or on a node that it must reach.
+
+The tests use the script ``agent.py`` if the machine has Python, otherwise bash. With neither, they are skipped.
+"""
 
 from __future__ import annotations
 
@@ -40,14 +43,17 @@ class Prober:
         """Sends ``text`` as a datagram to each (host, port)."""
 
     async def received(self) -> frozenset[tuple[int, str]]:
-        """Returns (port, text) of the datagrams received so far."""
+        """Returns (port, payload text) for each UDP datagram received so far. The base class receives none."""
         return frozenset()
 
     async def close(self) -> None: ...
 
 
 class Bash(Prober):
-    """Prober that connects and sends through bash's ``/dev/tcp`` and ``/dev/udp``. It cannot listen."""
+    """Runs port tests through bash's ``/dev/tcp`` and ``/dev/udp``, for machines without Python.
+
+    It can connect and send, but it cannot listen on a port.
+    """
 
     #: Limit in seconds for one connection.
     LIMIT = 3
@@ -103,7 +109,10 @@ _CONNECT_TIMEOUT, _STOP_TIMEOUT = 3.0, 2.0
 
 
 class AgentClient(Prober):
-    """Prober that sends its requests to ``agent.py`` running on the machine; created by ``start_agent``."""
+    """Runs port tests on a machine by sending requests to the script ``agent.py``, which runs there.
+
+    Create it with ``start_agent``.
+    """
 
     def __init__(self, session: ExecSession, name: str) -> None:
         super().__init__("")
@@ -131,7 +140,7 @@ class AgentClient(Prober):
         return frozenset((int(port), str(text)) for port, text in response.get("datagrams", ()))
 
     async def close(self) -> None:
-        """Stops the agent and frees its ports."""
+        """Stops the port test script on the machine, which frees the ports that the script listens on."""
         with contextlib.suppress(BackendError, TimeoutError):
             async with asyncio.timeout(_STOP_TIMEOUT):
                 await self.request("stop")

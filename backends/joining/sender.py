@@ -17,16 +17,21 @@ from backends.errors import BackendError
 
 
 class RemoteChangeSender:
-    """Sends changes to another machine's engine. ``context`` is added to each journal entry."""
+    """Sends docker commands, such as ``swarm join``, to another machine's engine.
+
+    ``context`` is the docker context name under which they are recorded in ``journal``, the log of changes.
+    """
 
     def __init__(self, journal: Journal | None, context: str = "", readonly: bool | str = False) -> None:
         self._journal, self._context, self.readonly = journal, context, readonly
 
     async def send(self, request: Request, engine: Engine, where: str = "", *, secret: str = "") -> Outcome:
-        """Translates ``request`` into an API call and sends it to ``engine`` on the host ``where``.
+        """Sends the docker command ``request`` to ``engine``, which runs on the host ``where``.
 
-        ``secret`` serves as the command's standard input. Failures are reported in the returned ``Outcome``. Raises
-        ``ReadOnly``, or ``OSError`` if the journal cannot be written, in which case nothing was sent.
+        ``secret`` is the command's standard input. Failures are reported in the returned ``Outcome``.
+
+        Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the journal (the log of changes) cannot be
+        written. In both cases the command was not sent.
         """
         environment = CommandEnvironment(api_version=engine.api_version, read_input=lambda: secret.encode())
         try:

@@ -55,5 +55,5 @@ class Event(Value, frozen=True, kw_only=True):
 
     @property
     def order(self) -> int:
-        """``at`` in nanoseconds; the sort key for events across nodes."""
+        """Sort key for events from different nodes: the event's time by the local clock, in nanoseconds."""
         return (self.time_nano or int(self.time * 1e9)) - int(self.ahead * 1e9)

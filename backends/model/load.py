@@ -55,7 +55,8 @@ class Load(msgspec.Struct, frozen=True, gc=False, array_like=True):
     def is_active(self) -> bool:
         """True if the CPU, throttling, network or disk rate is above zero.
 
-        Such rates must be recomputed even if the container's counters have not changed, so that they drop to zero.
+        An active container's rates must be recomputed even if its counters have not changed. Otherwise they would never
+        drop to zero.
         """
         return self.cpu > 0 or self.throttled > 0 or self.network > 0 or self.disk > 0
 

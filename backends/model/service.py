@@ -189,7 +189,10 @@ class Service(Value, frozen=True, kw_only=True):
 
     @property
     def rollback_may_help(self) -> bool:
-        """True if the last update changed the image. After a rollback, the previous image is the abandoned one."""
+        """True if the last update changed the image, so that a rollback might fix a failing service.
+
+        False if the service was already rolled back: another rollback would bring back the rejected image.
+        """
         return self.previous_image not in ("", self.image) and not self.is_rolled_back
 
     @property

@@ -115,7 +115,7 @@ class Snapshot:
 
     @property
     def node_id(self) -> str:
-        """Swarm node ID of the primary engine; empty outside a swarm."""
+        """Swarm node ID of the engine that dnet-tui was started on; empty outside a swarm."""
         return self.engine.swarm.node_id if self.engine else ""
 
     def node_name(self, node_id: str) -> str:
@@ -127,12 +127,12 @@ class Snapshot:
 
     @property
     def is_manager(self) -> bool:
-        """True if the primary engine is a manager of an active swarm."""
+        """True if the engine that dnet-tui was pointed at is a manager of an active swarm."""
         return bool(self.engine and self.engine.swarm.control_available)
 
     @property
     def in_swarm(self) -> bool:
-        """True if the primary engine is a swarm member."""
+        """True if the engine that dnet-tui connected to at startup is a swarm member."""
         return bool(self.engine and self.engine.swarm.state not in ("", "inactive"))
 
 

@@ -62,7 +62,10 @@ class Image(Value, frozen=True, kw_only=True):
 
     @property
     def moving_tag(self) -> str:
-        """The first tag with its digest stripped, used to check the registry for a newer image; empty if untagged."""
+        """The image's first ``name:tag``, without any digest; empty if the image is untagged.
+
+        Used to check the registry for a newer image.
+        """
         names = (tag.partition("@")[0] for tag in self.tags)
         return next((name for name in names if ":" in name.rpartition("/")[2]), "")
 

@@ -64,8 +64,9 @@ class Task(Value, frozen=True, kw_only=True):
 
     @property
     def holds_resources(self) -> bool:
-        """True if the task still occupies resources and ports on its node. It does so until it ends, regardless of its
-        desired state.
+        """True if the task still occupies resources and ports on its node.
+
+        A task that was told to stop keeps them until it has actually ended.
         """
         return self.state in HOLDING
 

@@ -69,9 +69,10 @@ class Comparer:
     def compare(
         self, entries: Sequence[NameEntry], named: Mapping[str, responses.LookupResult]
     ) -> tuple[NameComparison, ...]:
-        """Compares each entry's expected addresses with its DNS answers, which ``named`` holds by DNS name.
+        """Compares the addresses that each name should resolve to with the actual DNS answers.
 
-        Entries with problems come first in the result, then those that the container's configuration mentions.
+        ``named`` maps each DNS name to its answer. The result lists names with problems first, then names that appear
+        in the container's configuration.
         """
         owners: dict[str, list[NameEntry]] = {}
         for entry in entries:
@@ -154,7 +155,11 @@ class Comparer:
         return (NameState.WARNING if "." in entry.name else NameState.WRONG), fault
 
     def _idle(self, entry: NameEntry) -> tuple[NameState, NetworkFault | None]:
-        """Returns the state and fault for a service without running tasks, whose name does not resolve."""
+        """Decides whether it is a fault that the name of a service without running tasks does not resolve.
+
+        Returns (state, fault). It is a fault only if the configuration of the container that looks the name up mentions
+        it, and no task is starting or stopping.
+        """
         if any(place.changing for place in entry.networks):
             return NameState.CHANGING, None
         if entry.host is None:

@@ -30,7 +30,10 @@ class ExpectedAddresses:
 
 @dataclass(frozen=True, slots=True)
 class NameEntry:
-    """Service or container that a container can resolve, or an external host that it refers to."""
+    """A DNS name to check from inside a container.
+
+    It is the name of a service or container, or an external host name found in the container's configuration.
+    """
 
     name: str
     key: Key | None = None
@@ -43,9 +46,9 @@ class NameEntry:
 
     @property
     def query_names(self) -> tuple[str, ...]:
-        """All DNS names to look up for this service, container or host.
+        """All DNS names to look up for this service, container or host, such as ``web`` and ``tasks.web``.
 
-        The name that appears in the querying container's configuration, if any, comes first.
+        If the container that does the lookups has one of them in its configuration, that name comes first.
         """
         used = (self.host.name,) if self.host is not None else ()
         tasks = (f"tasks.{self.name}",) if any(place.virtual_ip for place in self.networks) else ()
@@ -55,9 +58,10 @@ class NameEntry:
 def expected_names(
     endpoint: TraceEndpoint, own: Service | None, environment: Mapping[str, str], view: NetworkState
 ) -> tuple[NameEntry, ...]:
-    """Returns the names that a container can resolve, starting with those that its configuration refers to.
+    """Returns the DNS names that a container should be able to resolve.
 
-    ``environment`` is the actual environment of its processes.
+    Names that its configuration mentions, such as ``db`` in ``DB_HOST=db``, come first. ``environment`` holds the
+    environment variables of its running processes.
     """
     entries = {one.name: one for one in _on_networks(endpoint, view)}
     by_name = {name.lower(): one.name for one in entries.values() for name in (*one.aliases, one.name)}
@@ -78,9 +82,10 @@ def expected_names(
 
 
 def _caller(endpoint: TraceEndpoint, own: Service | None, environment: Mapping[str, str]) -> Service:
-    """Returns a ``Service`` with the container's actual environment, to be searched for host names.
+    """Describes the container ``endpoint`` as a ``Service``, so that ``hosts`` can search it for host names.
 
-    Labels other than the stack label are omitted, because they are meant for other tools.
+    The result is the container's service ``own``, if any, plus the container's actual ``environment``. Only the stack
+    label is kept: host names in other labels are meant for other tools, not for the container.
     """
     env = tuple(f"{name}={value}" for name, value in environment.items())
     if own is None:

@@ -1,4 +1,4 @@
-"""Resolves all names that a container can use, through its own resolver."""
+"""Resolves all DNS names available to a container, using that container's own resolver."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class Sibling:
 
 @dataclass(frozen=True, slots=True)
 class DnsReport:
-    """DNS answers in one container and in the other replicas of its service."""
+    """The results of DNS lookups made inside one container, and inside the other replicas of its service."""
 
     view: NetworkState
     endpoint: TraceEndpoint | None = None
@@ -48,9 +48,10 @@ class DnsReport:
 
 
 def replicas_of(snapshot: Snapshot, key: Key) -> tuple[TraceEnd, tuple[TraceEndpoint, ...]]:
-    """Returns the ``TraceEnd`` for the service, task or container ``key``, and the replicas to run DNS lookups in.
+    """Returns the containers in which to run DNS lookups for the service, task or container ``key``.
 
-    For a task or container, its own replica comes first, followed by the other replicas of its service.
+    The result is (a ``TraceEnd`` that describes ``key``, the containers). If ``key`` is one replica of a service, that
+    replica comes first and the others follow.
     """
     among = {Kind.SERVICE: snapshot.services, Kind.TASK: snapshot.tasks}.get(key.kind, snapshot.containers)
     if key.id not in among:
@@ -68,8 +69,9 @@ def replicas_of(snapshot: Snapshot, key: Key) -> tuple[TraceEnd, tuple[TraceEndp
 
 
 def nodes_of(snapshot: Snapshot, key: Key) -> tuple[str, ...]:
-    """Returns the IDs of the nodes to inspect for a DNS check of ``key``: those that run its replicas, and those with
-    tasks on its networks.
+    """Returns the IDs of the nodes to inspect when checking DNS for the service, task or container ``key``.
+
+    These nodes run one of its replicas, or any task on one of its networks.
     """
     end, endpoints = replicas_of(snapshot, key)
     tasks = (task for network in end.networks for task in relations(snapshot).tasks_in(network.id) if not task.is_over)
@@ -122,8 +124,10 @@ async def resolve_all(cluster: Cluster, key: Key) -> DnsReport:
 
 
 async def _with_fresh_tasks(cluster: Cluster, view: NetworkState, services: Collection[str]) -> NetworkState:
-    """Refetches the services' tasks. Tasks emit no events, so a recently replaced task would otherwise look like a
-    fault.
+    """Returns ``view`` with the tasks of ``services`` fetched again.
+
+    Docker emits no events for tasks, so the known tasks may be out of date. A task that was just replaced would then be
+    reported as a DNS fault.
     """
     try:
         tasks = await cluster.engine.list(Kind.TASK, {"service": tuple(services)})

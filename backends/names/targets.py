@@ -1,4 +1,4 @@
-"""Backends of a virtual IP or published port, as each node's load balancer lists them."""
+"""Finds the task addresses to which each node's load balancer forwards a virtual IP or published port."""
 
 from __future__ import annotations
 
@@ -34,10 +34,11 @@ class BackendSet:
     """Ping result by node and address."""
 
     def state(self, view: NetworkState, node_id: str, address: str) -> str:
-        """Returns the status of backend ``address`` as seen from a node.
+        """Returns the status of the task with the IP ``address``, as seen from a node's load balancer.
 
-        The status is ``CHANGING`` while its task starts or stops, ``UNLISTED`` if the node's IPVS table lacks it, and
-        otherwise the ping result.
+        This is normally the result of pinging the task from that node. It is ``UNLISTED`` if the node's IPVS table
+        lacks the address. If the task is starting or stopping, a missing entry or failed ping gives ``CHANGING``
+        instead.
         """
         balancer = view.balancers[node_id, self.addresses.network.id]
         result = self.pinged.get((node_id, address), UNKNOWN)
@@ -47,7 +48,10 @@ class BackendSet:
 
 
 def backend_sets(row: NameComparison, view: NetworkState) -> Iterator[BackendSet]:
-    """Yields the load balancer backends behind a resolved name, then those behind each ingress port of its service."""
+    """Yields the sets of tasks that a DNS name's traffic is balanced across.
+
+    The first set is for the name itself. One more follows for each ingress port of the service that has this name.
+    """
     addresses, key = row.addresses, row.entry.key
     if addresses is not None and (addresses.tasks or addresses.changing):
         yield BackendSet(
@@ -69,7 +73,10 @@ def _nodes(view: NetworkState, addresses: ExpectedAddresses) -> tuple[str, ...]:
 
 
 async def ping_backends(cluster: Cluster, sets: Sequence[BackendSet]) -> dict[tuple[str, str], str]:
-    """Pings each backend from each node's load balancer; returns the results by node and address."""
+    """Pings the tasks behind a virtual IP or published port from the load balancer of each node.
+
+    Returns the results by (node ID, task address).
+    """
 
     async def ping_from(node_id: str, addresses: ExpectedAddresses) -> dict[tuple[str, str], str]:
         to = [*addresses.tasks, *addresses.changing]

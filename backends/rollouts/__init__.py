@@ -1,5 +1,5 @@
-"""Pure functions that compute rollout state from the snapshot: each replica's progress, failures and blockers.
+"""Computes the progress of rolling updates: each replica's state, its failures, and what blocks it. No I/O.
 
-Only ``backends.change.service.convergence`` decides whether a change has ended. This package reports progress,
-including that of changes made by other clients.
+This includes updates started by other Docker clients. Whether an update has ended is decided elsewhere, in
+``backends.change.service.convergence``.
 """

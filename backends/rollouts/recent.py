@@ -26,7 +26,7 @@ def is_recent(service: Service, now: float) -> bool:
 
 
 def recent(snapshot: Snapshot, now: float) -> tuple[Service, ...]:
-    """Returns the services with a recent rollout, in no particular order."""
+    """Returns the services that are being updated or were recently changed (see ``is_recent``), unordered."""
     return tuple(service for service in snapshot.services.values() if is_recent(service, now))
 
 

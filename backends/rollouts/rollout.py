@@ -1,4 +1,7 @@
-"""Computes a service's rollout state: phase, replica progress, and failures relative to the policy's limit."""
+"""Computes the state of a service's rolling update: its phase, each replica's progress, and failures.
+
+Failures are compared with the service's ``--update-max-failure-ratio``.
+"""
 
 from __future__ import annotations
 
@@ -80,7 +83,10 @@ class Replica:
 
 @dataclass(frozen=True, slots=True)
 class Rollout:
-    """State of a service's latest rollout, or of its latest change if that change replaced no tasks."""
+    """The state of a service's latest rolling update.
+
+    If the latest change to the service replaced no tasks, as with scaling, this describes that change instead.
+    """
 
     service: Service
     phase: Phase
@@ -128,8 +134,8 @@ def policy(service: Service, *, rollback: bool = False) -> RolloutConfig:
 def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float | None = None) -> Rollout:
     """Computes the state of a service's latest rolling update or rollback.
 
-    ``rolled_at`` is the start time of the rollback, if known from events. If the image did not change, it is the only
-    way to distinguish tasks created before the rollback from those created after it.
+    ``rolled_at`` is the time at which the rollback started, if an event reported it. It tells the tasks from before the
+    rollback from those after it. Nothing else can do so when both use the same image.
     """
     tasks = listed_tasks(service, snapshot)
     parts = sides(service, tasks or (), rolled_at)
@@ -164,9 +170,10 @@ def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float |
 
 
 def _evaluate(service: Service, tasks: Sequence[Task], parts: TaskClassifier, snapshot: Snapshot) -> Convergence:
-    """Evaluates whether the service's rollout has converged.
+    """Returns whether the service's rollout has converged, judging only by its current state.
 
-    The rollout was not observed from its start, so all waiting periods are treated as elapsed.
+    The check normally waits, for example to see that new tasks keep running. Those waits are skipped here, because the
+    rollout was not observed from its start.
     """
     old = frozenset(task.id for task in tasks if (task.created or 0.0) < parts.started)
     started = None if service.update is None else 0.0
@@ -190,7 +197,11 @@ _ENDS = {
 
 
 def _phase(service: Service, convergence: Convergence) -> Phase:
-    """Returns the rollout's phase. A requested rollback that has converged is reported as ``ROLLED_BACK``."""
+    """Returns the phase of a service's rolling update.
+
+    Swarm can leave a finished rollback in the state ``rollback_started``. The phase is then ``ROLLED_BACK`` if the
+    service has converged, and ``FAILED`` otherwise.
+    """
     state = service.update.state if service.update is not None else ""
     if state == "rollback_started" and convergence.progress.ended:  # see ``rollback_left_open``
         return Phase.ROLLED_BACK if convergence.progress is ConvergenceState.CONVERGED else Phase.FAILED
@@ -198,9 +209,10 @@ def _phase(service: Service, convergence: Convergence) -> Phase:
 
 
 def _slots(tasks: Sequence[Task], snapshot: Snapshot, desired: int, now: float) -> tuple[SlotHealth, ...]:
-    """Returns a service's replica slots, filled up to ``desired`` with slots that have only stopping or ended tasks.
+    """Returns a service's replica slots, including those that are between two tasks.
 
-    This keeps a replica listed after its old task is told to stop and before its new task exists.
+    In an update, a slot's old task can be told to stop before its new task exists. Such a slot has only stopping or
+    ended tasks, but should stay listed. These slots are added until there are ``desired`` slots in total.
     """
     slots = slots_of(tasks, snapshot.nodes, now)
     if len(slots) >= desired:
@@ -244,10 +256,10 @@ def _replica(slot: SlotHealth, parts: TaskClassifier, phase: Phase, config: Roll
 
 
 def _first(tasks: Sequence[Task], parts: TaskClassifier) -> float:
-    """Returns the time after which a replica's tasks count as attempts of the current rollout; 0 if all of them count.
+    """Returns a cutoff time: only ``tasks`` created after it count as attempts of the current rollout.
 
-    Older tasks may come from an earlier rollout of the same image. This matters only for a manual rollback, whose tasks
-    are identified by image alone.
+    A cutoff is needed only for a manual rollback to a different image. The rollback's tasks are recognized by their
+    image, so tasks from an earlier rollout of that image would count too. In all other cases, returns 0.
     """
     if not (parts.manual and parts.images_differ):
         return 0.0
@@ -285,8 +297,9 @@ def _step(
 
 
 def _failures(replicas: Sequence[Replica], parts: TaskClassifier) -> int:
-    """Counts the replicas whose first new task failed, as swarmkit's updater does. Later tasks are started by the
-    restart policy and do not count.
+    """Counts the replicas that failed to update, the way swarmkit's updater does.
+
+    Only a replica's first new task counts. Any later task was started by the restart policy, not by the updater.
     """
     count = 0
     for replica in replicas:

@@ -37,7 +37,11 @@ class TaskClassifier:
         return bool(self.other) and self.other != self.image
 
     def is_new(self, task: Task) -> bool:
-        """Returns whether the update created the task. After a rollback, these are the tasks being rolled back."""
+        """Returns whether the service update created ``task``.
+
+        If the update was rolled back, this is true for the tasks of the abandoned update, not for those that the
+        rollback created.
+        """
         if not self.is_rollback:
             return (task.created or 0.0) >= self.started
         if self.images_differ:
@@ -67,7 +71,7 @@ class TaskClassifier:
 
 
 def sides(service: Service, tasks: Iterable[Task], rolled_at: float | None = None) -> TaskClassifier:
-    """Returns a classifier that tells the tasks of a service's latest update from its older tasks."""
+    """Returns a classifier that separates the tasks created by a service's latest update from older tasks."""
     update = service.update
     if update is None:
         # Nothing is being replaced: existing tasks are up to date, and those created since show the change's effect.
@@ -91,6 +95,9 @@ def sides(service: Service, tasks: Iterable[Task], rolled_at: float | None = Non
 
 
 def _abandoned_image(service: Service, tasks: Iterable[Task], started: float) -> str:
-    """Returns the image that was rolled back, taken from the tasks because an automatic rollback discards its spec."""
+    """Returns the image that the failed update tried to deploy before it was rolled back; empty if unknown.
+
+    It is read from the update's tasks, because an automatic rollback discards the failed spec.
+    """
     tried = [t for t in tasks if (t.created or 0.0) >= started and t.image not in ("", service.image)]
     return max(tried, key=lambda t: t.created or 0.0).image if tried else ""

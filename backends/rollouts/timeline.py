@@ -33,8 +33,8 @@ class Interval:
 def intervals(replica: Replica, run: Rollout, now: float) -> tuple[Interval, ...]:
     """Returns the periods that a replica's tasks spent in each state during a rollout, sorted by start time.
 
-    Periods of an old task and its replacement can overlap. A task's states are timestamped by its node and its creation
-    by the leader, so clock skew can shorten a period.
+    The periods of an old task and its replacement can overlap. Clock skew can shorten a period: the swarm leader
+    timestamps a task's creation, but the task's node timestamps its later states.
     """
     result: list[Interval] = []
     for task in replica.tasks:

@@ -1,8 +1,7 @@
-"""Groups hosts by the SSH config blocks that match them: hosts with the same blocks have the same settings.
+"""Groups hosts that have the same SSH settings, so that ``ssh -G`` runs only once per group.
 
-``ssh -G`` takes about 20 ms of CPU, so running it for each of 300 nodes would take seconds. Hosts are grouped only if
-``Host`` lines alone determine their settings; if a file has other conditions (``Match``), each host is looked up
-separately.
+Each run takes about 20 ms of CPU, which adds up to seconds for 300 nodes. Hosts have the same settings if they match
+the same ``Host`` lines. If the SSH config has other conditions, such as ``Match``, each host is looked up separately.
 """
 
 from __future__ import annotations
@@ -29,8 +28,8 @@ _LINE = re.compile(r"\s*(\w+)(?:\s*=\s*|\s+)(.*?)\s*\Z")
 class HostBlocks:
     """The ``Host`` lines of all SSH config files, used to find hosts that have identical settings.
 
-    Included files are read even if their ``Include`` does not apply. This is harmless: an extra line can only split a
-    group of equivalent hosts.
+    Every ``Include`` is followed, even one that does not apply. This is harmless: at worst, two hosts with identical
+    settings are treated as different.
     """
 
     def __init__(self, home: Path, file: Path | None) -> None:
@@ -56,10 +55,10 @@ class HostBlocks:
         return tuple(_matches_host(patterns, host) for patterns in self._pattern_lists)
 
     def hosts(self) -> tuple[str, ...]:
-        """Returns the host names on the SSH config's ``Host`` lines, in order, excluding wildcard patterns.
+        """Returns the host names on the SSH config's ``Host`` lines, in order.
 
-        Invalid names are skipped, such as systemd's ``machine/.host`` (``20-systemd-ssh-proxy.conf``, since version
-        256), which is the local machine.
+        Wildcard patterns and invalid host names are skipped. For example, systemd 256 and later adds ``Host
+        machine/.host``, which stands for the local machine.
         """
         return tuple(dict.fromkeys(word for words in self._pattern_lists for word in words if names.is_host(word)))
 
@@ -105,8 +104,9 @@ def _lines(text: str) -> Iterator[tuple[str, Sequence[str]]]:
 
 
 def _matches_host(patterns: Sequence[str], host: str) -> bool:
-    """Matches ``host`` like ``match_hostname`` in OpenSSH's readconf.c: a matching negated pattern overrides all
-    others.
+    """Returns whether ``host`` matches ssh_config host patterns, like OpenSSH's ``match_hostname``.
+
+    If a negated pattern such as ``!db*`` matches, the result is false whatever the other patterns say.
     """
     matched = False
     for pattern in patterns:

@@ -109,12 +109,12 @@ async def open_session(
 ) -> SSHClientChannel[bytes]:
     """Opens an SSH session channel that runs ``command``, or the login shell if ``command`` is ``None``.
 
-    Waits while the server's ``MaxSessions`` limit is reached. Long-lived sessions always leave one slot free for short
-    requests. ``on_slot`` is called with the acquired slot.
+    The server allows only ``MaxSessions`` sessions at once, so this waits for a free slot and passes it to ``on_slot``.
+    One slot is reserved for short requests.
 
     Raises ``TimedOut`` if no slot becomes free, and ``asyncssh.ChannelOpenError`` if the server allows no sessions at
-    all. If ``use`` is ``SPARE`` (an events or stats stream) and only the slot for short requests would be left, raises
-    ``Unreachable`` instead of waiting.
+    all. An optional stream (``use`` is ``SPARE``) does not wait if only the reserved slot is left: it raises
+    ``Unreachable``.
     """
     import asyncssh
 

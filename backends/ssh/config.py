@@ -168,9 +168,10 @@ class SshConfig:
         )
 
     def _origin(self, applied: Sequence[tuple[str, str]]) -> str:
-        """Returns a label such as ``~/.ssh/config, Host worker-*`` for the first applied block other than ``Host *``.
+        """Returns a label for where a host's SSH settings come from, such as ``~/.ssh/config, Host worker-*``.
 
-        ``applied`` holds a (file, host patterns) pair for each SSH config block that matched.
+        ``applied`` holds (file, host patterns) for each config block that matched. The first one other than ``Host *``
+        is used.
         """
         for file, host in applied:
             if host.strip() != "*":
@@ -211,10 +212,10 @@ def _ssh_home(home: Path) -> Path:
 
 
 def _is_host_independent(settings: SshSettings, host: str) -> bool:
-    """Returns whether ``settings`` can be reused for other hosts.
+    """Returns whether the SSH settings resolved for ``host`` contain nothing specific to that host.
 
-    That requires that the host name occurs only in the ``host`` and ``hostname`` options, and that no option contains a
-    ``%C`` hash.
+    If so, they can be reused for other hosts. The ``hostname`` option must equal ``host``. No option other than
+    ``host`` and ``hostname`` may contain the host name or a ``%C`` hash.
     """
     name = host.lower()
     own = settings.get("hostname") == name

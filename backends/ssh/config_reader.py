@@ -17,9 +17,10 @@ Values = dict[str, tuple[str, ...]]
 
 
 def read_config(file: Path, local_user: str, host: str, user: str, port: int) -> tuple[Values, list[str]]:
-    """Returns a host's options, keyed by lower-case name, and the patterns of the ``Host`` lines that match it.
+    """Reads the settings for ``host`` from an SSH config file.
 
-    ``library.load`` must be called first. Raises ``OSError`` or ``ValueError``.
+    Returns the options, keyed by lower-case name, and the patterns of the ``Host`` lines that match. Call
+    ``backends.ssh.library.load`` first, which imports asyncssh. Raises ``OSError`` or ``ValueError``.
     """
     from asyncssh.config import SSHClientConfig
 

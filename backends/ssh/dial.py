@@ -158,7 +158,10 @@ _MAX_STDERR_BYTES = 2048
 
 
 class Proxy:
-    """A ``ProxyCommand`` subprocess. asyncssh could run it, but would mistake its stderr for server output."""
+    """Runs an SSH ``ProxyCommand`` as a subprocess.
+
+    asyncssh's own support is not used, because it mistakes the command's stderr for data from the SSH server.
+    """
 
     def __init__(self, command: str) -> None:
         self._command = command

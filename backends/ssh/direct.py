@@ -1,8 +1,10 @@
-"""Sends read-only Docker API requests directly over SSH channels to the engine's socket.
+"""Sends read-only Docker API requests directly over SSH channels to a remote engine's socket.
 
-The alternative is the relay, a local unix socket that is forwarded over SSH, where each request needs a thread, a local
-connection and the Docker SDK. With hundreds of nodes, that costs more than SSH itself. Modifying requests, logs and
-execs still use the relay, as do all requests to an engine that is reached through a remote command.
+All other requests go through a local unix socket that is forwarded over SSH (see ``relay``). There, each request needs
+a thread, a local connection and the Docker SDK. With hundreds of nodes, that costs more than SSH itself.
+
+Changes, logs and execs use the forwarded socket. So do all requests to an engine that is reached by running a command
+on its host.
 """
 
 from __future__ import annotations
@@ -91,8 +93,9 @@ class _ChannelHttpConnection(ChannelSession):
     async def read_body(
         self, headers: dict[str, str], on_data: Callable[[bytes], object], counter: Counter | None
     ) -> None:
-        """Passes the whole response body to ``on_data``, then clears the connection's ``busy`` flag if it can be
-        reused.
+        """Reads the whole response body and passes it to ``on_data`` piece by piece.
+
+        Afterwards, clears ``busy`` if the connection can be reused for another request.
         """
         chunks = Chunked() if headers.get("transfer-encoding", "").lower() == "chunked" else None
         left = int(headers["content-length"]) if chunks is None and "content-length" in headers else None
@@ -219,7 +222,10 @@ def _abandon(opening: asyncio.Task[_ChannelHttpConnection]) -> None:
 
 @contextlib.asynccontextmanager
 async def _request_timeout(what: str, limit: float, counter: Counter) -> AsyncIterator[None]:
-    """Applies a timeout that excludes transfer time, and translates errors into ``BackendError``."""
+    """Limits a request to ``limit`` seconds, and converts its errors to ``BackendError``.
+
+    Time spent receiving data does not count, so that a slow connection is not mistaken for a dead one.
+    """
     import asyncssh
 
     try:

@@ -1,6 +1,7 @@
-"""Finds how to reach a machine's engine over SSH: through its forwarded socket, or through a remote command.
+"""Finds how to reach a machine's engine over SSH: by socket forwarding or ``docker system dial-stdio``.
 
-SSH servers give no reason for refusing a forward, so the reason is taken from the command's error output.
+An SSH server does not say why it refuses to forward a socket. So if both fail, the reason is taken from the stderr of
+``dial-stdio``.
 """
 
 from __future__ import annotations
@@ -61,10 +62,10 @@ def facts_command(socket: str) -> str:
 
 
 class EngineAccessFinder:
-    """Finds a working way to access one engine. ``sudo`` permits trying ``sudo -n``.
+    """Finds a way to reach the Docker engine on an SSH host. ``sudo`` permits trying ``sudo -n``.
 
-    By default, the remote docker CLI's endpoint is used only if the default socket cannot be opened. With
-    ``use_remote_context`` it is always used, as with ``docker -H ssh://``.
+    The engine's default socket is tried first. If that fails, the endpoint of the host's own docker CLI is used.
+    ``use_remote_context`` goes straight to that endpoint, as ``docker -H ssh://`` does.
     """
 
     def __init__(

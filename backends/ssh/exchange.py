@@ -1,8 +1,8 @@
-"""Tracks whether a keep-alive HTTP connection is idle by inspecting its traffic.
+"""Tracks whether a keep-alive HTTP connection is idle, by inspecting its traffic.
 
-Every connection that goes through a remote command occupies an SSH session, even between requests. When no session is
-free, an idle connection is closed to free one (RFC 9112, 9.3.1 allows either side to do so), and its client reconnects
-when needed.
+Some engines are reached by running a command over SSH. Each HTTP connection then occupies one of the server's few SSH
+sessions, even between requests. When none is free, an idle connection is closed (allowed by RFC 9112, 9.3.1). Its
+client reconnects when needed.
 """
 
 from __future__ import annotations
@@ -30,9 +30,10 @@ _LONG_LIVED = (
 
 
 def classify_request(data: bytes) -> SessionUse | None:
-    """Classifies the HTTP request that starts with ``data`` as short, long-lived, or a droppable stream such as events.
+    """Classifies an HTTP request by how it uses its SSH session. ``data`` is the start of the request.
 
-    Returns ``None`` until its first line is complete. Anything that is not an HTTP request counts as long-lived.
+    A request is short, long-lived, or an optional stream that may be dropped, such as ``/events``. Data that is not
+    HTTP counts as long-lived. Returns ``None`` if the request's first line is still incomplete.
     """
     line, end, _ = data.partition(b"\r\n")
     if not end:
@@ -89,7 +90,7 @@ class IdleTracker:
         return self._body(data)
 
     def _parse_head(self, head: bytes) -> bool:
-        """Parses the response head; returns whether the end of the body can be determined."""
+        """Parses an HTTP response's status line and headers. Returns whether they tell where the body ends."""
         lines = head.split(b"\r\n")
         status = lines[0].split(b" ", 2)
         parts = (line.partition(b":") for line in lines[1:])

@@ -1,11 +1,13 @@
-"""Verifies host keys as strictly as OpenSSH with ``StrictHostKeyChecking yes``, and saves them to its known_hosts.
+"""Verifies SSH host keys against OpenSSH's known_hosts files, and saves new keys there.
 
-The format is that of sshd(8), "SSH_KNOWN_HOSTS FILE FORMAT". Lines are matched here rather than by asyncssh because
-errors must name the file and line of the old key, one malformed line must not invalidate the others, and only the keys
-of matching lines need parsing.
+Verification is as strict as ``StrictHostKeyChecking yes``. The file format is described in sshd(8), "SSH_KNOWN_HOSTS
+FILE FORMAT".
 
-Unreadable entries never weaken a check: an unreadable known key counts as different from the server's key, and an
-unreadable revoked key could be any key.
+asyncssh's own matching is not used, for three reasons. Errors must name the file and line of the old key. One malformed
+line must not invalidate the others. And only the keys on matching lines need parsing.
+
+An entry that cannot be parsed never weakens a check. If it is a known key, it counts as a mismatch. If it is a revoked
+key, any key may be the revoked one.
 """
 
 from __future__ import annotations
@@ -59,11 +61,12 @@ class HostKeyEntry:
 
 @dataclass(frozen=True, slots=True)
 class Trust:
-    """Known keys of one host.
+    """What the known_hosts files say about one host.
 
-    ``own`` contains the known_hosts lines that match this exact host, including its port if that is not 22. Only these
-    lines can prove that a key changed. An unparsable key is ``None``. ``unread`` lists the unreadable files, with the
-    reason.
+    ``own`` holds (line, key) for the lines that match this exact host, including its port if that is not 22. Only these
+    lines can prove that the host's key has changed. The key is ``None`` if it cannot be parsed.
+
+    ``unread`` lists the known_hosts files that could not be read, each with the reason.
     """
 
     keys: tuple[SSHKey, ...]
@@ -73,10 +76,12 @@ class Trust:
     unread: tuple[str, ...] = ()
 
     def algorithms(self, configured: Sequence[str]) -> list[str]:
-        """Returns the host key algorithms to offer.
+        """Returns the host key algorithms to offer, in order of preference.
 
-        The types of the host's keys in known_hosts come first, so that a host with several keys presents a known one.
-        The other types follow, so that a changed type is reported as a key change rather than a negotiation failure.
+        Key types that known_hosts has for this host come first. A host with several keys then presents a known one.
+
+        All other types are offered too. Otherwise, a host that changed its key type would cause a negotiation failure
+        instead of a "host key changed" error.
         """
         from asyncssh.public_key import get_default_certificate_algs, get_default_public_key_algs
 
@@ -122,10 +127,10 @@ class KnownHosts:
         self._files: dict[str, tuple[tuple[int, int], _File]] = {}
 
     def trust(self, target: SshTarget) -> Trust:
-        """Returns the known keys of a target.
+        """Returns the host keys that the known_hosts files list for ``target``.
 
-        Raises ``HostKeyRefused`` if the revoked keys cannot be read, since OpenSSH then rejects every host. Raises
-        ``Unreachable`` if the host is unknown and a known_hosts file is unreadable.
+        Raises ``HostKeyRefused`` if the list of revoked keys cannot be read; OpenSSH also rejects every host then.
+        Raises ``Unreachable`` if the host is not found and one of the files is unreadable.
         """
         keys: list[SSHKey] = []
         authorities: list[SSHKey] = []
@@ -388,7 +393,10 @@ def _pattern(text: str) -> re.Pattern[str]:
 
 
 def is_malformed_hash(names: str) -> bool:
-    """Returns whether ``names`` is a malformed hashed host name, which could match any host."""
+    """Returns whether the host field of a known_hosts line looks hashed (``|1|salt|digest``) but is malformed.
+
+    There is no way to tell which host such a line is for.
+    """
     return names.startswith("|") and _split_hash(names) is None
 
 

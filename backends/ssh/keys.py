@@ -189,8 +189,10 @@ def _public(path: str, data: bytes) -> SSHKey | None:
 
 
 def public_line(data: bytes) -> str:
-    """Returns the public half of an OpenSSH private key file as ``algorithm base64``, encrypted or not; empty for other
-    formats."""
+    """Extracts the public key from an OpenSSH private key file, as ``algorithm base64``.
+
+    This works even if the private key is encrypted. Returns an empty string for other file formats.
+    """
     body = data.partition(b"-----BEGIN OPENSSH PRIVATE KEY-----")[2].partition(b"-----END")[0]
     try:
         rest = base64.b64decode(body)
@@ -246,7 +248,10 @@ def _pair_class() -> Callable[[SSHKey, SSHCertificate | None, Sign], SSHKeyPair]
     import asyncssh
 
     class DeferredKeyPair(asyncssh.SSHKeyPair):
-        """Key pair that implements ``sign_async``, which asyncssh awaits if it is defined."""
+        """Key pair that signs through an async callback, so the private key is needed only at signing time.
+
+        asyncssh awaits ``sign_async`` if a key pair defines it.
+        """
 
         _key_type = "local"
 

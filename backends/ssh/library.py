@@ -12,7 +12,7 @@ from typing import Any
 async def load() -> None:
     """Imports asyncssh on a thread, so that the UI stays responsive.
 
-    Afterwards, functions can import it locally at no cost. At module level it may only be imported under
+    After that, ``import asyncssh`` inside a function is instant. Never import it at module level, except under
     ``TYPE_CHECKING``.
     """
     if not _import_future().done():
@@ -31,11 +31,12 @@ def _import_future() -> Future[None]:
 
 
 def _import_and_patch() -> None:
-    """Imports asyncssh and disables two kinds of per-packet overhead, process-wide.
+    """Imports asyncssh and patches it, for the whole process, to do less work per packet.
 
-    asyncssh formats a line for its packet log, which is never enabled here. It also precedes each packet with an empty
-    one to protect CBC ciphers (RFC 4251, 9.3.1). The patch keeps that packet only for CBC ciphers; OpenSSH never sends
-    it.
+    First, asyncssh no longer formats a line for its packet log, which is never enabled here.
+
+    Second, it no longer sends an empty packet before each real one, except with CBC ciphers. Only those need that
+    protection (RFC 4251, 9.3.1), and OpenSSH never sends such packets.
     """
     from asyncssh.connection import SSHConnection
     from asyncssh.constants import MSG_IGNORE

@@ -1,9 +1,10 @@
-"""The asyncssh client for one login. Supplies keys, agent signatures and the user's cached answers to prompts.
+"""The asyncssh client for one login. Supplies keys, agent signatures, passwords and passphrases.
 
-The user is not prompted while a connection is open, since servers drop an unfinished login after two minutes and newer
-ones penalize the client. Instead, a missing password or passphrase ends the attempt with ``InputRequired``; the user is
-then prompted, and the next attempt uses the answer. Only the server's own (keyboard-interactive) prompts are shown
-immediately, with a timeout.
+If a password or passphrase is missing, the attempt ends with ``InputRequired``. The user is then prompted, and the next
+attempt uses the answer. This avoids keeping the server waiting: servers drop an unfinished login after two minutes, and
+newer ones penalize the client for it.
+
+Only the server's own (keyboard-interactive) prompts are shown during an attempt, with a timeout.
 """
 
 from __future__ import annotations
@@ -101,7 +102,7 @@ class Login:
         """Ignores the banner, which is meant for interactive logins."""
 
     def begin_auth(self, username: str) -> None:
-        """Never called on clients; part of the interface."""
+        """Does nothing: this asyncssh callback is not needed."""
 
     def auth_completed(self) -> None:
         self.phase = "open"
@@ -168,7 +169,10 @@ class Login:
     # -- afterwards -------------------------------------------------------------------------------------
 
     def close(self) -> None:
-        """Closes the ssh-agent connection, and cancels the open prompt unless the next attempt is waiting for it."""
+        """Closes the ssh-agent connection and cancels any unanswered login prompt.
+
+        The prompt stays open if it was handed over to the next connection attempt, which clears ``pending``.
+        """
         self._connection = None
         if self._prompt_future is not None and self.pending is not None:
             self._prompt_future.cancel()

@@ -110,8 +110,9 @@ class KeyOffers:
         return pairs
 
     def _record_on_sign(self, pair: SSHKeyPair, label: str) -> SSHKeyPair:
-        """Wraps the key pair so that ``label`` is recorded on signing, which happens only if the server accepted the
-        key.
+        """Patches the key pair to record ``label`` as the key that was used for the login.
+
+        The label is recorded when the key signs, which happens only if the server has accepted the key.
         """
         sign = pair.sign_async  # type: ignore[attr-defined]
 

@@ -65,12 +65,13 @@ class SshLink:
         return self._connection is not None
 
     async def connect(self, *, ask_host_key: bool = True) -> SSHClientConnection:
-        """Returns the connection, opening it if necessary.
+        """Returns the SSH connection, opening it if necessary.
 
-        Concurrent callers share the attempt, which waits as long as the user takes to answer prompts. With
-        ``ask_host_key``, the user is prompted about an unknown host key. Raises ``Unreachable`` or ``TimedOut``.
-        ``AuthRefused`` and ``HostKeyRefused`` are cached and re-raised without contacting the server until
-        ``SshPool.allow`` is called.
+        Concurrent callers share one connection attempt. It does not time out while the user answers a prompt. With
+        ``ask_host_key``, the user is asked whether to trust an unknown host key.
+
+        Raises ``Unreachable``, ``TimedOut``, ``AuthRefused`` or ``HostKeyRefused``. The last two are remembered: until
+        ``SshPool.allow`` is called, later calls raise them again without contacting the server.
         """
         while True:
             if self._closed:
@@ -99,7 +100,7 @@ class SshLink:
             await self._confirm_host_key(refusal.error)
 
     def allow_retry(self) -> None:
-        """Allows new connection attempts after a refusal. Called when the user retries."""
+        """Allows new connection attempts after a rejected SSH login or host key. Called when the user retries."""
         self._wake.set()
         if self.report.phase is LinkPhase.REFUSED:
             self._update_report(phase=LinkPhase.IDLE, problem=None)
@@ -330,7 +331,7 @@ class SshPool:
         return tuple(link.report for link in self._links.values())
 
     def on_change(self, listener: Callable[[], None]) -> None:
-        """Calls ``listener`` whenever the state of a connection in the pool (``reports``) changes."""
+        """Calls ``listener`` whenever a connection in the pool changes state. ``reports`` has the new states."""
         self._listeners.append(listener)
 
     @contextlib.asynccontextmanager
@@ -351,9 +352,10 @@ class SshPool:
                 self._notify()
 
     def allow(self, target: SshTarget | None = None) -> None:
-        """Allows new connection attempts to ``target`` and its jump hosts, or to all targets if it is ``None``.
+        """Allows new SSH connection attempts after a rejected login or host key. Called when the user retries.
 
-        Called when the user retries. Declined prompts may be shown again.
+        Applies to ``target`` and its jump hosts, or to all hosts if ``target`` is ``None``. Prompts that the user
+        declined may be shown again.
         """
         self.answers.allow()
         self.refusals.allow(target)

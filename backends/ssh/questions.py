@@ -77,7 +77,7 @@ class Answers:
     """Caches the user's answers to SSH prompts in memory, and tracks the prompts that are still open."""
 
     def __init__(self, questions: Questions | None = None) -> None:
-        """Without ``questions``, every prompt is declined: logins must be non-interactive."""
+        """``questions`` shows prompts to the user. If it is ``None``, every prompt is declined."""
         self._questions = questions
         self._cache: dict[tuple[QuestionKind, str], str] = {}
         self._declined: set[tuple[QuestionKind, str]] = set()

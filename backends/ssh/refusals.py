@@ -13,16 +13,19 @@ from backends.ssh.target import SshTarget, hop_target
 
 @dataclass(frozen=True, slots=True)
 class Refusal:
-    """A rejected login or host key of one target. ``of_hop`` is true if a jump host caused the refusal."""
+    """An SSH login that failed because the credentials or the host key were rejected.
+
+    ``of_hop`` is true if this happened at a jump host rather than at the destination.
+    """
 
     error: AuthRefused | HostKeyRefused
     of_hop: bool = False
 
     @property
     def can_prompt(self) -> bool:
-        """True if the user can be asked to trust the target's unknown host key.
+        """True if the connection failed on an unknown host key that the user can be asked to trust.
 
-        False for a jump host's key, which is prompted for when connecting to that jump host.
+        False if the key belongs to a jump host. The connection to the jump host asks about that key itself.
         """
         return isinstance(self.error, HostKeyUnknown) and not self.of_hop
 

@@ -1,7 +1,7 @@
-"""Private local unix socket whose connections are relayed over SSH channels.
+"""A private local unix socket whose connections are relayed over SSH channels.
 
-Bytes pass directly between protocol callbacks, which is twice as fast as streams and tasks. Back pressure on either
-side pauses reading on the other.
+Data is passed on directly in asyncio protocol callbacks, which is twice as fast as using streams and tasks. If one side
+cannot keep up, reading from the other side is paused.
 """
 
 from __future__ import annotations
@@ -34,8 +34,8 @@ Opener = Callable[["Client"], Awaitable["SSHChannel[bytes]"]]
 class Client(asyncio.Protocol):
     """One connection to the local relay socket, paired with the SSH channel that carries it to the engine.
 
-    This is the asyncio protocol of the local end. The asyncssh session of the channel is a separate object, ``remote``,
-    because the two interfaces share most method names.
+    This class handles the local socket, as an asyncio protocol. A separate object, ``remote``, handles the SSH channel.
+    One class cannot do both, because asyncio and asyncssh use mostly the same callback names.
     """
 
     def __init__(self, relay: Relay) -> None:
@@ -58,10 +58,10 @@ class Client(asyncio.Protocol):
         self._ended = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Accepts a client.
+        """Accepts a connection from a local client.
 
-        Its first bytes are buffered until the channel is open, because Python 3.11.2 and earlier read them even if
-        reading is paused here.
+        The client's first bytes are buffered until the SSH channel is open. Pausing the transport is not enough: Python
+        3.11.2 and earlier read those bytes anyway.
         """
         assert isinstance(transport, asyncio.Transport)
         self.transport = transport
@@ -78,7 +78,10 @@ class Client(asyncio.Protocol):
 
     @property
     def needs_slot(self) -> bool:
-        """True if this connection needs an SSH session and is still waiting for one (see ``MaxSessions``)."""
+        """True if this connection is still waiting for a free SSH session.
+
+        The server limits the number of sessions with its ``MaxSessions`` setting.
+        """
         return self.exchange is not None and (self.slot is None or not self.slot.held)
 
     def attach(self, channel: SSHChannel[bytes]) -> None:
@@ -106,19 +109,20 @@ class Client(asyncio.Protocol):
             self.transport.pause_reading()
 
     def _mark_short(self) -> None:
-        """Reclassifies an idle or closing SSH session as ``SessionUse.SHORT``.
+        """Stops counting this idle or closing SSH session as long-lived.
 
-        The server takes a moment to free a session. If it still counted as long-lived, it would block new streams until
-        then.
+        Long-lived sessions are limited, and the server takes a moment to free one. Without this, a new stream such as a
+        log would be blocked in the meantime.
         """
         if self.slot is not None:
             self.use = SessionUse.SHORT
             self.slot.set_use(self.use)
 
     def _track_request(self, data: bytes) -> bool:
-        """Classifies a new HTTP request as short or long-lived, and opens the SSH channel on the first request.
+        """Handles bytes that the local client sends. Returns whether they may be forwarded over SSH now.
 
-        Returns whether ``data`` may be forwarded now.
+        Each new HTTP request is classified as short or long-lived, which sets its priority when SSH sessions run out.
+        The first request also opens the SSH channel.
         """
         assert self.exchange is not None
         if self.channel is not None:
@@ -172,13 +176,13 @@ class Client(asyncio.Protocol):
         self._relay.unregister(self)
 
     def on_response_complete(self) -> None:
-        """Closes the now idle connection if another request is waiting for its SSH session."""
+        """Called when a response has ended. Closes the idle connection if another request needs its SSH session."""
         self._mark_short()
         if self._relay.has_waiters():
             self.close_if_idle()
 
     def close_if_idle(self) -> bool:
-        """Closes an idle connection cleanly to free its session; returns whether it did."""
+        """Closes this HTTP connection if it is idle, to free its SSH session. Returns whether it was closed."""
         transport, channel = self.transport, self.channel
         if self.exchange is None or not self.exchange.idle or transport is None or channel is None:
             return False
@@ -297,9 +301,10 @@ class Relay:
         task.add_done_callback(lambda _: self._tasks.pop(client, None))
 
     def unregister(self, client: Client) -> None:
-        """Removes a client and cancels its wait for a session slot.
+        """Forgets a local client connection. If it is still waiting for a free SSH session, the wait is cancelled.
 
-        A channel that is still opening is allowed to open and is then closed, since cancelling would leak it.
+        An SSH channel that is already opening is not cancelled, since that would leak it. It is closed once it has
+        opened.
         """
         self._clients.discard(client)
         if client in self._tasks and client.needs_slot:

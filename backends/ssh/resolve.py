@@ -27,7 +27,7 @@ _VARIABLE = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*)\}")
 
 @dataclass(frozen=True, slots=True)
 class Resolution:
-    """Candidate SSH targets of a node, best first. Empty for the local node, which is never reached over SSH."""
+    """The SSH destinations to try for a node, best first. The local node has none, since it needs no SSH."""
 
     targets: tuple[SshTarget, ...]
     mapping_name: str = ""
@@ -75,15 +75,15 @@ class TargetResolver:
         via: SshTarget | None = None,
         duplicate_name: bool = False,
     ) -> Resolution:
-        """Returns the SSH targets to try for a swarm node, best first.
+        """Returns the SSH destinations to try for a swarm node, best first.
 
-        ``address`` is ``Status.Addr`` and ``manager_address`` is ``ManagerStatus.Addr``; a manager may report 0.0.0.0
-        or 127.0.0.1 in either. ``is_local`` means that the node is this machine, so it gets no targets.
-        ``duplicate_name`` means that another node has the same host name, so the address is tried first. ``via`` is the
-        machine through which the swarm is reached, the last resort for nodes that are not directly reachable.
+        ``address`` is the node's ``Status.Addr``, and ``manager_address`` is its ``ManagerStatus.Addr``. A manager may
+        report 0.0.0.0 or 127.0.0.1 in either. Set ``is_local`` if the node is this machine; the result is then empty.
+        Set ``duplicate_name`` if another node has the same host name; the address is then tried before the name.
+        ``via`` is the machine through which we reach the swarm. Connecting through it is the last resort.
 
-        An unusable setting for one name or address skips only that candidate. Raises ``Unreachable`` if none is left,
-        or if the SSH config for the host name cannot be read.
+        A destination with an unusable SSH setting is skipped. Raises ``Unreachable`` if all are skipped, or if the SSH
+        config for the host name cannot be read.
         """
         if is_local:
             return Resolution(())
@@ -161,7 +161,10 @@ class TargetResolver:
         return await self._target(hostname, mapping, MAPPED if name else "", source)
 
     async def _from_address(self, address: str, named: SshTarget | None, mapping: NodeMapping, name: str) -> SshTarget:
-        """Resolves a node's IP address, reusing the user, port and keys of any ``Host`` block that matches its name."""
+        """Returns the SSH destination for connecting to a node by its IP address.
+
+        If a ``Host`` block in the SSH config matches the node's host name, that block's user, port and keys are used.
+        """
         if named is not None and named.origin.rpartition(", Host ")[0] and not names.is_address(named.host):
             facts = tuple(
                 SettingSource("host", address, "the node's address") if f.field == "host" else f for f in named.facts
@@ -311,8 +314,9 @@ class _Expander:
         return self.tokens(_VARIABLE.sub(lambda m: self._environ.get(m[1], m[0]), text))
 
     def tokens(self, text: str) -> str:
-        """Expands only ``%`` tokens. ``ProxyJump`` supports nothing else, and the shell expands the rest of a
-        ``ProxyCommand``.
+        """Expands ssh_config tokens such as ``%h``, but not ``~`` or environment variables.
+
+        Used for ``ProxyJump``, which supports only tokens, and for ``ProxyCommand``, where the shell expands the rest.
         """
         return _TOKEN.sub(lambda m: self._tokens.get(m[1], m[0]), text)
 
@@ -328,9 +332,9 @@ def _methods(settings: SshSettings) -> tuple[str, ...]:
 
 
 def _algorithms(settings: SshSettings, option: str, host: str) -> tuple[str, ...]:
-    """Returns the algorithms that an SSH config option such as ``Ciphers`` lists; empty if the option is unset.
+    """Returns the algorithms that an SSH config option such as ``Ciphers`` lists; empty if it is unset.
 
-    Raises ``Unreachable`` if the option is set but leaves no algorithm.
+    Raises ``Unreachable`` if the option is set but its list is empty.
     """
     configured = _split_option(settings, option.lower())
     if not configured and option.lower() in settings.values:

@@ -1,7 +1,7 @@
-"""Enforces the session limit of one SSH connection.
+"""Keeps the number of sessions on one SSH connection within the server's limit.
 
-A server allows only a few sessions (``MaxSessions``, 10 by default) and reveals the limit only by refusing one.
-Forwarded sockets do not count. One slot is always reserved for short requests.
+The limit (``MaxSessions``, 10 by default) becomes known only when the server refuses a session. Forwarded sockets do
+not count as sessions. One session is always reserved for short requests, so that long streams cannot block them.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class SessionSlot:
 
     @property
     def held(self) -> bool:
-        """True until the slot is freed."""
+        """True while the SSH session is reserved, that is, until ``free`` is called."""
         return self._sessions is not None
 
     def set_use(self, use: SessionUse) -> bool:
@@ -67,7 +67,10 @@ class SessionSlot:
 
 
 class Sessions:
-    """Counts the open sessions on one SSH connection, and learns the server's ``MaxSessions`` limit from refusals."""
+    """Counts the open sessions on one SSH connection.
+
+    The server does not announce its ``MaxSessions`` limit, so the limit is inferred when the server refuses a session.
+    """
 
     def __init__(self) -> None:
         self.limit = DEFAULT_LIMIT
@@ -95,16 +98,19 @@ class Sessions:
 
     @property
     def crowded(self) -> bool:
-        """True if no SSH session is available for optional streams (events, stats).
+        """True if no SSH session can be spared for optional streams, such as events and stats.
 
-        This is the case if shells and logs occupy every session except the one reserved for short requests, or if an
-        optional stream was just closed to free its session.
+        One session is always reserved for short requests. This is true if shells and logs occupy all the others. It is
+        also true for a few seconds after an optional stream was closed to free its session.
         """
         just_dropped = asyncio.get_running_loop().time() - self._dropped_at < _DROP_GRACE
         return just_dropped or self._uses[SessionUse.LONG] >= self._long_lived_slots
 
     def starved(self, since: float) -> bool:
-        """Returns whether a short request is waiting for an SSH session, or gave up after loop time ``since``."""
+        """Returns whether short-lived requests are being held up because all SSH sessions are in use.
+
+        True if such a request is waiting now, or if one gave up waiting after ``since`` (event loop time).
+        """
         return self._unserved_at > since or any(use is SessionUse.SHORT for use, _ in self._waiters)
 
     @property
@@ -112,14 +118,18 @@ class Sessions:
         return max(1, self.limit - 1)
 
     def has_room_for(self, use: SessionUse) -> bool:
-        """Returns whether one more session of type ``use`` would still leave an SSH session for short requests."""
+        """Returns whether another SSH session may be opened for ``use``.
+
+        Short requests are always allowed. Long-lived sessions are limited, so that they leave room for short requests.
+        """
         long_lived = self._uses[SessionUse.LONG] + (self._uses[SessionUse.SPARE] if use is SessionUse.SPARE else 0)
         return use is SessionUse.SHORT or long_lived < self._long_lived_slots
 
     async def take(self, use: SessionUse = SessionUse.SHORT) -> SessionSlot:
-        """Waits until the server's limit allows another SSH session, in FIFO order, and reserves it.
+        """Reserves an SSH session. If the server's session limit is reached, waits in line for a free one.
 
-        Raises ``Unreachable`` immediately for an optional stream that would take the last session.
+        A ``SessionUse.SPARE`` request, such as an event stream, may not take the last session. It raises
+        ``Unreachable`` immediately instead.
         """
         while self.used >= self.limit or not self.has_room_for(use):
             if use is SessionUse.SPARE and not self.has_room_for(use):
@@ -143,14 +153,20 @@ class Sessions:
         return SessionSlot(self, use)
 
     def on_use_changed(self, old: SessionUse, new: SessionUse) -> None:
-        """Updates the counts after a session was reclassified from ``old`` to ``new``, and wakes a waiter."""
+        """Updates the session counts after an SSH session changed its use, such as from long-lived to short.
+
+        This may let a request that is waiting for a session proceed.
+        """
         self._uses[old] -= 1
         self._uses[new] += 1
         self._drop_excess(self._long_lived_slots)
         self._wake_next()
 
     def on_freed(self, use: SessionUse, opened: bool) -> None:
-        """Counts an SSH session as closed and wakes a waiter. ``opened`` is false if the server had refused it."""
+        """Counts an SSH session as closed, and wakes a caller that is waiting for a free session.
+
+        ``opened`` is false if the server refused to open the session.
+        """
         self._uses[use] -= 1
         if opened:
             self._freed_at = asyncio.get_running_loop().time()
@@ -179,9 +195,10 @@ class Sessions:
             self._dropped_at = asyncio.get_running_loop().time()
 
     def _wake_next(self) -> None:
-        """Wakes the first caller waiting for an SSH session that can now have one.
+        """Wakes the first waiting caller for which an SSH session is now available.
 
-        A waiting optional stream is woken even if there is no room for it, so that it fails instead of blocking.
+        A caller that wants a session for an optional stream (events, stats) is also woken if there is no room for such
+        a stream. It then fails instead of waiting forever.
         """
         for use, waiter in tuple(self._waiters):
             has_room = self.has_room_for(use)

@@ -257,9 +257,10 @@ async def open_shell(
     size: tuple[int, int] = (80, 24),
     term: str = "xterm-256color",
 ) -> SshShell:
-    """Opens a login shell or runs a command on a machine, over the connection shared with its engine.
+    """Opens a login shell, or runs ``command``, on the SSH host ``target``.
 
-    ``size`` is (columns, rows). If ``term`` is empty, no terminal is allocated. Raises ``BackendError``.
+    It shares the SSH connection that is used for that host's Docker engine. ``size`` is (columns, rows). If ``term`` is
+    empty, no terminal is allocated. Raises ``BackendError``.
     """
     async with contextlib.AsyncExitStack() as stack:
         link = await stack.enter_async_context(pool.lease(target))

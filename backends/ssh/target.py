@@ -16,7 +16,7 @@ METHODS = ("publickey", "keyboard-interactive", "password")
 class SettingSource:
     """One SSH setting and where it came from, such as (``port``, ``2222``, ``~/.ssh/config``).
 
-    ``also`` describes the value that this one overrides, if any.
+    If this setting overrides another value, ``also`` describes the overridden value.
     """
 
     field: str
@@ -107,7 +107,10 @@ class SshTarget:
 
     @property
     def key_name(self) -> str:
-        """Host name used in known_hosts: the alias if set, else the host. Includes the port unless it is 22."""
+        """The host's name in known_hosts: ``host``, or ``[host]:port`` if the port is not 22.
+
+        If ``HostKeyAlias`` is set, it is used instead, without a port.
+        """
         if self.host_key_alias:
             return self.host_key_alias
         return self.host if self.port == 22 else f"[{self.host}]:{self.port}"

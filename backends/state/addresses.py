@@ -40,9 +40,10 @@ class AddressUse(Struct, frozen=True):
 
 
 def pool_size(configs: Iterable[IpamConfig]) -> int | None:
-    """Counts the assignable addresses of all IPv4 subnets; ``None`` if there are none.
+    """Returns how many IPv4 addresses a network can assign; ``None`` if it has no IPv4 subnet.
 
-    Each ``ip-range`` (or else subnet) counts without its network, broadcast, gateway and auxiliary addresses.
+    If a subnet has an ``--ip-range``, only that range counts. Network, broadcast, gateway and auxiliary addresses are
+    excluded.
     """
     total: int | None = None
     for config in configs:
@@ -81,10 +82,10 @@ def address_use(
     containers: Sequence[Container],
     nodes: Mapping[str, Node],
 ) -> AddressUse:
-    """Counts the addresses in use on ``network``.
+    """Counts the IP addresses in use on ``network``.
 
-    ``services``, ``tasks`` and ``containers`` are those attached to it. ``tasks`` is ``None`` if tasks are not listed;
-    ``containers`` covers only the nodes that were queried.
+    ``services``, ``tasks`` and ``containers`` are the objects attached to the network. ``tasks`` is ``None`` if the
+    task list has not been loaded. ``containers`` covers only the nodes that were queried.
     """
     subnets = network.subnets
     subnet = next((s for s in subnets if ":" not in s), subnets[0] if subnets else "")

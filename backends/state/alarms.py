@@ -1,8 +1,10 @@
 """Alarm rules, and the pure state machine that fires and resolves alarms.
 
-A rule fires for a finding listed under "Needs attention" (``backends.state.findings``), using its message, or for a
-one-off event. To add an alarm, add a ``Rule``; if nothing detects the condition yet, also add a finding with its own
-``check``.
+A rule is triggered by an event, or by a ``Finding``: a problem in the "Needs attention" list. In that case the alarm
+uses the finding's message.
+
+To add an alarm, add a ``Rule``. If nothing detects the problem yet, also add a finding with a new ``check`` name in
+``backends.state.findings``.
 """
 
 from __future__ import annotations
@@ -57,7 +59,7 @@ class Rule:
 
     @property
     def channels(self) -> tuple[str, ...]:
-        """Channels through which the rule notifies."""
+        """How the rule notifies the user, such as ``("bell", "message")``. See ``CHANNELS``."""
         return self.notify if self.notify is not None else ("bell", "message") if self.severe else ("message",)
 
     @property
@@ -150,7 +152,10 @@ class Alarms:
 
     @property
     def listed(self) -> tuple[Alarm, ...]:
-        """Alarms to show to the user: the resolved ones, then those that are due or pre-existing."""
+        """The alarms to show to the user: resolved ones first, then current ones.
+
+        A current alarm is shown once its problem has lasted long enough, or if the problem already existed at startup.
+        """
         return (*self.past, *(alarm for alarm in self.current.values() if alarm.listed))
 
     def rule_of(self, alarm: Alarm) -> Rule:
@@ -255,7 +260,10 @@ def advance(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: flo
 
 
 def mute(state: Alarms, alarm: Alarm, until: float | None = None) -> Alarms:
-    """Mutes an alarm until the time ``until``, or until it resolves if that is ``None``. A past time unmutes it."""
+    """Mutes an alarm until the time ``until``. A time in the past unmutes the alarm.
+
+    If ``until`` is ``None``, the alarm stays muted until its problem is resolved.
+    """
     if (existing := state.current.get(alarm.id)) is not None:
         state = replace(state, current={**state.current, alarm.id: replace(existing, muted=until is None)})
     return replace(state, mutes={**state.mutes, alarm.id: until or 0.0}, next=0.0)
@@ -270,8 +278,9 @@ def _lacks_metrics(alarm: Alarm, rules: Mapping[str, Rule], snapshot: Snapshot) 
 
 
 def _merge(old: Alarm, new: Alarm) -> Alarm:
-    """Updates a continuing or recurring alarm with the current message. An alarm that escalated to an error counts as
-    new.
+    """Returns the alarm ``old`` updated with the message of ``new``, a later report of the same problem.
+
+    If the severity has risen to error, the result counts as a new alarm.
     """
     if not old.why:
         return new

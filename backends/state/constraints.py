@@ -83,9 +83,10 @@ _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm", "i386"
 
 
 def platform_fits(node: Node, platforms: tuple[str, ...]) -> bool:
-    """Returns whether the node has one of a service's platforms (``linux/amd64``; an empty part matches anything).
+    """Returns whether the node matches one of a service's platforms, such as ``linux/amd64``.
 
-    Like the scheduler, it ignores the variant (swarmkit ``PlatformFilter``).
+    An empty OS or architecture matches any node. A variant, such as ``v7`` in ``linux/arm/v7``, is ignored, as in
+    swarmkit's ``PlatformFilter``.
     """
     if not platforms:
         return True

@@ -45,10 +45,11 @@ _SEVERITY_ORDER = ("", "ok", "chg", "warn", "err")
 
 
 def describe(event: Event, lookup: ContainerLookup, ahead: float = 0.0) -> Event:
-    """Returns a copy of a Docker event with a ``severity`` and a readable ``text``, such as ``healthy → unhealthy``.
+    """Returns a Docker event with a ``severity`` and a readable ``text``, such as ``healthy → unhealthy``.
 
-    ``lookup`` holds the containers as they were just before the event. For routine events, and events that already have
-    a text, only the clock offset ``ahead`` is set.
+    Neither is added to a routine event, or to an event that already has a text. ``lookup`` holds the containers as they
+    were just before the event. ``ahead`` is the number of seconds by which the engine's clock is ahead of ours. It is
+    stored in every event.
     """
     describer = _DESCRIBERS.get(event.type) if event.source is _ENGINE and not event.text else None
     level, text = describer(event, lookup) if describer is not None else ("", "")
@@ -118,7 +119,10 @@ def _network(event: Event, lookup: ContainerLookup) -> _Description:
 
 
 def _changes(event: Event, names: tuple[str, ...]) -> list[tuple[str, str, str]]:
-    """Returns (name, old, new) of the attributes that an update event carries as ``name.old`` and ``name.new``."""
+    """Returns (name, old value, new value) for each of ``names`` that a Docker update event reports as changed.
+
+    For example, ``replicas`` is read from the event attributes ``replicas.old`` and ``replicas.new``.
+    """
     attributes = event.attributes
     return [
         (name, attributes.get(f"{name}.old", ""), attributes[f"{name}.new"])

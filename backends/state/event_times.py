@@ -1,4 +1,8 @@
-"""Pure functions that correct event timestamps for clock offsets and for replayed removal events."""
+"""Pure functions that correct the timestamps of Docker events.
+
+Timestamps can be wrong because a node's clock is off, or because the engine replayed a ``remove`` event from its
+history.
+"""
 
 from __future__ import annotations
 
@@ -14,10 +18,11 @@ _CLOCK_TOLERANCE = 0.2
 
 
 def fix_removal_times(events: Sequence[Event]) -> list[Event]:
-    """Corrects the timestamps of swarm ``remove`` events that the engine replays from its history.
+    """Corrects the timestamps of past swarm ``remove`` events.
 
-    The engine stamps them with the time of the replay, so each gets the time of a neighbouring event instead.
-    ``events`` are from one engine, in stream order.
+    When an engine sends past events, it gives removals the current time instead of the time at which they happened.
+    Each such event gets the time of a neighbouring event instead. ``events`` must be from one engine, in the order
+    received.
     """
     result = list(events)
     if "remove" not in [event.action for event in result]:
@@ -55,10 +60,10 @@ _BY_MANAGER = frozenset({"created", "pending", "orphaned"})
 
 
 def choose_offset(current: ClockOffset | None, new: ClockOffset) -> ClockOffset:
-    """Chooses between the current and a new measurement of an engine's clock offset.
+    """Returns the measurement to use for the offset between an engine's clock and ours.
 
-    Keeps ``current`` unless ``new`` contradicts it (the clock was adjusted) or is twice as precise, since each change
-    of offset may reorder an engine's events.
+    Prefers ``current``, because changing the offset may reorder the engine's events. Returns ``new`` only if it is more
+    than twice as precise, or if it shows that a clock was adjusted.
     """
     if current is None:
         return new
@@ -68,15 +73,18 @@ def choose_offset(current: ClockOffset | None, new: ClockOffset) -> ClockOffset:
 
 
 def leader_of(nodes: Mapping[str, Node]) -> str:
-    """Returns the ID of the leader, whose clock timestamps swarm changes; empty if unknown."""
+    """Returns the node ID of the swarm's leader; empty if unknown.
+
+    The timestamps of swarm changes come from the leader's clock.
+    """
     return next((node.id for node in nodes.values() if node.is_leader), "")
 
 
 def stamped_by(event: Event, leader: str) -> str:
-    """Returns the ID of the node whose clock timestamped an event.
+    """Returns the ID of the node whose clock produced an event's timestamp.
 
-    Managers report swarm events with the time at which the leader recorded them, except for removals, which carry the
-    reporting manager's time (moby's ``eventTimestamp``).
+    Most swarm events carry the time of the Raft ``leader``. Removals and local events carry the time of the node that
+    reported them (see moby's ``eventTimestamp``).
     """
     of_leader = event.action in _BY_MANAGER if event.type == "task" else base_action(event) != "remove"
     return leader if event.scope == "swarm" and of_leader else event.node_id

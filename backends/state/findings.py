@@ -60,7 +60,7 @@ class Finding(Struct, frozen=True):
 
 
 def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
-    """Collects all problems, worst first. ``now`` is in seconds since the epoch."""
+    """Returns all problems found in the cluster, worst first. ``now`` is in seconds since the epoch."""
     health = services_health(snapshot, now)
     s = snapshot
     # Containers change with every event, so findings that depend only on other kinds are cached separately.

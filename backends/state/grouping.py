@@ -1,4 +1,4 @@
-"""Incrementally updated indices that group the objects in a snapshot's maps."""
+"""Indexes that group a snapshot's objects, such as tasks by service, and are updated incrementally."""
 
 from __future__ import annotations
 
@@ -13,15 +13,18 @@ R = TypeVar("R")
 
 
 class Grouping(Generic[V]):
-    """Index that groups the objects of a snapshot map by name, such as tasks by service ID.
+    """Index that sorts objects into named groups, such as tasks by service ID.
 
-    A snapshot's maps are immutable and unchanged objects keep their identity, so updating the index for a new map only
-    processes the objects that differ. These are either reported through ``replaced`` or found by one pass of identity
-    checks. Maps may be passed in any order: results depend only on the map passed in.
+    The objects come from one of a snapshot's immutable maps, such as ``snapshot.tasks``. Given a different map, the
+    index processes only the objects that differ. It learns which ones from ``replaced``, or else by comparing the
+    objects with ``is``. Results depend only on the map passed in, so an older map may follow a newer one.
     """
 
     def __init__(self, names: Callable[[V], Iterable[str]], order: Callable[[V], Any]) -> None:
-        """``names`` returns the groups of an object; ``order`` is the sort key within a group."""
+        """``names`` returns the names of the groups that an object belongs to.
+
+        ``order`` returns an object's sort key within a group.
+        """
         self._names = names
         self._order = order
         self._source: Mapping[str, V] = {}
@@ -47,7 +50,10 @@ class Grouping(Generic[V]):
         return members
 
     def ids(self, source: Mapping[str, V], name: str) -> Collection[str]:
-        """Returns the IDs of one group, valid until the next call; cheaper than ``of``."""
+        """Returns the IDs of the objects of ``source`` in group ``name``, unsorted.
+
+        This is cheaper than ``of()``, but the result is only valid until the next call.
+        """
         if source is not self._source:
             self._advance(source)
         return self._ids.get(name, ())
@@ -91,9 +97,9 @@ class Grouping(Generic[V]):
             self._ids.setdefault(name, {})[key] = None
 
     def note(self, old: Mapping[str, V], new: Mapping[str, V], ids: Collection[str]) -> None:
-        """Records which IDs differ between ``old`` and ``new``; see ``replaced``.
+        """Records that the map ``new`` differs from ``old`` only in ``ids``, so the next lookup can skip a scan.
 
-        If too many changes accumulate without a query, the index is cleared to release its objects.
+        If many changes pile up without a lookup, the index is cleared so that it does not keep old objects in memory.
         """
         if old is self._newest:
             self._newest = new
@@ -106,13 +112,20 @@ _ALL: WeakSet[Grouping[Any]] = WeakSet()
 
 
 def replaced(old: Mapping[str, Any], new: Mapping[str, Any], ids: Collection[str]) -> None:
-    """Tells every ``Grouping`` index that map ``new`` differs from ``old`` only in ``ids``, which saves it a scan."""
+    """Tells every ``Grouping`` that the map ``new`` differs from ``old`` only in the entries ``ids``.
+
+    Each one can then update its index without scanning the whole map.
+    """
     for grouping in _ALL:
         grouping.note(old, new, ids)
 
 
 class Memo(Generic[R]):
-    """Caches a single result for as long as all inputs are the same objects and ``tick`` is unchanged."""
+    """Caches a single computed value.
+
+    The value is recomputed when an input is a different object (compared with ``is``), or when the ``tick`` number
+    passed to ``get`` changes.
+    """
 
     def __init__(self) -> None:
         self._inputs: tuple[object, ...] | None = None

@@ -1,6 +1,7 @@
-"""Health of tasks, nodes, networks, containers and the quorum, each as a state label and a reason.
+"""Computes the health of tasks, nodes, networks, containers and the manager quorum.
 
-All lists use the same state labels; ``severity(word)`` returns a label's colour class.
+Each result has a state, such as ``running`` or ``failed``, and a reason. All tables use the same states.
+``severity(word)`` determines the colour in which a state is shown.
 """
 
 from __future__ import annotations

@@ -18,9 +18,9 @@ def monitored_nodes(snapshot: Snapshot) -> set[str]:
 
 
 def load_of(snapshot: Snapshot, key: Key) -> Load | None:
-    """Returns the resource usage of a container, task, service, stack or node; ``None`` if it has no metrics.
+    """Returns the resource usage of a container, task, service, stack or node; ``None`` without metrics.
 
-    A node's CPU is in percent of all its cores.
+    For a node, 100% CPU means that all cores are busy. For the other kinds, 100% is one core.
     """
     if not snapshot.load:
         return None
@@ -51,9 +51,9 @@ def load_of(snapshot: Snapshot, key: Key) -> Load | None:
 
 
 def replicas(snapshot: Snapshot, key: Key) -> Iterator[tuple[Task | Container, Load]]:
-    """Yields each replica of a task, service or stack with its resource usage.
+    """Yields (replica, resource usage) for each replica of the task, service or stack ``key``.
 
-    A replica is given as its task if that is known, else as its container.
+    The replica is a ``Task`` if its task is known, and otherwise a ``Container``.
     """
     index = relations(snapshot)
     tasks: Iterable[Task] = ()
@@ -100,7 +100,11 @@ def _sum(rates: Sequence[float]) -> float:
 
 
 def total(loads: Iterable[Load]) -> Load:
-    """Adds up resource usage. The sum has a limit only if every part has one; ``throttled`` is the maximum."""
+    """Adds up resource usage.
+
+    The result has a CPU or memory limit only if all of ``loads`` have one. Its ``throttled`` is the highest value, not
+    the sum.
+    """
     parts = tuple(loads)
     return Load(
         cpu=sum(load.cpu for load in parts),

@@ -47,7 +47,10 @@ _OTHERS = re.compile(
 
 
 def hosts(service: Service) -> Iterator[MentionedHost]:
-    """Yields the hosts that a service appears to connect to. Bare words in its command and labels are ignored."""
+    """Yields the host names that a service's environment, command and labels suggest it connects to.
+
+    In the command and labels, only clear addresses such as ``db:5432`` count, not a plain word such as ``db``.
+    """
     for pair in service.env:
         variable, _, value = pair.partition("=")
         if variable != "HOSTNAME":  # the container's own
@@ -68,10 +71,10 @@ def _hosts(variable: str, value: str) -> Iterator[MentionedHost]:
 
 
 def mentioned(service: Service, snapshot: Snapshot) -> tuple[Mention, ...]:
-    """Returns the other services that a service's environment, command or labels refer to, each once.
+    """Returns the other services that a service names in its environment, command or labels, each once.
 
-    A service matches by name, by an alias on a shared network, or by an alias in the same stack even without a shared
-    network.
+    A service can also be named by a network alias. An alias counts if the two services share that network or are in the
+    same stack.
     """
     mentions: dict[str, Mention] = {}
     for host in hosts(service):
@@ -94,7 +97,11 @@ def resolve_host(host: str, caller: Service, snapshot: Snapshot) -> tuple[Servic
 
 
 def _names(services: Iterable[Service]) -> dict[tuple[str, str], list[Service]]:
-    """Indexes services by (scope, name). The scope is a network, a stack, or empty for global."""
+    """Indexes services by each host name that can refer to them. The keys are (scope, lowercase name).
+
+    The scope says where the name applies: on one network (its ID), in one stack (``stack NAME``), or everywhere
+    (empty).
+    """
     index: dict[tuple[str, str], list[Service]] = {}
     for service in services:
         keys = {("", service.name)}

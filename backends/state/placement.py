@@ -74,9 +74,10 @@ class Placement(Struct, frozen=True):
 
     @property
     def unknown(self) -> str:
-        """Text naming the service's cluster volumes, whose availability on a node only the swarm can determine.
+        """Text that names the cluster volumes that may keep a service from being scheduled; empty if none.
 
-        Empty unless these volumes are an open question on every node that could otherwise run the task.
+        Only the swarm knows whether such a volume is available on a node. The text is also empty if some node is
+        certain to be able to run the task.
         """
         open_ = [tuple(t.text for t in v.tests if t.passed is None and t.text) for v in self.nodes if v.fits]
         return "" if () in open_ else listing(sorted({text for texts in open_ for text in texts}))
@@ -253,8 +254,8 @@ def _plugins(node: Node, required: set[tuple[str, str]]) -> list[Test]:
 def _cluster_volumes(service: Service, swarm_message: str) -> list[Test]:
     """Returns the placement check for a service's CSI cluster volumes; empty if it has none.
 
-    Their availability depends on their plugin and on other tasks that use them, so the check fails only if the swarm's
-    own message mentions them, and is otherwise undecided.
+    Only the swarm knows whether such a volume is available, since that depends on the plugin and on other tasks. So the
+    check fails if the scheduler's error, ``swarm_message``, mentions a CSI volume. Otherwise its result is unknown.
     """
     names = [m.source for m in service.mounts if m.type == "cluster"]
     if not names:
@@ -314,9 +315,9 @@ def _unmet(tests: Sequence[Test], singular: bool, constraints: Sequence[Constrai
 
 
 def _constraint_phrase(constraints: Sequence[Constraint]) -> str:
-    """Returns the words that say a node meets the placement constraints, for the summary of a pending service.
+    """Returns the phrase that says that a node meets the placement constraints, such as ``has it``.
 
-    An example is ``has it`` in ``6 nodes lack label disk=ssd; worker-5 has it and is down``.
+    It is used to explain why a service is pending: ``6 nodes lack label disk=ssd; worker-5 has it and is down``.
     """
     if not constraints:
         return ""
@@ -390,7 +391,7 @@ class Capacity(Struct, frozen=True):
 
     @property
     def tightest(self) -> Limit | None:
-        """The limit that is reached first; ``None`` if none is known."""
+        """The limit, such as memory or ports, that leaves room for the fewest new tasks; ``None`` if none is known."""
         known = [limit for limit in self.limits if limit.more is not None]
         return min(known, key=lambda limit: limit.more or 0, default=None)
 
@@ -398,7 +399,7 @@ class Capacity(Struct, frozen=True):
 def capacity(service: Service, snapshot: Snapshot) -> Capacity:
     """Computes how many more tasks of ``service`` the swarm has room for.
 
-    CPU and memory limits are known only if all tasks have been fetched.
+    Free CPU and memory are taken into account only once the snapshot contains all of the swarm's tasks.
     """
     index = relations(snapshot)
     result = placement(service, snapshot)
@@ -438,7 +439,10 @@ def _limits(service: Service, nodes: tuple[Node, ...], index: Relations) -> Iter
 
 
 def _free_addresses(service: Service, index: Relations) -> Iterator[Limit]:
-    """Yields the limit that free IP addresses put on a service's tasks, from its fullest overlay network."""
+    """Yields how many more tasks of a service can get an IP address.
+
+    The service's overlay network with the fewest free addresses sets this limit.
+    """
     free: list[tuple[int, str]] = []
     for network in index.networks_of(service):
         use = index.addresses(network) if network.is_swarm and network.driver == "overlay" else None

@@ -38,10 +38,10 @@ def published(
     containers: Iterable[Container],
     nodes: Mapping[str, Node],
 ) -> tuple[PublishedAt, ...]:
-    """Collects all published ports, sorted by number and protocol.
+    """Returns all published ports, sorted by number and protocol.
 
-    ``containers`` are the standalone containers that publish a port. ``tasks_of`` needs only the services that publish
-    in host mode.
+    ``containers`` are the standalone containers that publish a port. ``tasks_of`` maps service IDs to tasks; only
+    services that publish in host mode need an entry.
     """
     ports: list[PublishedAt] = []
     for service in services:

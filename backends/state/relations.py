@@ -1,4 +1,7 @@
-"""Relations between the objects of a snapshot, as indices that are cheap to update."""
+"""Indexed lookups between Docker objects, such as the tasks of a service or the containers on a node.
+
+The indexes are cheap to update when the cluster state changes.
+"""
 
 from __future__ import annotations
 
@@ -47,10 +50,10 @@ class Relations:
 
     @cached_property
     def node_names(self) -> Mapping[str, str]:
-        """Unique node names by ID.
+        """Maps each node ID to a unique display name.
 
-        Cloned machines share a name, as do a rejoined node and its old entry. Duplicate names get the short ID
-        appended. If exactly one of those nodes is ready, it keeps the plain name.
+        Nodes can share a hostname, for example after a machine was cloned or has rejoined the swarm. Such nodes get
+        their short ID appended. If exactly one of them is ready, that one keeps the plain name.
         """
         nodes = self.snapshot.nodes.values()
         count, ready = Counter(one.name for one in nodes), Counter(one.name for one in nodes if one.state == "ready")
@@ -102,7 +105,7 @@ class Relations:
     # -- containers -------------------------------------------------------------------------------------
 
     def containers_of(self, service_id: str) -> tuple[Container, ...]:
-        """Returns a service's containers on the nodes whose engine is connected, sorted by name."""
+        """Returns a service's containers, sorted by name. Only nodes that dnet-tui is connected to are covered."""
         return _OF_SERVICE.of(self.snapshot.containers, service_id) if service_id else ()
 
     def containers_on(self, node_id: str) -> tuple[Container, ...]:
@@ -134,7 +137,10 @@ class Relations:
     # -- networks ---------------------------------------------------------------------------------------
 
     def network(self, target: str) -> Network | None:
-        """Finds a network by ID, or by name as used in old stack specs. Swarm networks take precedence."""
+        """Finds a network by ID or by name. Old stack specs refer to networks by name.
+
+        If several networks have the name, a swarm network is preferred.
+        """
         networks = self.snapshot.networks
         if target in networks:
             return networks[target]
@@ -200,10 +206,10 @@ class Relations:
 
     @property
     def fullness(self) -> Mapping[str, float]:
-        """Estimated fraction of addresses in use for each network with an IPv4 subnet, by network ID.
+        """Estimated fraction of IP addresses in use on each network with an IPv4 subnet, by network ID.
 
-        A cheap way to select the networks for which ``addresses`` is worth computing. On a worker, task containers are
-        not counted.
+        This is much cheaper than the exact count from ``addresses()``. Use it to find the networks that are worth
+        counting. On a worker, task containers are not included.
         """
         s = self.snapshot
 

@@ -114,9 +114,10 @@ def _failed_at(task: Task) -> float:
 
 
 def slots_of(tasks: Sequence[Task], nodes: Mapping[str, Node], now: float) -> tuple[SlotHealth, ...]:
-    """Groups the tasks of one service by replica.
+    """Groups the tasks of one service by replica, and returns the health of each replica.
 
-    Scaled-down slots are omitted, unless they failed recently or there are no other slots.
+    Replicas that were removed by scaling down are omitted, unless they failed recently. If that would leave none, all
+    are returned.
     """
     groups: dict[tuple[int, str], list[Task]] = {}
     for t in tasks:
@@ -142,11 +143,11 @@ def service_health(
     *,
     counts_newer: bool = False,
 ) -> ServiceHealth:
-    """Determines a service's health from its tasks or, if ``tasks`` is ``None``, from the engine's replica counts.
+    """Determines a service's health from its tasks. If ``tasks`` is ``None``, uses the engine's task counts.
 
-    ``counts_newer`` means that the counts were fetched after the tasks. The counts then determine the number of running
-    tasks, with one caveat: the engine also counts tasks last reported by a node that is down. ``now`` is in seconds
-    since the epoch.
+    Set ``counts_newer`` if the counts were fetched after ``tasks``. The engine's count of running tasks is then
+    preferred. The exception is a difference that tasks on down nodes can explain, because the engine still counts those
+    as running. ``now`` is in seconds since the epoch.
     """
     slots = slots_of(tasks, nodes, now) if tasks is not None else ()
     running = service.running
@@ -233,7 +234,10 @@ class ExitLoop(Struct, frozen=True):
 
 
 def restarts_immediately(service: Service) -> bool:
-    """Returns whether a task that exits with 0 is replaced without delay, i.e. the service is long-running."""
+    """Returns whether the service is meant to run continuously: even a task that exits with 0 is restarted.
+
+    A restart delay of ``SCHEDULE_DELAY`` or more gives ``False``: such a service is meant to run periodically.
+    """
     return not service.is_job and service.restart.condition == "any" and service.restart.delay < SCHEDULE_DELAY
 
 
@@ -284,8 +288,9 @@ def rollback_left_open(service: Service, tasks: Sequence[Task], nodes: Mapping[s
 
 
 def _superseded(service: Service, slots: Sequence[SlotHealth]) -> set[str]:
-    """Returns the IDs of tasks from before the service's last change. Their failures are irrelevant to the current
-    spec.
+    """Returns the IDs of past tasks that predate the service's last change.
+
+    Their failures say nothing about the current spec.
     """
     if service.update is not None:
         start = service.update.started or 0.0
@@ -297,9 +302,10 @@ def _superseded(service: Service, slots: Sequence[SlotHealth]) -> set[str]:
 
 
 def completed_tasks(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node]) -> list[Task]:
-    """Returns each replica's newest task if it exited with 0 and the swarm will not restart it right away.
+    """Returns the tasks that exited with code 0 and that Swarm will not replace right away.
 
-    The replica is either finished for good, or waiting out its restart delay. Does not apply to jobs.
+    Only each replica's newest task is considered. Such a replica has either finished for good, or is waiting for its
+    restart delay to pass. Does not apply to jobs.
     """
     always = service.restart.condition == "any"
     if restarts_immediately(service) and not service.restart.max_attempts:
@@ -329,8 +335,9 @@ def _one_shot(base: ServiceHealth, service: Service, done: int) -> ServiceHealth
 
 
 def _recovery_time(slots: Sequence[SlotHealth], failed: Sequence[Task], now: float) -> float | None:
-    """Returns the time at which all repeatedly failing replicas will count as recovered; ``None`` if none is
-    recovering.
+    """Returns when the replicas that kept failing will count as recovered; ``None`` if none is recovering.
+
+    A replica has recovered once its current task has run for ``SETTLING`` seconds. The latest such time is returned.
     """
     # Includes tasks that were not running yet when read: newer counts show that they are.
     ids = {t.id for t in failed}
@@ -347,11 +354,10 @@ def _pending(base: ServiceHealth, count: str, waiting: Sequence[Task]) -> Servic
 
 
 def wanted_tasks(service: Service, nodes: Mapping[str, Node], tasks: Sequence[Task] | None) -> int:
-    """Returns the desired number of tasks. ``tasks`` is ``None`` if tasks are not listed.
+    """Returns the number of tasks that a service should have. ``tasks`` is ``None`` if they are not loaded.
 
-    For a global service, the engine counts the tasks that should be running (swarmkit ``ListServiceStatuses``), so its
-    count drops while a task restarts. This function instead counts the nodes on which the orchestrator maintains a
-    task.
+    For a global service, this counts the nodes that should run a task. The engine's own count (swarmkit's
+    ``ListServiceStatuses``) is unsuitable, because it drops while a task restarts.
     """
     if service.mode in (Mode.REPLICATED, Mode.REPLICATED_JOB):
         return service.replicas if service.replicas is not None else service.desired

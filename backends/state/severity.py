@@ -1,4 +1,4 @@
-"""State labels and their colour classes, shared by all views."""
+"""Maps state words such as ``running`` or ``failed`` to the severity that sets their colour and sort order."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ _RANK: dict[str, int] = {"err": 0, "warn": 1, "chg": 2, "ok": 3, "off": 4}
 
 
 def severity(word: str) -> Severity:
-    """Returns the colour class of a state label; ``off`` for unknown labels."""
+    """Returns the severity that sets a state's colour, such as ``ok`` for ``running``; ``off`` if unknown."""
     return SEVERITIES.get(word, "off")
 
 

@@ -20,14 +20,13 @@ _ORDER = attrgetter("order")
 
 
 def identity(event: Event) -> int:
-    """Returns a deduplication key that is equal for the same event reported by different engines.
+    """Returns a key for deduplicating an event that several engines report.
 
-    The key is based on time, object and action; markers and derived events are distinguished by their source. It is a
-    hash, so that the event is not kept alive.
+    The key covers the event's time, object, action and ``source``. It is a hash, so that it does not keep the event in
+    memory.
 
-    Every manager reports events for swarm objects. Creations and updates carry the object's own time, but removals
-    carry the manager's current time (moby's ``eventTimestamp``). An ID is removed only once, so the time is ignored for
-    removals.
+    The time is ignored for removals of swarm objects, because each manager stamps those with its own clock (moby's
+    ``eventTimestamp``). This is safe, since an ID is removed only once.
     """
     if event.scope == "swarm" and event.action == "remove":
         return hash((event.id, event.type, event.source))
@@ -38,9 +37,10 @@ class EventRing:
     """In-memory history of the newest ``capacity`` Docker events, without duplicates. Implements ``api.EventLog``."""
 
     def __init__(self, capacity: int = 5000, memory: int = 2048) -> None:
-        """``memory`` is the minimum number of event identities kept for deduplication.
+        """``capacity`` is the number of events to keep.
 
-        It exceeds the 256 events that an engine replays.
+        To detect duplicates, at least the last ``memory`` events are remembered. This must exceed the 256 events that
+        an engine replays after a reconnect.
         """
         self._capacity = capacity
         self._total = 0
@@ -99,9 +99,10 @@ class EventRing:
         return self._ordered[-count:] if count > 0 else []
 
     def after(self, total: int) -> Sequence[Event]:
-        """Returns the retained events that were added since ``self.total`` had the value ``total``, oldest first.
+        """Returns the events added since an earlier moment, oldest first. ``total`` is ``self.total`` at that time.
 
-        An event that arrived late may be older than events that were added before it.
+        Events that have already been dropped from the buffer are omitted. An event that arrived late may be older than
+        events returned by a previous call.
         """
         count = min(self._total - total, len(self._arrived))
         if count <= 0:

@@ -1,4 +1,4 @@
-"""The "client" hop of a trace: finds faults in the client application, such as a cached address or an HTTP proxy."""
+"""The step of a network trace that checks the client application, such as for a cached IP or an HTTP proxy."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ _NO_HTTP |= frozenset({6380, 8883, 9042, 9092, 11211, 27017, 61616})
 
 
 def check(pair: Pair) -> HopOutcome:
-    """Checks for faults in the source container itself.
+    """Checks for faults in the container that a network trace starts from.
 
-    These are: connecting to an old IP address of the target, holding connections that IPVS has dropped as idle, and
-    proxy variables that divert the request.
+    It may be connecting to an old IP address of the target. It may hold idle connections that the IPVS load balancer
+    has dropped. Or a variable such as ``HTTP_PROXY`` may divert its requests.
     """
     inside = pair.evidence.view.containers.get(pair.a.id)
     if inside is None:
@@ -85,7 +85,10 @@ def _faults(pair: Pair) -> Iterator[NetworkFault]:
 
 
 def _restart_command(pair: Pair) -> tuple[str, str]:
-    """Returns the command that restarts the source, and the node to run it on (empty for a service)."""
+    """Returns (command, node) to restart the client side of a traced connection.
+
+    The node is where to run the command. It is empty if the client is a service.
+    """
     service = pair.evidence.source.service
     if service is not None:
         return command_line("docker service update --force", service.name), ""

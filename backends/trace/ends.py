@@ -29,7 +29,7 @@ class TraceEndpoint:
 
 @dataclass(frozen=True, slots=True)
 class TraceEnd:
-    """Source or target of a trace, as the user specified it."""
+    """One end of a network trace (a connectivity test): its source or its target, as the user specified it."""
 
     name: str
     key: Key | None = None
@@ -51,7 +51,10 @@ class TraceEnd:
 
     @property
     def is_node(self) -> bool:
-        """True if this source or target is a node, or a container or service on the host network."""
+        """True if this end of a network trace uses a node's own network stack.
+
+        That is the case for a node, and for a container or service on the ``host`` network.
+        """
         return bool(self.endpoints) and not any(endpoint.id for endpoint in self.endpoints)
 
 
@@ -97,9 +100,10 @@ def end_of(snapshot: Snapshot, key: Key) -> TraceEnd:
 
 
 def published(snapshot: Snapshot, node_id: str, port: int, protocol: str) -> TraceEnd:
-    """Returns a trace target for a published port on a node, or on all nodes that publish it if ``node_id`` is empty.
+    """Returns the target for a connectivity trace to a published port on the node ``node_id``.
 
-    Raises ``LookupError`` if there is no such node.
+    If ``node_id`` is empty, the target covers all ready nodes that publish the port. Raises ``LookupError`` if there is
+    no such node.
     """
     ports = [item for item in relations(snapshot).ports if (item.port, item.protocol) == (port, protocol)]
     nodes = [node_id]
@@ -139,7 +143,10 @@ def published(snapshot: Snapshot, node_id: str, port: int, protocol: str) -> Tra
 
 
 def _distinct(endpoints: list[TraceEndpoint]) -> tuple[TraceEndpoint, ...]:
-    """Appends the node ID to duplicate endpoint names, which occur for global services on nodes with the same name."""
+    """Makes endpoint names unique by appending the node ID to duplicates.
+
+    Duplicates occur when a global service runs on two nodes that have the same hostname.
+    """
     count = Counter(one.name for one in endpoints)
     return tuple(
         one if count[one.name] == 1 else replace(one, name=f"{one.name} ({one.node_id[:12]})") for one in endpoints
@@ -164,10 +171,10 @@ def _of_task(snapshot: Snapshot, task: Task) -> TraceEndpoint:
 
 
 def _of_node(snapshot: Snapshot, name: str, node_id: str) -> TraceEndpoint:
-    """Returns the endpoint of a node, or of a container on its host network.
+    """Returns a node as the source or target of a trace. Also used for a container on the host network.
 
-    On each bridge network, the node's address is the gateway. If the engine reports no gateway, the subnet is used
-    instead.
+    The node's address on each bridge network is that network's gateway. If the engine reports no gateway, the subnet is
+    used instead.
     """
     bridges = [one for one in snapshot.networks.values() if one.driver == "bridge" and one.node_id == node_id]
     addresses = {one.id: one.ipam.configs[0].gateway or one.subnets[0] for one in bridges if one.subnets}
@@ -175,7 +182,10 @@ def _of_node(snapshot: Snapshot, name: str, node_id: str) -> TraceEndpoint:
 
 
 def _networks_of(snapshot: Snapshot, container: Container) -> list[tuple[Network, str]]:
-    """Returns a container's networks with its address on each. Local networks are looked up on its node."""
+    """Returns (network, IPv4 address) for each of a container's networks.
+
+    A network whose ID is unknown is looked up by name, among the swarm's networks and those of the container's node.
+    """
     attached = []
     for attachment in container.networks:
         network = snapshot.networks.get(attachment.network_id) or next(

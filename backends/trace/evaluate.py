@@ -1,4 +1,4 @@
-"""Builds the report of a trace from its evidence. Pure functions."""
+"""Pure functions that turn the test results of a connection trace into a report."""
 
 from __future__ import annotations
 
@@ -58,7 +58,10 @@ def report(evidence: Evidence) -> TraceReport:
 
 
 def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...]) -> TracedPath:
-    """Runs the hop checks of one source-target path. After the first fault, further failures are marked as unknown."""
+    """Checks each hop on the network path from one source to one target.
+
+    Once a fault is found, later hops that fail are marked as unknown, since that fault may be their cause.
+    """
     hops: list[TraceHop] = []
     root_fault = path.unreachable_node_fault(pair)
     for check in checks:
@@ -100,7 +103,7 @@ def _summary(draft: TraceReport) -> str:
 
 
 def _also(draft: TraceReport, evidence: Evidence) -> str:
-    """Returns a trace report's closing note: who else is affected by its fault, and who can still reach the target."""
+    """Returns the note at the end of a failed trace: which other sources fail too, and which reach the target."""
     fault = draft.fault
     if fault is None:
         return ""
@@ -122,9 +125,9 @@ def _also(draft: TraceReport, evidence: Evidence) -> str:
 
 
 def _between(evidence: Evidence, first: TracedPath) -> list[str]:
-    """Returns other pairs of services, such as ``web to db``, whose traffic could cross the same two nodes.
+    """Returns other pairs of services, such as ``web to db``, that a fault between two nodes may also affect.
 
-    The nodes are those of the source and the target of the traced path ``first``.
+    The two nodes are those at the ends of the traced path ``first``.
     """
     index, snapshot = relations(evidence.view.snapshot), evidence.view.snapshot
     source_node = next(

@@ -40,7 +40,10 @@ MESH = "ingress on "
 
 @dataclass(frozen=True, slots=True)
 class Evidence:
-    """Raw results of all tests of one network trace. In the dictionary keys, an endpoint is identified by its name."""
+    """Raw test results of a trace, which checks whether a source can reach a target over the network.
+
+    The dictionary keys identify containers and nodes by name.
+    """
 
     view: NetworkState
     source: TraceEnd
@@ -134,7 +137,11 @@ class Tester:
         self._elsewhere: dict[str, bool] = {}
 
     async def evidence(self) -> Evidence:
-        """Inspects source and target, tests all paths and investigates failures. Never raises ``BackendError``."""
+        """Runs the network tests of a trace and returns their results.
+
+        Inspects the source and the target, tests each path between them, and runs further tests where a path fails.
+        Never raises ``BackendError``.
+        """
         networks = {one.id: one for end in (self._source, self._target) for one in end.networks}
         networks |= {one.id: one for one in self._cluster.snapshot.networks.values() if one.ingress}
         endpoints = [*self._from, *self._to, *self._target.backends[:MAX_REPLICAS]]
@@ -183,7 +190,10 @@ class Tester:
         )
 
     def _with_local_addresses(self, endpoint: TraceEndpoint) -> TraceEndpoint:
-        """Adds the macvlan and ipvlan addresses, which are visible only inside the container."""
+        """Returns ``endpoint`` with its macvlan and ipvlan addresses filled in.
+
+        These addresses are visible only from inside the container.
+        """
         inside = self._view.containers.get(endpoint.id, responses.ContainerNetState())
         own = [
             a for one in inside.interfaces if one.kind in ("macvlan", "ipvlan") for a in one.addresses if ":" not in a
@@ -192,9 +202,9 @@ class Tester:
         return replace(endpoint, addresses={id: address for id, address in addresses.items() if address})
 
     def _neighbours(self, networks: Iterable[str], nodes: Collection[str]) -> list[str]:
-        """Returns the IDs of nodes, other than ``nodes``, that run tasks on ``networks``.
+        """Returns the IDs of the nodes that run tasks on ``networks``, excluding those in ``nodes``.
 
-        A container on one of them may be using a duplicate IP address.
+        These nodes are inspected too, because a container there may have the same IP address as one being traced.
         """
         index, snapshot = relations(self._cluster.snapshot), self._cluster.snapshot
         common = [id for id in networks if (one := snapshot.networks.get(id)) is not None and not one.ingress]
@@ -202,7 +212,10 @@ class Tester:
         return sorted(node_ids - set(nodes))[:_MAX_OTHER_NODES]
 
     def _target_nodes(self) -> set[str]:
-        """Returns the IDs of the nodes on which the target runs or, if it runs nowhere, on which it is starting."""
+        """Returns the IDs of the nodes that run the traced target.
+
+        If it is not running anywhere, returns the nodes on which its tasks are starting.
+        """
         service = self._target.service
         tasks = relations(self._cluster.snapshot).tasks_of(service.id) if service is not None else ()
         starting = {task.node_id for task in tasks if task.state in STARTING_STATES and task.desired_state == "running"}
@@ -228,7 +241,10 @@ class Tester:
         return ()
 
     async def _try_gossip(self, sources: Collection[str], targets: set[str]) -> None:
-        """Tests the gossip port separately, because other traffic keeps working for a while after it is blocked."""
+        """Tests whether the nodes in ``sources`` can connect to the gossip port (7946) of those in ``targets``.
+
+        This port needs its own test, because overlay traffic keeps working for a while after the port is blocked.
+        """
         view = self._view
         pairs = [(node, [view.address(other) for other in targets - {node} if view.address(other)]) for node in sources]
         endpoints = [
@@ -266,7 +282,10 @@ class Tester:
         await asyncio.gather(self._connect(endpoint, hosts, self._ports), self._ping(endpoint, hosts, sizes, count))
 
     def _hosts(self, endpoint: TraceEndpoint) -> list[str]:
-        """Returns the target's addresses as seen from an endpoint: virtual IPs, then those of its replicas."""
+        """Returns the IP addresses at which ``endpoint`` should be able to reach the trace's target.
+
+        For a service, the virtual IPs come first, then the addresses of the replicas.
+        """
         target = self._target
         if target.host:
             named = self._lookups.get((endpoint.name, target.host))
@@ -304,9 +323,9 @@ class Tester:
             )
 
     def _sources_with_failures(self, *, each_minute: bool = False) -> list[TraceEndpoint]:
-        """Returns up to eight source endpoints that have had failed connection attempts.
+        """Returns up to eight of the trace's source replicas that have had failed TCP connection attempts.
 
-        With ``each_minute``, an endpoint must average at least one failure per minute.
+        With ``each_minute``, a replica must average at least one failure per minute.
         """
         sources = []
         for endpoint in self._from:
@@ -349,7 +368,10 @@ class Tester:
         self._port_checks = await ports_between(self._cluster, self._view, retry=False)
 
     async def _try_elsewhere(self) -> None:
-        """Tests the target from one other container per node, to distinguish a node fault from a target fault."""
+        """Connects to the target from other containers, to tell a faulty node from a faulty target.
+
+        The containers share a network with the target. At most one is used on each node.
+        """
         target = next((endpoint for endpoint in self._to if endpoint.id and endpoint.addresses), None)
         tested_ids = {endpoint.id for endpoint in (*self._from, *self._to)}
         if target is None or not self._ports:
@@ -374,9 +396,10 @@ class Tester:
         await asyncio.gather(*(connect_from(*args) for args in list(chosen.values())[:_MAX_OTHER_NODES]))
 
     async def _read_again(self, endpoint: TraceEndpoint) -> None:
-        """Reads a target container's sockets again after the tests.
+        """Reads the target container's sockets again, after the connection tests have run.
 
-        Retries while a listening socket has unaccepted connections, since the process may only be busy.
+        If a listening socket has connections waiting to be accepted, the process may just be busy. The sockets are then
+        read up to three times.
         """
         for _ in range(3):
             state = self._after[endpoint.id] = await self._request(endpoint, responses.ContainerNetState, "container")
@@ -436,7 +459,10 @@ class Tester:
     async def _request(
         self, endpoint: TraceEndpoint, kind: type[_Response], do: str, *, limit: float = 2.0, **values: object
     ) -> _Response:
-        """Runs the probe operation ``do`` in an endpoint's network namespace; returns an empty response on failure."""
+        """Runs the operation ``do`` in an endpoint's network namespace, through dnet-tui's script on its node.
+
+        Returns an empty response on failure.
+        """
         if endpoint.node_id in self._inaccessible:
             return kind()
         return await self._inside.request(endpoint.node_id, kind, do, at=endpoint.id, limit=limit, **values) or kind()

@@ -1,4 +1,4 @@
-"""The "name" hop of a trace: compares the DNS answer that the source gets with the target's real addresses."""
+"""The DNS step of a connection trace: checks that the source resolves the target's name correctly."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _DOCKER_DNS = "127.0.0.11"
 
 
 def check(pair: Pair) -> HopOutcome:
-    """Checks that the target's name resolves to the right addresses in the source container."""
+    """Checks that the trace's source container resolves the target's name to the right IP addresses."""
     if pair.target.is_node or not pair.a.id:
         return passed(NAME, "not needed: reached by IP address")
     return check_answer(pair, pair.target.service.name if pair.target.service is not None else pair.target.name)
@@ -98,7 +98,7 @@ def _unexpected_fault(
 
 
 def _lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> NetworkFault:
-    """Returns the fault that explains why ``name`` does not resolve in the source container."""
+    """Returns the fault that explains why ``name`` does not resolve in the container that a trace starts from."""
     node, inside = pair.node(pair.a), pair.evidence.view.containers.get(pair.a.id)
     servers = inside.servers if inside is not None else ()
     if hung := next(pair.known_faults(FaultCause.ENGINE_HUNG), None):

@@ -47,7 +47,7 @@ def check(pair: Pair) -> HopOutcome:
 
 
 def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
-    """Returns a fault if the source's or the target's interface on ``network`` is down or missing."""
+    """Returns a fault if the source or target container of a trace has no working interface on ``network``."""
     for endpoint in filter(None, (pair.a, pair.b)):
         container, address = pair.evidence.view.containers.get(endpoint.id), endpoint.addresses.get(network.id)
         if container is None or not container.interfaces or not address:
@@ -103,9 +103,9 @@ def _has_address(interface: responses.NetInterface, address: str) -> bool:
 
 
 def _connect(pair: Pair, networks: list[Network], end: TraceEnd, endpoint: TraceEndpoint | None) -> tuple[str, str]:
-    """Returns the command that attaches the source or target ``end`` to one of ``networks``, and the node to run it on.
+    """Returns (command, node to run it on) for attaching a service or container to one of ``networks``.
 
-    Both are empty if it cannot be attached to any of the networks.
+    ``end`` is the source or target of a connectivity trace. Both strings are empty if it can join none of the networks.
     """
     for network in networks:
         if end.service is not None and network.is_swarm:
@@ -120,14 +120,21 @@ def _connect(pair: Pair, networks: list[Network], end: TraceEnd, endpoint: Trace
 
 
 def without_subnet(pair: Pair) -> NetworkFault | None:
-    """Returns a fault if a network of the target has no subnet. Tasks on such a network wait without an error."""
+    """Returns a fault if the traced service cannot start because one of its networks has no subnet.
+
+    Swarm reports no error in this case: the tasks just keep waiting.
+    """
     if pair.b is not None or all(network.subnets for network in pair.target.networks):
         return None
     return next(pair.known_faults(FaultCause.SUBNET_OVERLAP, FaultCause.NO_ADDRESSES), None)
 
 
 def _from_node(pair: Pair) -> HopOutcome:
-    """Checks the path from a node to a container that is not attached to any of that node's bridge networks."""
+    """Returns why a node cannot reach a container with which it shares no network.
+
+    Either the container is on a macvlan or ipvlan network of that same node, or it is reachable only through a
+    published port.
+    """
     if any(one.driver in _ROUTED for one in pair.target.networks) and not pair.cross_node:
         return failed(
             NETWORK,

@@ -1,4 +1,4 @@
-"""Hop checks for targets that are a port on a node or an address outside the swarm."""
+"""The steps of a connectivity trace whose target is a port on a node or an address outside the swarm."""
 
 from __future__ import annotations
 
@@ -27,7 +27,11 @@ PUBLISHED, FILTER, BALANCER = "published", "filter", "balancer"
 
 
 def checks_for(evidence: Evidence) -> tuple[Callable[[Pair], HopOutcome], ...]:
-    """Returns the hop checks for a node or an external target; empty if the target is a container."""
+    """Returns the checks that a trace runs, in order, if its target is a node or an address outside the swarm.
+
+    Each check covers one step of the connection, such as DNS, routing or the firewall. The result is empty for other
+    targets.
+    """
     if evidence.target.host:
         return (_name, _route, _firewall, _port, client.check)
     if evidence.target.is_node:
@@ -299,9 +303,10 @@ def _listener(pair: Pair) -> HopOutcome:
 
 
 def _over_mesh(pair: Pair) -> NetworkFault | None:
-    """Returns the fault, if any, that stops the routing mesh from forwarding a connection to a published port.
+    """Returns the fault, if any, that stops the routing mesh from forwarding a connection.
 
-    Checks the paths from the node that the client connects to, to the nodes that run the service's tasks.
+    The client connects to a published port on one node. This checks the paths from that node to the nodes that run the
+    service's tasks.
     """
     causes = (FaultCause.GOSSIP_BLOCKED, FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR)
     nodes = {_target_node(pair), *(pair.evidence.view.name(one.node_id) for one in pair.target.backends)}

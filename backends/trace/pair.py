@@ -1,4 +1,4 @@
-"""One path from a source replica to a target replica, with its evidence."""
+"""One path tested by a network trace, from a source replica to a target replica, with the test results."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ HopOutcome = tuple[TraceHop, NetworkFault | None]
 
 @dataclass(frozen=True)
 class Pair:
-    """One tested path of a trace: a source replica ``a``, a target replica ``b`` and a port.
+    """One connection that a network trace tests: from the replica ``a`` to ``port`` on the replica ``b``.
 
-    ``rules`` holds the faults found by inspecting the nodes' state, without sending packets.
+    ``passive_faults`` holds the faults found by inspecting the nodes' state, without sending packets.
     """
 
     evidence: Evidence
@@ -61,7 +61,10 @@ class Pair:
         return tuple(one for one in self.target.networks if one.id in self.a.addresses)
 
     def _name_resolves_elsewhere(self, network: Network) -> bool:
-        """Returns whether the source's DNS lookups of the target returned none of its addresses on ``network``."""
+        """Returns whether the target's name failed to resolve to any of the target's addresses on ``network``.
+
+        Uses the DNS lookups that were made from the source of the network trace.
+        """
         own = {
             *virtual(self.target.service, [network.id]),
             *(one.addresses.get(network.id) for one in self.target.endpoints),
@@ -71,14 +74,17 @@ class Pair:
 
     @property
     def address(self) -> str:
-        """The target's own IP address on the first shared network."""
+        """The IP address of the traced container on the first network that it shares with the source.
+
+        This is never a virtual IP. If the target is a node, it is the node's address.
+        """
         if self.target.is_node and self.b is not None:
             return self.evidence.view.address(self.b.node_id)
         return self.b.addresses[self.networks[0].id] if self.b is not None and self.networks else ""
 
     @property
     def virtual(self) -> tuple[str, ...]:
-        """Virtual IPs of the target on the shared networks."""
+        """The traced service's virtual IPs on the networks that it shares with the source."""
         return tuple(virtual(self.target.service, [one.id for one in self.networks]))
 
     @property
@@ -107,7 +113,7 @@ class Pair:
         return self.evidence.view.name(endpoint.node_id)
 
     def where(self, node: str = "") -> FaultLocation:
-        """Returns a ``FaultLocation`` that names this path's source and target, and optionally the node at fault."""
+        """Returns the location for a fault: the traced source and target, and the faulty ``node`` if known."""
         return FaultLocation(node, self.a.name, self.b.name if self.b is not None else self.target.name)
 
     def fault(
@@ -123,12 +129,15 @@ class Pair:
         return allow_command(texts, source, *ports, arrived=arrived)
 
     def overlay_interface_fault(self, address: str) -> NetworkFault | None:
-        """Returns a known overlay interface fault that affects traffic to ``address``, or ``None``."""
+        """Returns a known fault in an overlay network's interface that affects traffic to ``address``, if any."""
         causes = (FaultCause.INTERFACE_DOWN, FaultCause.INTERFACE_TAKEN_OVER)
         return next((one for one in self.known_faults(*causes) if one.networks and one.address in ("", address)), None)
 
     def known_faults(self, *causes: FaultCause) -> Iterator[NetworkFault]:
-        """Yields the faults with the given causes that affect this path's nodes and networks."""
+        """Yields the faults found by inspecting the nodes that are relevant to this source and target.
+
+        Only faults with one of the given ``causes`` are included.
+        """
         names = {self.node(self.a), *((self.node(self.b),) if self.b is not None else ())}
         ids = {network.id for network in (*self.networks, *self.target.networks)}
         for fault in self.passive_faults:
@@ -150,7 +159,10 @@ def passed(name: str, evidence: str, *details: str, ms: float = 0.0) -> HopOutco
 
 
 def unknown(name: str, why: str, *details: str) -> HopOutcome:
-    """Returns the outcome for a hop that could not be tested, or is inconclusive after an earlier fault."""
+    """Returns the result for a step of a network trace that could not be decided.
+
+    Either the step could not be tested, or an earlier fault makes its test inconclusive.
+    """
     return TraceHop(name, HopResult.UNKNOWN, why, details), None
 
 

@@ -1,4 +1,7 @@
-"""Hop checks between source and target: virtual IPs, nodes, overlay networks and packet sizes."""
+"""The checks of a network trace that cover the path between source and target.
+
+They test virtual IPs, the connection between the nodes, overlay networks and packet sizes.
+"""
 
 from __future__ import annotations
 
@@ -57,10 +60,11 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
 
 
 def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
-    """Returns a fault if the source's node cannot reach node ``id`` (by default, the target's node) at all.
+    """Returns a fault if the node of the trace's source cannot reach node ``id`` at all.
 
-    Either node ``id`` is down, or it is unreachable only from the source's node. The swarm takes half a minute to mark
-    a node as down.
+    ``id`` defaults to the node of the trace's target. The fault says whether that node is down, or only unreachable
+    from the source's node. Test packets are checked as well as the node's state, because Swarm takes half a minute to
+    mark a node as down.
     """
     id = id or (pair.b.node_id if pair.b is not None else "")
     if id in ("", pair.a.node_id):
@@ -110,9 +114,10 @@ def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
 
 
 def _misaddressed(pair: Pair, id: str) -> NetworkFault | None:
-    """Returns a fault if no other node can reach a node at its advertised address.
+    """Returns a fault if no other node can connect to the node ``id`` at its advertised address.
 
-    An unrelated host may own that address; that host then refuses connections but responds to ping.
+    A successful ping does not prove that the address is right. An unrelated host with that address would answer the
+    ping, but refuse the connection.
     """
     view, address = pair.evidence.view, pair.evidence.view.address(id)
     calls = {
@@ -184,8 +189,9 @@ def _node_responds(pair: Pair) -> bool:
 
 
 def check_vxlan(pair: Pair) -> HopOutcome:
-    """Checks that a small ping from the source reaches the target, through the VXLAN tunnel if they are on different
-    nodes.
+    """Checks that a small ping from the source container reaches the target.
+
+    If the two are on different nodes of an overlay network, this tests the VXLAN tunnel.
     """
     if not pair.address or pair.b is None:
         return unknown(VXLAN, "no path to test")
@@ -311,7 +317,10 @@ def _total_loss_fault(pair: Pair) -> NetworkFault:
 
 
 def _packet_counts(pair: Pair, sender: str, receiver: str) -> dict[str, int]:
-    """Counts the captured overlay packets between two node addresses: sent, arrived, and passed by the firewall."""
+    """Counts the captured overlay packets from the node address ``sender`` to the node address ``receiver``.
+
+    Returns a count for each stage: ``sent``, ``arrived``, and ``passed`` (let through by the firewall).
+    """
     counts = {"sent": 0, "arrived": 0, "passed": 0}
     encrypted = any(network.encrypted for network in pair.networks)
     for sniffed in pair.evidence.sniffed.values():

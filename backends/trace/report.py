@@ -1,4 +1,7 @@
-"""Result of a trace: the verdict, its cause and fix, and every hop with its evidence."""
+"""The result of a connectivity trace: whether the source reaches the target and, if not, the cause and fix.
+
+Also lists each step of the path with its test results.
+"""
 
 from __future__ import annotations
 
@@ -81,7 +84,7 @@ class TraceReport:
 
     @property
     def first(self) -> TracedPath:
-        """The worst path, whose hops and fault the report shows."""
+        """The tested path with the worst result. The report shows this path's steps and fault."""
         return self.paths[0] if self.paths else TracedPath(self.source, self.target, ())
 
     @property
@@ -95,7 +98,7 @@ class TraceReport:
 
     @property
     def fault(self) -> NetworkFault | None:
-        """The fault of the worst path; ``None`` if no fault was found."""
+        """The fault on the traced source-to-target path with the worst result; ``None`` if there is no fault."""
         return self.first.fault
 
     def record(self) -> dict[str, Any]:

@@ -16,8 +16,9 @@ from backends.trace.report import TraceReport
 async def trace(cluster: Cluster, source: Key, target: Key | str, port: int = 0, protocol: str = "tcp") -> TraceReport:
     """Tests whether ``source`` can reach ``target`` over the network, and reports the result of each hop.
 
-    The target is a swarm object, an external address or, if empty, a published port on every node. Hops that cannot be
-    tested are reported as unknown. Raises ``LookupError`` if the source or the target no longer exists.
+    ``target`` is the key of a swarm object, or an external address. An empty ``target`` tests the published ``port`` on
+    every node. Hops that cannot be tested are reported as unknown. Raises ``LookupError`` if the source or the target
+    no longer exists.
     """
     started, snapshot = time.monotonic(), cluster.snapshot
     if target == "":

@@ -1,4 +1,4 @@
-"""Hop checks at the target: its tasks, its port and its listening socket."""
+"""The steps of a network trace that check the target: its tasks, its port and its listening socket."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _RULE_VERBS = {"DROP": "drops", "REJECT": "rejects", "REDIRECT": "redirects", "D
 
 
 def check_task(pair: Pair) -> HopOutcome:
-    """Checks that the target has a running task or container."""
+    """Checks that the target of a connectivity trace has a running task or container."""
     service, index = pair.target.service, relations(pair.snapshot)
     if service is None:
         if pair.b is None:
@@ -174,7 +174,10 @@ def _timeout_fault(pair: Pair) -> NetworkFault:
 
 
 def _counts(sniffed: responses.SniffResult | None, kind: str, pair: Pair) -> dict[str, int]:
-    """Counts the captured packets of protocol ``kind`` to the target: sent, arrived, and passed by the firewall."""
+    """Counts the test packets of protocol ``kind`` that were captured on the way from the source to the target.
+
+    Returns one count per stage: sent, arrived, and passed by the firewall.
+    """
     ends = f"{kind} {pair.a.addresses.get(pair.networks[0].id) if pair.networks else ''} {pair.address}"
     return {
         stage: count for stage, _, _, inner, count in (sniffed.packets if sniffed is not None else ()) if inner == ends
@@ -276,7 +279,7 @@ def check_listener(pair: Pair) -> HopOutcome:
 
 
 def _frozen_fault(pair: Pair) -> NetworkFault:
-    """Returns the fault for a listener that accepts no connections because its processes are stopped or busy."""
+    """Returns the fault for a target that listens on the port but is too busy to respond, or is frozen."""
     assert pair.b is not None
     name, node, id = pair.b.name, pair.node(pair.b), pair.b.id[:12]
     after = pair.evidence.after.get(pair.b.id)
@@ -312,7 +315,10 @@ def _refused_fault(pair: Pair, listeners: list[responses.Socket]) -> NetworkFaul
 
 
 def _republish(pair: Pair, port: int) -> str:
-    """Returns the command that points the service's published port at container port ``port``; empty if unpublished."""
+    """Returns the ``docker service update`` command that redirects a published port to container port ``port``.
+
+    Returns an empty string if the traced port is not published.
+    """
     service = pair.target.service
     published_port = (
         next((one for one in service.ports if one.target == pair.port), None) if service is not None else None

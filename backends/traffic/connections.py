@@ -49,7 +49,11 @@ class ConnectionTable:
         self._cache: tuple[Memo[Traffic], Memo[Traffic]] = (Memo(), Memo())
 
     def start_node(self, node_id: str, hello: Hello) -> None:
-        """Handles the first message of a node's watcher: records the byte order, or why sockets cannot be read."""
+        """Handles the first message from the monitoring program on a node.
+
+        Records the node's byte order, which is needed to parse addresses in ``/proc/net/tcp``. If the program cannot
+        read sockets there, also records the reason.
+        """
         self._orders[node_id] = hello.order
         self._problems.pop(node_id, None)
         if hello.by != "python":
@@ -58,7 +62,10 @@ class ConnectionTable:
             self._problems[node_id] = "its /proc hides other users' processes (hidepid): connect as root"
 
     def add_report(self, node_id: str, report: TrafficReport, now: float) -> None:
-        """Applies the socket changes that a node's watcher reported. ``now`` is in seconds since the epoch."""
+        """Updates the table from a node's report of opened and closed sockets.
+
+        ``now`` is in seconds since the epoch.
+        """
         last = self._read.get(node_id, now)
         paused = now - last > _TIME_WAIT_SECONDS + report.every
         if paused:
@@ -104,7 +111,11 @@ class ConnectionTable:
         self._revision += 1
 
     def resume(self, now: float) -> None:
-        """Records that monitoring has resumed. After a long pause, the traffic during the pause is unknown."""
+        """Records that traffic monitoring has resumed after a pause.
+
+        The kernel forgets closed connections after 60 seconds. After a longer pause, connections may have been missed,
+        so the period of uninterrupted monitoring starts over.
+        """
         if now - self._latest > _TIME_WAIT_SECONDS:
             self._since.clear()
             self._revision += 1
@@ -114,7 +125,10 @@ class ConnectionTable:
         return node_id not in self._since and node_id not in self._problems
 
     def traffic(self, snapshot: Snapshot, now: float, *, tasks: bool = False) -> Traffic:
-        """Returns the connections grouped by service and standalone container or, with ``tasks``, by task."""
+        """Returns the observed connections, grouped by the service or standalone container at each end.
+
+        With ``tasks``, each task of a service is listed separately.
+        """
         s = snapshot
         inputs = (s.tasks, s.containers, s.services, s.networks, s.nodes, s.links, s.engine)
         revision = self._revision + (self.names.resolved_count if self.names else 0)

@@ -1,4 +1,7 @@
-"""Finds the owner of an address as seen from a node: a container, service, node or external host."""
+"""Finds which container, service, node or external host an IP address belongs to.
+
+The answer depends on the node on which the address was seen.
+"""
 
 from __future__ import annotations
 
@@ -25,9 +28,9 @@ _Subnets = Mapping[str, Sequence[tuple[IPv4Network | IPv6Network, Network]]]
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Member:
-    """A container or node that owns sockets; ``id`` is empty for a node.
+    """A container or node that owns sockets.
 
-    Each container or node is represented by a single instance.
+    There is only one instance per container or node, so instances are compared by identity.
     """
 
     id: str
@@ -51,7 +54,10 @@ class Owner(NamedTuple):
 
     @property
     def is_opaque(self) -> bool:
-        """Whether the real peer is hidden: the address is a load balancer's, or its owner is no longer known."""
+        """Whether the address is on a Docker network but cannot be attributed to a container, node or service.
+
+        This is the case for a load balancer's address, and for an address whose owner is no longer known.
+        """
         return self.network is not None and self.member is None and self.service is None
 
 
@@ -96,7 +102,10 @@ class Owners:
         self._owners: dict[tuple[str, str], Owner] = {}
 
     def member(self, node_id: str, id: str) -> Member | None:
-        """Returns the container with short ID ``id``, or the node itself if ``id`` is empty; ``None`` if unknown."""
+        """Returns the container with short ID ``id`` on the node ``node_id``, or ``None`` if it is unknown.
+
+        If ``id`` is empty, returns the node itself.
+        """
         if (node_id, id) not in self._members:
             key = Key(Kind.NODE, node_id)
             node = Member("", node_id, node_id, FlowEndpoint(key=key, name=self._snapshot.node_name(node_id)), key)
@@ -136,7 +145,10 @@ class Owners:
         return Member(id, node_id, service_id or id, party, key)
 
     def owner(self, node_id: str, address: str) -> Owner:
-        """Returns the owner of an address as seen from a node; local networks reuse addresses across nodes."""
+        """Returns the container, service or node that has the IP ``address``, as seen from the node ``node_id``.
+
+        The node matters because local networks, such as ``bridge``, use the same addresses on every node.
+        """
         if (node_id, address) not in self._owners:
             self._owners[node_id, address] = self._owner(node_id, address)
         return self._owners[node_id, address]
@@ -173,9 +185,10 @@ class Owners:
         return self.member(holder.node_id, id[:ID_LENGTH]) if id else None
 
     def called(self, service_id: str, node_id: str = "") -> FlowEndpoint:
-        """Returns the server to show for a connection to a service: its only task, or else the service itself.
+        """Returns what to show as the server of a connection to a service.
 
-        With ``node_id``, only tasks on that node count.
+        If the service has exactly one active task, this is that task; otherwise it is the service. With ``node_id``,
+        only tasks on that node count.
         """
         tasks = [t for t in self._relations.tasks_of(service_id) if not t.is_over and node_id in ("", t.node_id)]
         member = self._member_of(tasks[0]) if len(tasks) == 1 else None
@@ -207,7 +220,10 @@ class Owners:
         return network is None or network.is_swarm
 
     def callers(self, balancer: Owner, address: str) -> set[Member]:
-        """Returns the containers that may be clients of a load balancer, i.e. those on the same network and node."""
+        """Returns the containers that may have made a connection that appears to come from a load balancer.
+
+        These are the containers on the load balancer's network and node. ``address`` is the load balancer's IP address.
+        """
         if balancer.network is None:
             return set()
         candidates: list[Container | Task] = [*self._relations.containers_in(balancer.network)]
@@ -237,7 +253,7 @@ def _has_ended(holder: Container | Task) -> bool:
 
 
 def _names_of_container(container: Container) -> Iterable[str]:
-    """Returns a container's index keys: its short ID and its addresses."""
+    """Returns the strings by which a container can be looked up: its short ID and its IP addresses."""
     return (container.id[:ID_LENGTH], *(a for n in container.networks for a in (n.ipv4, n.ipv6) if a))
 
 

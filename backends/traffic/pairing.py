@@ -1,8 +1,10 @@
-"""Converts socket tables to flows by pairing the two ends of each connection and identifying them.
+"""Works out who talks to whom, by matching the client and server socket of each connection.
 
-The source port is the same at both ends, even through virtual IPs and the routing mesh; only docker-proxy changes it.
-For a short-lived connection, only the end that closed first remains visible. If that is the server's end, a load
-balancer or a node may appear in place of the client.
+Sockets are matched by the client's source port. Virtual IPs and the routing mesh preserve that port; only docker-proxy
+changes it.
+
+After a short connection has closed, only the side that closed first still has a socket. If that is the server, the
+client is known only by its address. That address may be a load balancer's or a node's.
 """
 
 from __future__ import annotations
@@ -42,9 +44,10 @@ class Lifetime(NamedTuple):
     """True if the connection is treated as closed only because its node is no longer monitored."""
 
     def with_other(self, other: Lifetime) -> Lifetime:
-        """Given the lifetime seen at the connection's other end, returns the more reliable of the two.
+        """Returns the more reliable record of a connection's lifetime: this one, or ``other`` from its other end.
 
-        An end that is still monitored is preferred, then one that has seen the connection close.
+        Prefers the end that is still being monitored. If that does not decide, prefers an end that saw the connection
+        close.
         """
         if self.unread != other.unread:
             return other if self.unread else self
@@ -69,7 +72,10 @@ class ContainerSockets:
     ended: bool = False
 
     def close(self, now: float, *, unread: bool = False) -> None:
-        """Marks all open connections as closed or, with ``unread``, as no longer monitored."""
+        """Marks all of the container's open connections as closed at ``now``.
+
+        ``unread`` means that monitoring has stopped, so the connections may in fact still be open.
+        """
         self.listens = {}
         for end, life in self.ends.items():
             if not life.closed:
@@ -82,7 +88,10 @@ Tables = Mapping[tuple[str, str], ContainerSockets]
 
 @dataclass(slots=True)
 class Pairing:
-    """Result of ``pair``: connections grouped by client and server, and a count of the unidentified ones."""
+    """The result of ``pair()``: network connections grouped by client and server.
+
+    Connections whose client or server could not be identified are only counted.
+    """
 
     flows: tuple[Flow, ...] = ()
     """Connections grouped by client, server and port; the groups with the most connections come first."""
@@ -95,7 +104,7 @@ class Pairing:
 
 
 class _FlowKey(NamedTuple):
-    """The fields by which connections are grouped into a flow."""
+    """The fields that connections must share to be grouped into one flow (client-to-server traffic)."""
 
     caller: FlowEndpoint
     """The client. Like the server, ``called``, it has an empty name if it cannot be identified."""
@@ -171,7 +180,10 @@ class _PairingBuilder:
             self._result.unattributed += 1
 
     def _count_loopback(self, table: ContainerSockets, end: SocketPair, life: Lifetime) -> None:
-        """Counts a loopback connection, which is not a flow. The table may contain both of its ends."""
+        """Adds a loopback connection to the connection totals, without listing it as a client-server pair.
+
+        ``table`` may hold both ends of the connection, but it is counted only once.
+        """
         other = SocketPair(end.protocol, end.remote, end.remote_port, end.local, end.local_port)
         if life.since >= self._after and end.protocol == "tcp" and (end < other or other not in table.ends):
             self._result.opened += 1
@@ -186,9 +198,10 @@ class _PairingBuilder:
     # -- callers ----------------------------------------------------------------------------------------
 
     def _target(self, member: Member, end: SocketPair) -> FlowTarget | None:
-        """Returns the target of an outgoing connection, or ``None`` for the node's own traffic.
+        """Returns the destination of an outgoing connection. Its name is empty if it cannot be identified.
 
-        An unidentified target has an empty name.
+        Returns ``None`` for a connection to ignore: a container connecting to itself, or a node's traffic that involves
+        no container.
         """
         key = (member, end.protocol, end.local, end.remote, end.remote_port)
         if key not in self._targets:
@@ -232,9 +245,10 @@ class _PairingBuilder:
         self._count(_FlowKey(member.party, called, target.port, end.protocol, target.via, target.network), life)
 
     def _is_forwarded(self, node: Member, group: str, port: int) -> bool:
-        """Returns whether a node's connections to a container port are docker-proxy forwarding a published port.
+        """Returns whether a node's connections to a container's ``port`` come from docker-proxy.
 
-        Such connections are counted at the published port instead.
+        docker-proxy only relays connections to a published port, and those are already counted there. ``group`` is the
+        container's service ID, or its own ID if it is standalone.
         """
         return (node.node_id, group, port) in self._owners.forwarded
 
@@ -262,7 +276,10 @@ class _PairingBuilder:
         self._arrived[end.protocol, end.remote_port, port, group].append(_ServerSocket(member, end, life, target))
 
     def _count_server_only_connections(self) -> None:
-        """Counts the connections that were seen only on the server side, inferring their clients where possible."""
+        """Counts the connections for which only the server's socket was seen.
+
+        The client is inferred where possible.
+        """
         alike: dict[tuple[object, ...], list[_ServerSocket]] = defaultdict(list)
         for arrival in chain.from_iterable(self._arrived.values()):
             alike[
@@ -280,9 +297,10 @@ class _PairingBuilder:
                 self._count(flow_key, arrival.life)
 
     def _find_caller(self, arrival: _ServerSocket) -> _FlowKey | None:
-        """Derives client, server and port from a server-side socket alone.
+        """Identifies a connection's client, server and port when only the server's socket is known.
 
-        Returns ``None`` if a container connects to itself, or if neither end is a container.
+        Returns ``None`` for a connection that is not shown, such as one from a container to itself, or one between two
+        non-containers.
         """
         member, end, _, target = arrival
         owner = self._owners.owner(member.node_id, end.remote)
@@ -313,7 +331,11 @@ class _PairingBuilder:
         return _FlowKey(party, member.party, end.local_port, end.protocol, via, name)
 
     def _real_client(self, arrival: _ServerSocket, key: _FlowKey) -> FlowEndpoint | None:
-        """Returns the container that connected through a load balancer, the routing mesh or a node, if unambiguous."""
+        """Returns the client behind a connection whose source address was rewritten; ``None`` if it is unclear.
+
+        A load balancer, the routing mesh or a node's NAT hides the client's address from the server. If several
+        replicas of one service could be the client, that service is returned.
+        """
         remote = arrival.end.remote
         if key.caller.address or _is_container(key.caller) or is_loopback(remote):
             return None
@@ -331,7 +353,7 @@ class _PairingBuilder:
         return parties.pop() if len(parties) == 1 else self._owners.service(clients.pop().group)
 
     def _may_have_called(self, member: Member) -> bool:
-        """Returns whether a container opened connections that were not observed in its socket table."""
+        """Returns whether a container may have opened connections that we missed, such as very short ones."""
         table = self._tables.get((member.node_id, member.id))
         return table is None or table.opened > table.calls
 

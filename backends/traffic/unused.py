@@ -1,4 +1,7 @@
-"""Finds service dependencies, listening ports and networks that have had no traffic."""
+"""Finds listening ports, networks and dependencies between services that have had no traffic.
+
+A service depends on another if its configuration names the other, for example in an environment variable.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,7 @@ from backends.traffic.flow import Traffic, Via
 
 
 class UnusedDependency(Value, frozen=True, kw_only=True):
-    """A service whose configuration names another service, but that was never seen connecting to that service."""
+    """A service whose configuration mentions another service, although no connection to that one was seen."""
 
     caller: Service
     called: Service
@@ -44,7 +47,11 @@ class Unused(Value, frozen=True, kw_only=True):
 
 
 def unused(traffic: Traffic, snapshot: Snapshot) -> Unused:
-    """Returns the dependencies, ports and networks without traffic. Cached until the traffic or services change."""
+    """Returns the ports, networks and service dependencies on which no traffic was seen.
+
+    A service depends on another if its configuration names it. The result is cached until the traffic, services or
+    networks change.
+    """
     if not traffic.since:
         return Unused()
     inputs = (traffic, snapshot.services, snapshot.networks)
@@ -59,7 +66,7 @@ def unused(traffic: Traffic, snapshot: Snapshot) -> Unused:
 
 
 def is_up(service: Service) -> bool:
-    """Returns whether a service has running tasks, according to the engine's count."""
+    """Returns whether a service has running tasks. Also true if the engine did not report task counts."""
     return bool(service.running) or not service.has_counts
 
 
@@ -80,7 +87,10 @@ def _unused_dependencies(traffic: Traffic, snapshot: Snapshot) -> tuple[UnusedDe
 
 
 def _references(snapshot: Snapshot) -> list[tuple[Service, Service, str]]:
-    """Returns (service, referenced service, location of the reference) for each reference between services."""
+    """Returns (service, other service, place) for each service whose configuration mentions another service.
+
+    The place is an environment variable, a label or the command.
+    """
     services = snapshot.services.values()
     return [(one, other.service, other.host.variable) for one in services for other in mentioned(one, snapshot)]
 

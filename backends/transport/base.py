@@ -1,4 +1,7 @@
-"""Selects the transport for an endpoint's scheme, and manages the private directories of their sockets."""
+"""Chooses how to connect to an engine from the scheme of its URL, such as ``unix://`` or ``ssh://``.
+
+Also manages the private directories for the local sockets that forward to remote engines.
+"""
 
 from __future__ import annotations
 

@@ -22,9 +22,9 @@ _PLAIN = re.compile(r"[\w./@+=,-]+\Z", re.ASCII)
 
 
 class LocalTransport:
-    """Transport to a local engine through its unix socket. Each ``open`` checks that the socket accepts connections.
+    """Transport to a local engine's unix socket. Each ``open`` checks that the socket accepts connections.
 
-    An overlong socket path is replaced by a symlink in a private directory.
+    If the path is too long for a socket address, a shorter symlink in a private directory is used.
     """
 
     shared = None

@@ -1,7 +1,7 @@
-"""Two-way byte pipes with half-close, and a relay between two of them.
+"""Two-way byte streams that can close one direction alone, and a function that connects two of them.
 
-asyncio's TLS transport cannot half-close, which closing an exec's input requires. TLS is therefore done here on memory
-buffers, where reading can continue after sending ``close_notify`` (RFC 8446, 6.1).
+This half-close is needed to end an exec's input while still reading its output. asyncio's TLS transport does not
+support it. So TLS is done here on memory buffers, which allows reading after ``close_notify`` was sent (RFC 8446, 6.1).
 """
 
 from __future__ import annotations

@@ -53,10 +53,11 @@ class SshTransport:
         sudo: bool = False,
         on_reconnect: Callable[[], None] | None = None,
     ) -> None:
-        """``resolve`` returns the SSH destinations to try; it is called on the first ``open`` and after ``allow``.
+        """Sets up the transport without connecting.
 
-        ``sudo`` permits trying ``sudo -n docker`` unless the node's SSH settings override it. ``on_reconnect`` is
-        called when a lost connection is restored automatically.
+        ``resolve`` returns the SSH destinations to try. It is called on the first ``open``, and again after the user
+        asks to retry (``allow``). ``sudo`` permits trying ``sudo -n docker``, unless the node's SSH settings override
+        it. ``on_reconnect`` is called when a lost connection is restored automatically.
         """
         self._resolve, self._pool, self._endpoint, self._sudo = resolve, pool, endpoint, sudo
         self.on_reconnect = on_reconnect
@@ -90,10 +91,10 @@ class SshTransport:
         return self._link
 
     async def open(self) -> str:
-        """Connects over SSH if necessary, determines how to access the engine, and starts the relay.
+        """Connects to the engine over SSH, and returns the path of a local socket that is relayed to it.
 
-        Waits while the user is prompted. Raises ``PermissionRefused``, ``Unreachable`` or ``TimedOut``. ``AuthRefused``
-        and ``HostKeyRefused`` are cached and re-raised until ``allow`` is called.
+        Waits for the user to answer any login prompts. Raises ``PermissionRefused``, ``Unreachable`` or ``TimedOut``.
+        After ``AuthRefused`` or ``HostKeyRefused``, later calls raise the same error until ``allow`` is called.
         """
         async with self._opening:
             try:
@@ -112,7 +113,10 @@ class SshTransport:
             self._directory = None
 
     async def allow(self) -> None:
-        """Allows a user-requested retry by clearing the resolved targets, cached refusals and declined prompts."""
+        """Forgets earlier SSH failures, so that a retry requested by the user starts afresh.
+
+        Rejected logins and declined prompts are cleared, and the host's SSH settings will be looked up again.
+        """
         for target in self.reach.targets:
             self._pool.allow(target)
         self._resolution = None
@@ -170,8 +174,8 @@ class SshTransport:
     async def _connect(self, targets: tuple[SshTarget, ...]) -> SshLink:
         """Tries the SSH destinations in order, and returns the first connection that succeeds.
 
-        A refused login ends the search: the other destinations lead to the same machine, and repeated failed logins
-        risk a ban.
+        Stops if a login is refused. All destinations lead to the same machine, which may ban a client after repeated
+        failed logins.
         """
         first_error: BackendError | None = None
         unknown: SshTarget | None = None
@@ -255,7 +259,10 @@ class SshTransport:
 
     @property
     def _single_session(self) -> bool:
-        """True if the server allows only one session, which the event stream would occupy, blocking all requests."""
+        """True if requests need SSH sessions, and the server allows only one session at a time.
+
+        The event stream would then occupy that session and block all other requests.
+        """
         link, access = self._link, self._access
         return link is not None and access is not None and bool(access.command) and link.sessions.limit < 2
 
@@ -290,7 +297,10 @@ class SshTransport:
 
     @property
     def _limited_sessions(self) -> Sessions | None:
-        """The SSH session counter; ``None`` if the connection is down or requests use a forwarded socket instead."""
+        """The tracker of the SSH connection's sessions, whose number the server limits.
+
+        It is ``None`` if the connection is down, or if requests go through a forwarded socket and so need no session.
+        """
         link, access = self._link, self._access
         if link is None or access is None or access.socket or link.report.phase is not LinkPhase.UP:
             return None

@@ -1,4 +1,4 @@
-"""Transport to an engine behind TCP, with or without TLS, relayed to a private unix socket."""
+"""Connects to a Docker engine over TCP, with or without TLS, and exposes it on a private local unix socket."""
 
 from __future__ import annotations
 
@@ -19,7 +19,8 @@ _CONNECT_TIMEOUT = 10.0
 class TcpTransport:
     """Transport to an engine at a ``tcp://`` endpoint, with or without TLS.
 
-    It listens on a private unix socket and opens a separate TCP connection to the engine for each client.
+    It works as a local proxy. It listens on a private unix socket, and forwards each client over a separate TCP
+    connection.
     """
 
     shared = None
@@ -36,7 +37,10 @@ class TcpTransport:
         return self._spec.url
 
     async def open(self) -> str:
-        """Probes the engine and starts the relay. Raises ``Unreachable``, ``PermissionRefused`` or ``TimedOut``."""
+        """Checks that the engine responds, and returns the path of a local unix socket that relays to it.
+
+        Raises ``Unreachable``, ``PermissionRefused`` or ``TimedOut``.
+        """
         if self._spec.tls is not None:
             self._context = ssl_context(self._spec.tls, self._spec.url)
         await self._probe()
@@ -77,7 +81,10 @@ class TcpTransport:
         return pipe
 
     async def _probe(self) -> None:
-        """Pings the engine, because with TLS 1.3 a server rejects the client certificate only after the handshake."""
+        """Checks that the engine accepts our connection, by sending ``GET /_ping``.
+
+        A handshake alone is not enough: with TLS 1.3, a server rejects the client certificate only after the handshake.
+        """
         connected = False
         try:
             async with asyncio.timeout(_CONNECT_TIMEOUT):

@@ -1,4 +1,4 @@
-"""Collects metrics from Docker's stats API on nodes that cannot run the watcher.
+"""Collects metrics from Docker's stats API, for nodes that cannot run dnet-tui's own metrics script.
 
 The API is expensive, so it is polled rarely.
 """
@@ -34,10 +34,11 @@ async def reports(
     memory: int,
     shown: Callable[[], Collection[str] | None],
 ) -> AsyncIterator[LoadReport]:
-    """Polls the running containers as fast as ``_CPU_BUDGET`` allows.
+    """Polls Docker's stats API for the running containers, as often as ``_CPU_BUDGET`` allows.
 
-    ``memory`` is the machine's total, which the engine reports as the limit of containers without one. ``shown``
-    returns the containers on screen, or ``None`` if all are needed. Raises ``BackendError`` once the engine is gone.
+    ``memory`` is the machine's total memory. The engine reports that value as the limit of an unlimited container.
+    ``shown`` returns the containers on screen, or ``None`` if all are needed. Raises ``BackendError`` if the connection
+    to the engine is lost.
     """
     loop = asyncio.get_running_loop()
     gate = asyncio.Semaphore(_MAX_CONCURRENT)

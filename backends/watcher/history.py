@@ -39,7 +39,10 @@ class LoadHistory:
         """The longer history (``LONG`` samples) of each container passed to ``pin``."""
 
     def pin(self, names: Collection[str]) -> None:
-        """Stores a longer history for these containers, which are on screen or marked."""
+        """Keeps a longer resource usage history for the containers ``names``.
+
+        These are the containers that are on screen or that the user has marked.
+        """
         for name in names:
             self._pinned[name] = self._pinned.pop(name) if name in self._pinned else self._values(name)
         for name in list(self._pinned)[:-MAX_PINNED]:
@@ -99,7 +102,10 @@ class LoadHistory:
 
 
 def _in_order(step: _Step, names: Collection[str]) -> array[int]:
-    """Reorders one sample's packed metrics to match the containers in ``names``, with zeros for missing ones."""
+    """Returns the metrics of one sample as a flat array, ordered like the containers in ``names``.
+
+    A container that is not in the sample gets zeros.
+    """
     at = {name: number * _WIDTH for number, name in enumerate(step[0])}
     values = array("H")
     for name in names:

@@ -1,4 +1,4 @@
-"""Converts the cumulative counters of a node's containers into ``Load`` values."""
+"""Converts the cumulative counters of a node's containers into current usage, such as bytes per second."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _pack, _unpack = msgspec.msgpack.Encoder().encode, msgspec.msgpack.Decoder(dict[
 
 
 class Meter:
-    """Computes one node's load from consecutive watcher reports."""
+    """Computes the resource usage of a node and its containers from successive readings of their counters."""
 
     def __init__(self, by: str, hidden: bool = False) -> None:
         self._by, self._hidden = by, hidden
@@ -81,9 +81,10 @@ class Meter:
 
 
 def _load(old: ContainerCounters, new: ContainerCounters, seconds: float, previous: Load | None) -> Load:
-    """Returns the load between two samples. A counter that decreased means that the container restarted.
+    """Computes a container's resource usage from two samples of its counters, taken ``seconds`` apart.
 
-    ``previous`` is the last load; throttling is averaged with it because it comes in bursts.
+    A counter that decreased means that the container restarted. CPU throttling comes in bursts, so it is smoothed with
+    the ``previous`` result.
     """
     if new.cpu < old.cpu:
         old = new

@@ -1,7 +1,7 @@
-"""Reads the kernel's counters for a node and its containers. Its source is sent to the node verbatim.
+"""Script that runs on a node and reads the kernel's counters for the node and its containers.
 
-Uses only the standard library of Python 3.4. ``reports.py`` defines its input and output. It writes no files on the
-node.
+This file is sent to the node as is, so it may use only the standard library of Python 3.4. The script writes no files
+on the node. Its input and output formats are defined in ``reports.py``.
 """
 
 import json
@@ -82,7 +82,10 @@ def status(pid: str) -> "list[bytes]":
 
 
 class WatchedContainer:
-    """Reads a container's counters. Its files stay open, which makes later reads six times cheaper."""
+    """Reads a container's resource usage from its cgroup files.
+
+    The files stay open between reads, which makes a read six times cheaper.
+    """
 
     #: Highest descriptor that may stay open.
     max_files = 0
@@ -130,10 +133,10 @@ class WatchedContainer:
             return b""
 
     def sample_cpu(self) -> int:
-        """Reads the container's CPU time, reopening its files if it was restarted.
+        """Reads the container's CPU time into ``self.cpu``. Reopens the cgroup files if the container restarted.
 
-        Returns the CPU time if it is precise enough to detect activity. Returns 0 if the kernel counts in ticks, which
-        miss short bursts.
+        Returns the CPU time, which callers compare with the previous one to skip idle containers. Returns 0 if the
+        kernel counts only whole clock ticks, because a short burst of activity could then go unnoticed.
         """
         usage = self.read("cpu")
         if not usage and self.group:
@@ -244,10 +247,10 @@ class Table:
 
 
 class Sockets:
-    """Tracks a container's sockets.
+    """Tracks a container's sockets by reading files such as ``/proc/PID/net/tcp``.
 
-    Reading a table takes milliseconds, since the kernel walks all sockets of the machine, so it is only done when
-    counters have changed.
+    Each read takes milliseconds, because the kernel walks all sockets of the machine. So a file is reread only if the
+    container's socket counters have changed, or if the last result has expired.
     """
 
     resolver = "0B00007F" if sys.byteorder == "little" else "7F00000B"  # Docker's DNS server, 127.0.0.11
@@ -387,22 +390,26 @@ class Pace:
         self.last = (0.0, 0.0)  # (time, CPU time) at the last report
 
     def set_interval(self, seconds: float, restart: bool = False) -> None:
-        """Sets the requested interval; a change takes effect immediately."""
+        """Sets the sampling interval; 0 stops sampling. A new interval makes the next sample due immediately."""
         if seconds != self.wanted or restart:
             self.wanted = self.every = seconds
             self.due, self.first = 0.0 if seconds else float("inf"), True
 
     def start(self, part: bool = False) -> float:
-        """Marks the start of a sampling round or, with ``part``, of its continuation. Returns the monotonic time."""
+        """Records that a round of sampling starts now, and returns ``time.monotonic()``.
+
+        A round may be done in several parts. Pass ``part=True`` when continuing a round that has already started.
+        """
         now, self.began = time.monotonic(), time.process_time()
         if not part:
             self.round = now
         return now
 
     def end(self, kind: str, part: bool = False, **fields: object) -> None:
-        """Writes a ``kind`` report (``load`` or ``traffic``) with ``fields`` to stdout, and schedules the next sample.
+        """Finishes a sample: writes its report to stdout and schedules the next sample.
 
-        ``part`` means that the sampling round is not finished yet.
+        ``kind`` is ``load`` or ``traffic``, and ``fields`` are the report's contents. Set ``part`` if this report is
+        partial and the rest of the sample is still to be read.
         """
         text = "".join(',"%s":%s' % (name, compact(fields[name])) for name in fields if fields[name])
         now, cpu = time.monotonic(), time.process_time()
@@ -448,9 +455,9 @@ class Program:
                 self.read_traffic(self.traffic.start(part=bool(self.turn)))
 
     def listen(self, data: bytes) -> None:
-        """Applies the JSON request lines in ``data``, which was read from stdin.
+        """Reads dnet-tui's instructions on what to measure and how often. ``data`` is a chunk from stdin.
 
-        Other lines are ignored; they are for the awk version of this program.
+        Each instruction is a line of JSON. Other lines are ignored: they are meant for the awk version of this program.
         """
         signal.alarm(SILENCE)  # exits even while blocked on writing
         *lines, self.input = (self.input + data).split(b"\n")
@@ -463,7 +470,10 @@ class Program:
                 self.traffic.set_interval(request.get("traffic", 0.0))
 
     def read_load(self, now: float) -> None:
-        """Writes a report of the container metrics that have changed, and the requested container's process list."""
+        """Reports the resource usage of the node, and of each container whose usage changed since the last report.
+
+        Also reports the processes of the container named in ``self.processes_of``, if it is on this node.
+        """
         self.node.find(now)
         changed = {}
         for name, container in self.node.containers.items():
@@ -480,10 +490,10 @@ class Program:
         self.load.end("load", node=self.node.read_counters(self.folders), changed=changed, gone=gone)
 
     def read_traffic(self, now: float) -> None:
-        """Reads the containers' sockets and reports what has changed since the last call on standard output.
+        """Reads the containers' sockets, and writes the changes since the last call to stdout.
 
-        Stops after a short CPU time budget and continues in the next call, so that CPU and memory reports stay on
-        schedule.
+        Stops after using a small amount of CPU time, and continues in the next call. This keeps the CPU and memory
+        reports on schedule.
         """
         gone = []  # type: list[str]
         if not self.turn:

@@ -24,16 +24,20 @@ _CHOOSE = (
 
 
 def command() -> str:
-    """Returns the command line that starts the watcher in any login shell. The program itself is sent on stdin.
+    """Returns the command line that starts the watcher, the program that collects a node's metrics.
 
-    The command first changes to ``/``, so that relative ``PATH`` entries cannot pick up other users' files.
+    The command works in any login shell. The watcher's code is sent separately, on stdin. The command first changes to
+    ``/``, so that relative ``PATH`` entries cannot pick up other users' files.
     """
     return f"""cd /; exec sh -c 'read -r line; eval "$line"' '{TITLE}'"""
 
 
 @functools.cache
 def source() -> bytes:
-    """Returns the watcher's source code, which is sent on stdin before any ``WatchRequest`` lines."""
+    """Returns the source code of the watcher, the script that collects metrics on a node.
+
+    It is sent to the node on stdin, before any ``WatchRequest`` lines.
+    """
     folder = files("backends.watcher")
     python = binascii.b2a_base64(zlib.compress(folder.joinpath("on_node.py").read_bytes(), 9), newline=False)
     awk = folder.joinpath("on_node.awk").read_bytes().replace(b"\\", b"\\\\").replace(b"\n", b"\\n")

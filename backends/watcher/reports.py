@@ -1,6 +1,7 @@
-"""Input and output of the watcher on a node, one JSON object per line.
+"""Messages to and from the watcher, the script that collects metrics on a node. Each is one line of JSON.
 
-Containers are identified by the first ``ID_LENGTH`` digits of their IDs; the node's own sockets have an empty ID.
+A container is identified by the first ``ID_LENGTH`` characters of its ID. Sockets that belong to the node itself have
+an empty container ID.
 """
 
 from __future__ import annotations
@@ -59,7 +60,8 @@ class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
     def fullest_disk(self) -> tuple[int, int]:
         """(size, free) in bytes of Docker's or containerd's file system, whichever is fuller.
 
-        If one of them is unreadable, the result is (0, 0) unless the other is nearly full.
+        If one of the two could not be measured, the other is returned only if it is nearly full. Otherwise the result
+        is (0, 0), meaning unknown.
         """
         disks = [(self.disk, self.disk_free)]
         disks += [(self.image_disk, self.image_disk_free)] if self.image_disk is not None else []
@@ -137,7 +139,7 @@ class ProcessReport(msgspec.Struct, frozen=True):
 
 
 class Hello(msgspec.Struct, frozen=True):
-    """First message from a node's watcher process, which describes its implementation and the node."""
+    """First message from the watcher, the script that collects metrics on a node."""
 
     by: str
     """The watcher's implementation: ``python`` or ``awk``."""
@@ -150,7 +152,7 @@ class Hello(msgspec.Struct, frozen=True):
 
 
 class WatcherMessage(msgspec.Struct, frozen=True):
-    """One JSON line written by a node's watcher process; exactly one field is set."""
+    """One JSON line from the metrics collector that runs on a node. Exactly one field is set."""
 
     hello: Hello | None = None
     load: LoadReport | None = None
@@ -159,9 +161,10 @@ class WatcherMessage(msgspec.Struct, frozen=True):
 
 
 class WatchRequest(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Tells a node's watcher what to collect and how often; sent as one JSON line on its stdin.
+    """Tells a node's watcher (the program that collects metrics there) what to collect and how often.
 
-    The watcher exits at EOF, or after ``SILENCE`` seconds without input.
+    The request is sent as one JSON line on the watcher's stdin. The watcher exits at EOF, or after ``SILENCE`` seconds
+    without input.
     """
 
     load: float = 0.0

@@ -65,10 +65,10 @@ _MAX_LINE = 32 << 20
 
 
 class Watchers:
-    """Runs the watchers of a cluster's nodes, and puts their metrics into its store.
+    """Runs a small metrics collector, the watcher, on each node, and saves the metrics in ``store``.
 
-    ``start`` runs the watcher on a node; if it raises ``Unreachable``, Docker's stats API is used instead. ``name_of``
-    returns the host name of an external address; it may block for seconds, and is called on a thread.
+    ``start`` launches the watcher on a node. If that raises ``Unreachable``, Docker's stats API is used instead.
+    ``name_of`` returns the host name of an external IP address. It may block for seconds, so it is called on a thread.
     """
 
     def __init__(
@@ -105,7 +105,10 @@ class Watchers:
         self._unsubscribe = store.subscribe(self._changed)
 
     def watch(self, interest: Interest) -> None:
-        """Tells the watchers which data the UI needs now (metrics, processes, connections), starting them if needed."""
+        """Tells the monitoring script on each node which data the UI needs: metrics, processes or connections.
+
+        Starts the scripts if needed.
+        """
         request = WatchRequest(
             load=LOAD if interest.load or interest.processes else SLOW,
             traffic=TRAFFIC if interest.traffic else 0.0,
@@ -163,7 +166,7 @@ class Watchers:
         self._sync_nodes()
 
     def _sync_nodes(self) -> None:
-        """Starts a watcher on every accessible node."""
+        """Starts the metrics collector on every accessible node, and stops it for nodes that have left the swarm."""
         snapshot = self._store.snapshot
         if snapshot.engine is None:
             return
@@ -177,7 +180,10 @@ class Watchers:
             self._tasks[node_id] = task
 
     async def _follow(self, node_id: str) -> None:
-        """Monitors a node until cancelled. Retries after a failure, without delay once the node has reconnected."""
+        """Collects a node's metrics and connections until cancelled.
+
+        After a failure, it waits and tries again. The wait ends early if the node reconnects.
+        """
         pause = _RETRY_DELAY
         while True:
             try:
@@ -210,7 +216,10 @@ class Watchers:
         return link.state if link is not None else None
 
     async def _read(self, node_id: str) -> None:
-        """Monitors a node until its watcher exits. Falls back to Docker's stats API while the watcher cannot run."""
+        """Collects a node's metrics by running the watcher, a small metrics program, there until it exits.
+
+        If the watcher cannot be started, uses Docker's stats API instead and retries the watcher periodically.
+        """
         if await self._by_program(node_id):
             return
         meter, retry_at = Meter("docker"), time.monotonic() + _FALLBACK_PERIOD
@@ -222,7 +231,7 @@ class Watchers:
                 retry_at = time.monotonic() + _FALLBACK_PERIOD
 
     async def _by_program(self, node_id: str) -> bool:
-        """Runs the watcher program on a node until it exits; returns whether it could be started."""
+        """Runs dnet-tui's metrics collector on a node until it exits. Returns whether it could be started."""
         try:
             async with self._gate:
                 session = await self._start(node_id)
@@ -235,9 +244,9 @@ class Watchers:
             return False
 
     async def _listen(self, node_id: str, session: ExecSession) -> str:
-        """Sends the watcher's code to a node and handles its reports until it exits.
+        """Sends the metrics collector's code to a node, and handles its reports until the collector exits.
 
-        Returns the interpreter that ran it, ``python`` or ``awk``; empty if the node has neither.
+        Returns the interpreter that ran the collector, ``python`` or ``awk``; empty if the node has neither.
         """
         await session.write(source())
         sender = asyncio.create_task(self._send_requests(node_id, session))
@@ -265,7 +274,10 @@ class Watchers:
         return by
 
     async def _send_requests(self, node_id: str, session: ExecSession) -> None:
-        """Sends the current ``WatchRequest`` to a node's watcher on each change, and periodically as a keepalive."""
+        """Keeps telling a node's watcher (the program that collects its metrics) what to collect.
+
+        The current ``WatchRequest`` is sent whenever it changes, and periodically as a keepalive.
+        """
         images, looked_up = "", False
         with contextlib.suppress(BackendError):
             while True:
@@ -298,7 +310,7 @@ class Watchers:
         )
 
     def _info(self, node_id: str) -> EngineInfo | None:
-        """Returns the info of a node's engine, falling back to the primary engine's info if it is unavailable."""
+        """Returns the ``docker info`` data of a node, or else that of the engine that dnet-tui first connected to."""
         snapshot = self._store.snapshot
         return snapshot.engines.get(node_id) or snapshot.engine
 
@@ -322,7 +334,10 @@ class Watchers:
         self._schedule_publish(_BATCH_DELAY if last_load is not None and last_load.at else _FIRST_DELAY)
 
     def _on_name_resolved(self) -> None:
-        """Called on the resolver thread after an external address has been resolved, possibly after shutdown."""
+        """Schedules a traffic update on the event loop after a reverse DNS lookup has finished.
+
+        Runs on the DNS thread. The loop may already be closed, in which case nothing happens.
+        """
         with contextlib.suppress(RuntimeError):
             self._loop.call_soon_threadsafe(self._on_traffic_changed)
 
@@ -366,10 +381,10 @@ class Watchers:
 
 
 async def _reports(session: ExecSession, pace: Callable[[], float]) -> AsyncIterator[WatcherMessage]:
-    """Decodes the watcher's output lines, skipping anything that the login shell prints first.
+    """Yields the messages of the watcher, the script that collects metrics on a node.
 
-    ``pace`` returns the requested seconds between lines. Raises ``TimedOut`` after a long silence, and ``Unreachable``
-    if the watcher never started.
+    Other output, such as a login banner, is skipped. ``pace`` returns the expected seconds between messages. Raises
+    ``TimedOut`` after a long silence, and ``Unreachable`` if the watcher never started.
     """
     rest, shell_output, every, started = b"", b"", 0.0, False
     while True:

@@ -1,7 +1,10 @@
-"""Typed decoding that tolerates malformed responses: a fast path for valid ones, and a repair pass for the rest.
+"""Decodes Engine API JSON into typed structs, and tolerates malformed parts.
 
-Wire structs use the Engine API's field names. Go writes nil slices and maps as ``null``, hence the ``| None`` on every
-list and map. An invalid value is dropped without losing its object, and an invalid object without losing its list.
+Valid responses take a fast path; others are repaired first. If a field is invalid, only that field is dropped. If an
+item of a list is invalid, only that item is dropped.
+
+The structs use the Engine API's field names. Every list and map field allows ``None``, because Go writes nil slices and
+maps as ``null``.
 """
 
 from __future__ import annotations
@@ -45,8 +48,9 @@ def _loads(data: bytes) -> object:
 
 
 def _repair(value: object, expected: Any) -> object:
-    """Returns ``value`` without the parts that do not match ``expected``; raises ``_Unrepairable`` if nothing is
-    left.
+    """Returns the JSON ``value`` without the parts that do not match the type ``expected``.
+
+    Raises ``_Unrepairable`` if nothing usable is left.
     """
     try:
         msgspec.convert(value, expected, strict=False)

@@ -71,10 +71,10 @@ _NONE = Resources()
 
 
 def tasks(data: bytes) -> list[Task]:
-    """Decodes all tasks, past ones included; raises ``BadResponse`` if ``data`` is not a list.
+    """Decodes a list of tasks, including ended ones. Raises ``BadResponse`` if ``data`` is not a list.
 
-    A standalone container attached to an overlay has a task without a service, listed only with the filter
-    ``runtime=attachment`` (moby ``daemon/cluster/tasks.go``).
+    A task may have no service: Swarm creates one for each standalone container on an overlay network. The engine lists
+    such tasks only with the filter ``runtime=attachment`` (moby ``daemon/cluster/tasks.go``).
     """
     pool = StringPool()
     share = pool.text

@@ -1,4 +1,4 @@
-"""Actions that arrange a list: sort order, wide columns, faults only."""
+"""Actions that change how a list is shown: sorting, showing extra columns, and hiding healthy rows."""
 
 from __future__ import annotations
 
@@ -44,7 +44,11 @@ ARRANGE: tuple[ActionSpec, ...] = (
 
 
 def sort_actions(tables: Tables) -> tuple[ActionSpec, ...]:
-    """Returns the actions that sort tables: ``F1``, ``H``, ``:sort``, and the columns' ``shift+letter`` shortcuts."""
+    """Returns the actions for sorting tables.
+
+    They are ``F1`` (next column), ``H`` (by resource usage), ``:sort``, and the ``shift+letter`` shortcuts of
+    individual columns.
+    """
     actions = [
         _sort_action(table, column)
         for table in tables.values()

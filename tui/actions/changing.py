@@ -1,4 +1,4 @@
-"""Actions that change the swarm: scale, image, restart, roll back, remove, node availability, docker commands.
+"""Actions that change the swarm, such as scaling a service, draining a node or running a docker command.
 
 This module only builds the commands; ``backends.change`` plans and sends them. It is imported lazily, because most
 sessions change nothing.
@@ -157,7 +157,10 @@ def _service_lines(context: ActionContext, verb: str, names: Sequence[str], *com
 
 
 def _services(context: ActionContext, verb: str) -> tuple[Key, ...]:
-    """Returns the selected services; raises ``ValueError``, naming the command ``verb``, if none are selected."""
+    """Returns the selected services. Raises ``ValueError`` if the selection is empty or contains other objects.
+
+    ``verb`` is the command to name in the error message, such as ``scale``.
+    """
     if not context.targets or any(key.kind is not Kind.SERVICE for key in context.targets):
         raise ValueError(f":{verb} needs the name of a service.")
     return context.targets
@@ -186,9 +189,10 @@ def _resolve_name(snapshot: Snapshot, name: str) -> Key:
 
 
 def removal_lines(keys: Sequence[Key], snapshot: Snapshot) -> tuple[str, ...]:
-    """Builds the docker commands that remove objects of one kind.
+    """Builds the docker commands that remove the objects ``keys``, which must all be of one kind.
 
-    Node-local kinds get one command per node. A running container is killed first.
+    Objects that live on a single node, such as containers, get one command per node. ``--force`` is added if any
+    container is running.
     """
     kind = keys[0].kind
     running = any(isinstance(container := get(snapshot, key), Container) and container.state in RUNNING for key in keys)
@@ -218,9 +222,10 @@ def lines_of(snapshot: Snapshot, keys: Iterable[Key], *args: str) -> tuple[str, 
 
 
 def _tags_to_remove(snapshot: Snapshot, key: Key) -> Sequence[str]:
-    """Returns the tags to remove from an image.
+    """Returns the tags to pass to ``docker rmi`` when the user removes an image.
 
-    Normally these are all its tags, which deletes the image. Tags from which existing containers were created are kept.
+    Normally these are all its tags, so the image is deleted. A tag that a container uses is left out, unless there
+    would then be nothing to remove.
     """
     from backends.change.cli.image_reference import with_tag
     from backends.change.image.removal import NO_SUCH_IMAGE, image_removal
@@ -283,9 +288,10 @@ def _service(
     when: Callable[[ActionContext], Applies] = can_change_row,
     views: Iterable[str] = ("services",),
 ) -> ActionSpec:
-    """Builds an action on services, with both a key and a ``:`` command.
+    """Defines a UI action that changes services. It has a shortcut ``key`` and a command at the ``:`` prompt.
 
-    The key acts on the selected rows, after showing ``prompt`` if given. The command also accepts a service name.
+    The shortcut acts on the selected rows; the command also accepts a service name. ``prompt``, if given, names the
+    prompt that first asks the user for input.
     """
     return ActionSpec(
         id=f"service.{name}",

@@ -30,7 +30,10 @@ def _exists(context: ActionContext) -> Applies:
 
 
 def _containers(context: ActionContext, verb: str) -> tuple[Key, ...]:
-    """Returns the containers named in the arguments (task names work too), or else the selected rows."""
+    """Returns the containers to act on: those named in a command such as ``:stop web``, or else the selection.
+
+    A task name stands for the task's container.
+    """
     named = []
     for word in context.arguments:
         key: Key | str = find(context.snapshot, word, (Kind.CONTAINER, Kind.TASK))
@@ -47,7 +50,10 @@ def _containers(context: ActionContext, verb: str) -> tuple[Key, ...]:
 
 
 def _top_location(context: ActionContext) -> Location:
-    """Returns the location that ``:top`` opens. Raises ``ValueError`` if the name matches no container."""
+    """Returns the page that the ``:top [NAME]`` command opens.
+
+    Raises ``ValueError`` if the name matches no container.
+    """
     if not context.arguments:
         return Location("top")
     if len(context.arguments) > 1:
@@ -72,9 +78,10 @@ def _top_preview(context: ActionContext) -> str:
 
 
 def _line_builder(verb: str, other: str = "", states: frozenset[str] = frozenset()) -> LineBuilder:
-    """Returns a function that builds ``docker VERB`` commands, such as ``docker stop``, for the chosen containers.
+    """Returns a function that builds commands such as ``docker stop`` for the selected containers.
 
-    ``other`` replaces ``verb`` if no container is in one of ``states``, so that "stop" starts a stopped container.
+    The subcommand is ``verb``, or ``other`` if none of the containers is in one of ``states``. This lets one key
+    toggle: it runs ``stop`` if any container is running, and ``start`` otherwise.
     """
 
     def lines(context: ActionContext) -> ChangeLines:
@@ -89,7 +96,10 @@ def _line_builder(verb: str, other: str = "", states: frozenset[str] = frozenset
 def _spec(
     verb: str, title: str, help: str, key: str = "", lines: LineBuilder | None = None, footer: int = 0
 ) -> ActionSpec:
-    """Builds an action on containers. Its key acts on the selected rows; its ``:`` command also accepts names."""
+    """Defines an action on containers, such as ``stop``.
+
+    Pressing ``key`` runs it on the selected rows. It can also be typed with a container name: ``:stop web``.
+    """
     return ActionSpec(
         id=f"container.{verb}",
         title=title,

@@ -28,7 +28,10 @@ FIELDS: Mapping[str, Callable[[Snapshot, Key, Any], str]] = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CustomCommand:
-    """A custom command from the configuration; callable as an action's ``run``."""
+    """A user-defined command from the configuration file.
+
+    An instance is callable, so it can serve as the ``run`` handler of an ``ActionSpec``.
+    """
 
     name: str
     run: tuple[str, ...]

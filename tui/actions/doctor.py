@@ -1,4 +1,4 @@
-"""Actions that open the doctor (network diagnostics), and the keys of its page."""
+"""Actions for the doctor page, which diagnoses network problems: opening it, and the keys used on it."""
 
 from __future__ import annotations
 

@@ -45,11 +45,13 @@ class ExecTarget(Struct, frozen=True):
 def exec_targets(
     snapshot: Snapshot, key: Key, *, can_connect: bool, needs: str = "this needs"
 ) -> tuple[ExecTarget, ...] | str:
-    """Returns the running containers of the service, task or container ``key``; healthy first, then local.
+    """Returns the running containers of the service, task or container ``key``.
 
-    ``can_connect`` means that other nodes are connected on demand. If there is no usable container, returns the reason
-    as a message fragment. ``needs`` is the phrase in that message for what requires a running container, e.g. ``a shell
-    needs``.
+    Healthy containers come first, then those on the local node. ``can_connect`` says whether dnet-tui can connect to
+    other nodes on demand.
+
+    If no container is usable, returns the reason as a string, such as ``web is exited; a shell needs a running
+    container``. In that example, ``needs`` is ``a shell needs``.
     """
     name = name_of(snapshot, key)
     match key.kind:

@@ -1,4 +1,4 @@
-"""File actions for containers and volumes: ``f`` on a row, ``:cp``, and the keys of the file browser."""
+"""Actions for the files in containers and volumes: the ``f`` key, the ``:cp`` command and the file browser."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ _VIEW = frozenset({"files"})
 
 
 def _container(context: ActionContext, key: Key) -> Key | str:
-    """Returns the container to browse, even a stopped one, or the reason why there is none."""
+    """Returns the container whose files to browse for the selected object, or a message if there is none.
+
+    A container that is selected directly may be stopped. For a service, its first available container is used.
+    """
     if key.kind is Kind.CONTAINER and key.id in context.snapshot.containers:
         return key
     targets = exec_targets(context.snapshot, key, can_connect=connects_on_demand(context.ui))

@@ -1,4 +1,7 @@
-"""Port forwarding actions: ``F`` on a row, ``:forward``, and the list of open forwards."""
+"""Actions that forward a local port to a container, and that manage the list of open forwards.
+
+A forward is started with the ``F`` key or the ``:forward`` command.
+"""
 
 from __future__ import annotations
 
@@ -31,9 +34,11 @@ def parse_ports(text: str) -> tuple[int, int]:
 
 
 def explicit_ports(text: str, port: str, local: str) -> tuple[int, int]:
-    """Returns (container port, local port) from a ``PORT[:LOCAL]`` argument and the ``--port`` and ``--local`` options.
+    """Returns (container port, local port) for a port forward.
 
-    Each of the three may be empty. Raises ``ValueError`` on bad input.
+    ``text`` is the ``PORT[:LOCAL]`` argument. ``port`` and ``local`` are the values of ``--port`` and ``--local``. An
+    empty string means not given. Raises ``ValueError`` if a port is invalid or given twice, or if the container port is
+    missing.
     """
     for option, value in (("--port", port), ("--local", local)):
         if value and not (re.fullmatch(r"[0-9]{1,5}", value) and (option == "--port") <= int(value) < 65536):
@@ -47,7 +52,7 @@ def explicit_ports(text: str, port: str, local: str) -> tuple[int, int]:
 
 
 def exposed(ui: Ui, snapshot: Snapshot, key: Key) -> list[int]:
-    """Returns the TCP ports that the object's container exposes."""
+    """Returns the TCP ports exposed by the container ``key``, or by a container of the task or service ``key``."""
     targets = exec_targets(snapshot, key, can_connect=connects_on_demand(ui))
     container = None if isinstance(targets, str) else snapshot.containers.get(targets[0].key.id)
     return sorted({p.container_port for p in container.ports if p.protocol == "tcp"}) if container is not None else []
@@ -58,9 +63,10 @@ def _can_forward(context: ActionContext) -> Applies:
 
 
 def _prompt(context: ActionContext) -> None:
-    """Prefills the command line with ``forward`` and the container's lowest exposed port.
+    """Opens the ``:`` command line, prefilled with ``forward`` and the container's lowest exposed port.
 
-    If no port is exposed, prefills ``--port`` instead, so that completion does not suggest other containers.
+    If no port is exposed, the text is ``forward --port``. Without ``--port``, completion would suggest container names
+    there.
     """
     declared = exposed(context.ui, context.snapshot, context.targets[0])
     context.ui.edit_command(f"forward {declared[0] if declared else '--port '}")

@@ -1,4 +1,7 @@
-"""Shared ``run`` handlers and ``when`` conditions, and the factory for page actions."""
+"""Reusable parts for defining UI actions.
+
+These are handlers for ``ActionSpec.run``, conditions for ``ActionSpec.when``, and the ``page_action`` factory.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,10 @@ from tui.locations import Location
 
 
 class CallHandler(Struct, frozen=True):
-    """Action handler that calls a named method of the screen, dialog or page with the ``:`` command's arguments."""
+    """Action handler that calls the method ``name`` of the current screen, dialog or page.
+
+    The method receives any arguments that were typed after the command at the ``:`` prompt.
+    """
 
     name: str
 
@@ -29,7 +35,10 @@ class OpenHandler(Struct, frozen=True):
 
 
 class OpensForm(Struct, frozen=True):
-    """Action handler that opens a form from ``tui.forms.registry``; with ``of_row``, for the selected row."""
+    """Action handler that opens the form with the ID ``form`` (see ``tui.forms.registry``).
+
+    If ``of_row`` is set, the form is opened for the object in the selected row.
+    """
 
     form: str
     of_row: bool = False
@@ -39,7 +48,7 @@ class OpensForm(Struct, frozen=True):
 
 
 class Prompts(Struct, frozen=True):
-    """Action handler that opens the named prompt or dialog to ask for a change's remaining parameters."""
+    """Action handler that opens the prompt or dialog ``name``, such as ``scale``, for the selected objects."""
 
     name: str
 
@@ -72,10 +81,11 @@ def page_action(
     low_priority: bool = False,
     changes: bool = False,
 ) -> ActionSpec:
-    """Builds an action whose handler is a method of a page.
+    """Builds an action that is handled by a method of the current page.
 
-    The handler's name and the view are derived from ``id``: ``files.up`` calls ``files-up`` in the view ``files``.
-    ``call`` and ``views`` override them.
+    By default, ``id`` determines the handler and the view. For example, the action ``files.up`` calls the handler
+    ``files-up`` and is available in the view ``files``. Pass ``call`` for a different handler, or ``views`` for
+    different views.
     """
     return ActionSpec(
         id=id,

@@ -35,9 +35,10 @@ def _json(context: ActionContext) -> None:
 
 
 def previous_task(snapshot: Snapshot, key: Key) -> Task | str:
-    """Returns the task whose log "previous logs" shows, or the reason why there is none.
+    """Returns the task to show for the "previous logs" action, or the reason why there is none.
 
-    For a task, this is its predecessor in the same slot; for a service, the task that ended most recently.
+    If ``key`` is a task, this is its predecessor in the same slot. If it is a service, this is the task that ended most
+    recently.
     """
     name = name_of(snapshot, key)
     if key.kind is Kind.TASK:

@@ -1,4 +1,4 @@
-"""Actions that open the journal of changes, and the keys for its entries."""
+"""Actions and key bindings for the journal, the log of the changes made with dnet-tui."""
 
 from __future__ import annotations
 

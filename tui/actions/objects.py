@@ -45,7 +45,10 @@ def name_of(snapshot: Snapshot, key: Key) -> str:
 
 
 def names(snapshot: Snapshot, kinds: Iterable[Kind]) -> Iterator[tuple[str, Key]]:
-    """Yields (name, key) for all objects of ``kinds``, except ended tasks, which share their successor's name."""
+    """Yields (name, key) for all objects of the given ``kinds``.
+
+    Ended tasks are skipped, because such a task has the same name as its replacement, such as ``web.1``.
+    """
     for kind in kinds:
         for obj in all_of(snapshot, kind).values():
             if isinstance(obj, Task):
@@ -57,7 +60,10 @@ def names(snapshot: Snapshot, kinds: Iterable[Kind]) -> Iterator[tuple[str, Key]
 
 
 def keys_named(snapshot: Snapshot, name: str, kind: Kind) -> list[Key]:
-    """Returns the keys of the ``kind`` objects called ``name``. For tasks, prefers the one that should be running."""
+    """Returns the keys of the objects of ``kind`` that are called ``name``.
+
+    Old tasks have the same name as their replacement, so tasks with the desired state ``running`` are preferred.
+    """
     keys = [key for candidate, key in names(snapshot, (kind,)) if candidate == name]
     return [key for key in keys if kind is Kind.TASK and snapshot.tasks[key.id].desired_state == "running"] or keys
 

@@ -1,6 +1,7 @@
-"""Actions that open what is related to the selected object: its children, its owner, or the objects that use it.
+"""Actions that navigate from the selected object to a related one, such as from a service to its tasks.
 
-Also opens the page that explains why the object is failing.
+They lead to the object's children, its owner, or the objects that use it. Another action opens the page that explains
+why the object is failing.
 """
 
 from __future__ import annotations
@@ -20,9 +21,10 @@ from tui.locations import Location
 
 
 def scope_with(location: Location, key: Key) -> tuple[Key, ...]:
-    """Returns the breadcrumb path for drilling down into ``key``: the current path with ``key`` appended once.
+    """Returns the breadcrumb path to show after the user opens the object ``key``.
 
-    The events, ports, overview and topology views start a new path.
+    This is the current path plus ``key``, unless the path already ends with ``key``. From the events, ports, overview
+    and topology views, the new path is just ``key``.
     """
     base = location.scope if location.view in _DRILLS else ()
     return base if base and base[-1] == key else (*base, key)
@@ -32,7 +34,7 @@ _DRILLS = frozenset(VIEWS) - {"overview", "topology", "events", "ports"}
 
 
 class GoTo(Struct, frozen=True):
-    """Action handler that opens a view scoped to the object under the cursor."""
+    """Action handler that opens ``view`` for the object under the cursor, such as the tasks of a service."""
 
     view: str
 

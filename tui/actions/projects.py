@@ -14,10 +14,10 @@ def _exists(context: ActionContext) -> Applies:
 
 
 def _line_builder(verb: str) -> LineBuilder:
-    """Returns a function that builds the docker commands to stop, restart or remove a Compose project's containers.
+    """Returns a function that builds the commands to stop, restart or remove a Compose project's containers.
 
-    Containers start after their dependencies and stop before them. The ``stop`` verb is a toggle: if none of the
-    containers is running, it starts them.
+    Containers start after their dependencies and stop before them. If ``verb`` is ``stop`` but no container is running,
+    the commands start the containers instead.
     """
 
     def lines(context: ActionContext) -> ChangeLines:

@@ -1,4 +1,7 @@
-"""Shell actions: ``x`` on a container, task, service or node, and ``:exec`` with ``docker exec`` options."""
+"""Actions that open a shell: the ``x`` key, and the ``:exec`` command with ``docker exec`` options.
+
+The key works on a container, task, service or node.
+"""
 
 from __future__ import annotations
 
@@ -23,10 +26,10 @@ def connects_on_demand(ui: Ui) -> bool:
 
 
 def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Container | str:
-    """Returns a running container of the service, task or container ``key``, or the reason why there is none.
+    """Returns a running container of the service, task or container ``key``, or else an error message.
 
-    Prefers healthy containers, then local ones. Only nodes that are already connected count. ``needs`` is a phrase for
-    the error message, such as ``a shell needs``.
+    Prefers healthy containers, then those on the local node. Nodes that we have not connected to yet are ignored.
+    ``needs`` is inserted into the error message to name the action, such as ``a shell needs``.
     """
     targets = exec_targets(snapshot, key, can_connect=False, needs=needs)
     if isinstance(targets, str):
@@ -38,7 +41,8 @@ def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Co
 def node_shell_error(snapshot: Snapshot, key: Key, *, can_connect: bool, local_error: str) -> str:
     """Returns why a login shell cannot be opened on a node; empty if it can.
 
-    For the node that the session was opened on, returns ``local_error``, which the caller has determined.
+    The node that dnet-tui was started on is not checked here. The caller checks it and passes the result as
+    ``local_error``.
     """
     node = snapshot.nodes.get(key.id)
     if node is None:
@@ -67,7 +71,8 @@ def _local_shell_error(context: ActionContext) -> str:
 def can_exec(context: ActionContext, needs: str = "a shell needs") -> Applies:
     """Returns ``True`` if a shell can be opened on the selected container or node; otherwise the reason.
 
-    ``needs`` is a phrase for that reason, as in "web.1 is exited; a shell needs a running container".
+    ``needs`` replaces the words "a shell needs" in reasons such as "web.1 is exited; a shell needs a running
+    container".
     """
     key = context.target
     if key is None:

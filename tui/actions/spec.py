@@ -49,7 +49,10 @@ class Ui(Protocol):
         """
 
     def copy(self, text: str, what: str) -> None:
-        """Copies ``text`` to the clipboard (OSC 52), and shows a confirmation that names it as ``what``."""
+        """Copies ``text`` to the clipboard (OSC 52) and shows a confirmation.
+
+        ``what`` describes the text in that confirmation, such as ``the command``.
+        """
 
     def run_shell(self, key: Key, request: ExecRequest) -> None:
         """Hands the terminal to a command in a container or on a node, and resumes when it exits."""
@@ -63,9 +66,11 @@ class Ui(Protocol):
     def change(self, *lines: str, targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
         """Plans docker commands, asks for confirmation if needed, runs them and reports the result.
 
-        ``targets`` are the rows the commands were built for (empty if the user typed the names); nothing is sent if a
-        name no longer refers to one of them. If the change is refused, the ``:`` line reopens with ``typed`` and the
-        reason. ``dry`` only shows the plan.
+        ``targets`` are the selected objects that the commands were built for; pass none if the user typed the names.
+        Nothing is sent if a name in the commands now refers to a different object.
+
+        ``typed`` is the text that the user entered at the ``:`` prompt. If the change is refused, the prompt reopens
+        with that text and the reason. ``dry`` only shows the plan.
         """
 
     def prompt(self, what: str, *keys: Key, label: str = "") -> None:

@@ -78,10 +78,11 @@ _PRUNE_COMMANDS = (("container", "prune"), ("image", "prune", "--all"), ("builde
 
 
 def _clean(context: ActionContext) -> None:
-    """Removes the unused images or volumes among the marked rows.
+    """Removes unused images or volumes: the "clean up" action of the Images and Volumes tables.
 
-    If no rows are marked, considers all visible rows that are on the same node as the selected row. In the Disk view,
-    prunes the selected nodes' containers, images and build cache instead.
+    It considers the marked rows. If none are marked, it considers all visible rows of the selected row's node.
+
+    In the Disk view, where each row is a node, it prunes the selected nodes' containers, images and build cache.
     """
     from backends.change.cli.flag_error import BadCommand
 

@@ -13,9 +13,10 @@ from tui.locations import Location
 
 
 def _parse_endpoints(context: ActionContext) -> tuple[Key, str]:
-    """Parses ``:trace [FROM] TO`` into the source and the destination as typed (empty to prompt for it).
+    """Parses the arguments of ``:trace [FROM] TO`` into (key of the source, destination text).
 
-    Raises ``ValueError`` on bad input.
+    Without ``FROM``, the source is the selected object. The destination is empty if the user still has to be asked for
+    it. Raises ``ValueError`` on bad input.
     """
     *first, to = context.arguments or ("",)
     if len(first) > 1:
@@ -41,7 +42,7 @@ def _preview(context: ActionContext) -> str:
 
 
 def _trace(context: ActionContext) -> None:
-    """Opens the trace, prompting for the destination if none was given."""
+    """Opens the page that traces connectivity to a destination. Prompts for the destination if none is given."""
     try:
         source, to = _parse_endpoints(context)
     except ValueError as problem:

@@ -1,4 +1,4 @@
-"""Lays out titled blocks in rows and columns, separated by thin rules. Used by Overview, Info and Drivers."""
+"""Lays out titled sections in a grid with thin dividers, for the Overview, Info and Drivers pages."""
 
 from __future__ import annotations
 
@@ -56,7 +56,10 @@ def rule(blocks: Sequence[Block], widths: Sequence[int], above: Sequence[int] = 
 
 
 def _write(cells: list[tuple[str, str]], at: int, row: Line) -> None:
-    """Overwrites cells with text; a wide character takes two cells."""
+    """Writes the styled text ``row`` into ``cells``, starting at column ``at``.
+
+    ``cells`` has one (character, style) pair per column. A wide character takes two columns.
+    """
     for text, style in row:
         for char in text:
             size = max(line_width(((char, ""),)), 1)

@@ -34,7 +34,10 @@ def command_lines(command: str, cells: int, style: str = "muted") -> list[Line]:
 
 
 def _pieces(command: str) -> list[str]:
-    """Splits a quoted command line into arguments, joining options to their values; quotes are preserved."""
+    """Splits a shell command into pieces, keeping each option with its value, as in ``--name web``.
+
+    Quoted text is not split, and keeps its quotes.
+    """
     words: list[str] = []
     quote = ""
     for part in command.split(" "):
@@ -57,7 +60,10 @@ def _pieces(command: str) -> list[str]:
 
 
 def check_line(test: Sequence[str]) -> str:
-    """Formats a health check's test with secrets redacted: ``CMD`` arguments are quoted, ``CMD-SHELL`` is not."""
+    """Formats a health check's ``Test`` list as a command line, with secrets redacted.
+
+    The arguments of a ``CMD`` test are shell-quoted. A ``CMD-SHELL`` test is already a shell command, so it is not.
+    """
     kind, *words = test or ("",)
     if kind == "CMD":
         return quoting.join(redacted_arguments(words))

@@ -1,4 +1,4 @@
-"""Deduplicated task errors, shared by the service, task and node lists and details."""
+"""Groups identical task errors for display in the service, task and node tables and detail panes."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def error_text(task: Task) -> str:
 
 
 def fingerprint(text: str) -> str:
-    """Returns the text with IDs masked, for grouping identical errors."""
+    """Replaces the IDs in an error message with ``#``, so that repeats of the same error compare equal."""
     return _IDS.sub("#", text.strip())
 
 
@@ -104,9 +104,10 @@ def described_failure(key: Key, snapshot: Snapshot) -> Task | None:
 
 
 def last_log_block(sheet: Sheet, tasks: Iterable[Task], *, whole: bool = False) -> None:
-    """Adds the "Last log lines" section to a detail pane, for the newest of ``tasks`` whose log was fetched.
+    """Adds the "Last log lines" section to a detail pane.
 
-    With ``whole``, shows all fetched lines instead of only the last few.
+    The lines come from the newest task in ``tasks`` that has had its log fetched. With ``whole``, all fetched lines are
+    shown instead of only the last few.
     """
     logs = sheet.ctx.last_logs
     read = (task for task in tasks if task.id in logs)
@@ -122,6 +123,9 @@ def last_log_block(sheet: Sheet, tasks: Iterable[Task], *, whole: bool = False) 
 
 
 def last_log_rows(task: Task, ctx: RenderContext, cells: int) -> list[Line]:
-    """Returns a task's last two log lines for the compact detail pane, where they replace the error's explanation."""
+    """Renders a task's last two log lines for the compact detail pane; empty if none are loaded.
+
+    The pane shows them instead of an explanation of the task's error.
+    """
     lines = ctx.last_logs[task.id].lines[-2:] if task.id in ctx.last_logs else ()
     return [one_row("" if at else "log", text, cells=cells) for at, text in enumerate(lines)]

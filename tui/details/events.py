@@ -143,7 +143,7 @@ def event_line(event: Event, ctx: RenderContext, width: int) -> Line:
 
 
 def mark_line(event: Event, ctx: RenderContext, width: int) -> Line:
-    """Renders a marker (a gap in the events, a stream disconnect or a reconnect) as a labelled dashed line."""
+    """Renders a dashed line in the event list that marks missing events, a disconnect or a reconnect."""
     gap = event.source is EventSource.GAP
     head = f" {sym('look')} {'gap' if gap else event.action or 'stream'} "
     text = line((head, "warn" if gap or event.severity in ("warn", "err") else "muted"), (event.text, ""), " ")

@@ -1,4 +1,7 @@
-"""The "Needs attention" list of problems in the swarm: worst first, each with its error and suggested keys."""
+"""The "Needs attention" list: the swarm's problems, worst first.
+
+Each entry shows its error message and suggests keys to press next.
+"""
 
 from __future__ import annotations
 
@@ -71,9 +74,10 @@ def _under(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
 
 
 def _expanded(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Returns the lines shown below an expanded finding in a narrow pane: its error text.
+    """Returns the lines shown below a finding (a detected problem) when it is expanded in a narrow pane.
 
-    Key hints are added only if a rollback is suggested, because the footer does not show that key.
+    They contain its error text. If the finding suggests a rollback, a line of keyboard shortcuts is added, because the
+    footer does not show the rollback key.
     """
     f = row.finding
     rows: list[Line] = [((part, ""),) for part in wrap(f.error, max(cells, 20))]

@@ -1,4 +1,7 @@
-"""The detail pane of a DNS name looked up in a container: answers, suggested fix, and the tasks behind it."""
+"""Renders the detail pane for a DNS name that was looked up from inside a container.
+
+It shows the answers, a suggested fix, and the tasks that the name stands for.
+"""
 
 from __future__ import annotations
 
@@ -44,9 +47,11 @@ def resolved_text(row: NameComparison) -> str:
 
 
 def expected_text(row: NameComparison, ctx: RenderContext) -> str:
-    """Summarises the DNS answer that Swarm's state predicts for a name, for the "expected" column.
+    """Returns the "expected" column for a DNS name: what the name should resolve to, according to Swarm.
 
-    Examples: ``matches``, ``10.0.10.5``, ``8 tasks, 1 changing``, ``on shop_backend``.
+    This is an address such as ``10.0.10.5``, or ``matches`` if the actual answer was correct. For a service on other
+    networks, it names those networks: ``on shop_backend``. While tasks start or stop, it counts them: ``8 tasks, 1
+    changing``.
     """
     key, expected = row.entry.key, row.addresses
     if key is None:
@@ -70,7 +75,7 @@ def expected_text(row: NameComparison, ctx: RenderContext) -> str:
 
 
 def detail(row: NameComparison, names: DnsReport, ctx: RenderContext, cells: int) -> Detail:
-    """Builds the detail view of a DNS name. The ``c`` key copies its fix command."""
+    """Builds the detail pane of a DNS name, including any fault and the command that fixes it."""
     sheet, fault, host = Sheet(ctx, cells), row.fault, row.entry.host
     if names.problem:
         sheet.text((f"{sym('look')} ", "warn"), f"Not queried: {names.problem}", hang=2)

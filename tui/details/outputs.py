@@ -24,7 +24,10 @@ NAMES = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
 @dataclass(frozen=True, slots=True)
 class ComparedLine:
-    """One row of the comparison: the matching line from each output, or ``None`` where an output lacks it."""
+    """One row in a comparison of command outputs from several replicas or nodes.
+
+    ``texts`` has the corresponding line of each output, or ``None`` for an output that lacks the line.
+    """
 
     texts: tuple[str | None, ...]
 
@@ -35,7 +38,7 @@ class ComparedLine:
 
 
 def group_label(number: int) -> str:
-    """Returns the label of an output group: ``A``, ``B``, … ``Z``, ``A2``, …"""
+    """Returns the label for a group of identical command outputs: ``A`` to ``Z``, then ``A2`` and so on."""
     return NAMES[number % 26] + (str(number // 26 + 1) if number >= 26 else "")
 
 
@@ -87,10 +90,10 @@ def executed_results(results: Sequence[ExecResult]) -> list[ExecResult]:
 
 
 def output_rows(results: Sequence[ExecResult], cells: int, *, differing: bool) -> list[Line]:
-    """Renders the distinct outputs of a command side by side, then a table with each target's exit code.
+    """Renders the results of a command that ran in several containers or on several nodes.
 
-    Each output is compared with the most common one, labelled ``A``. ``differing`` hides the lines that all outputs
-    share.
+    The distinct outputs are shown side by side, followed by a table of exit codes. Each output is compared with the
+    most common one, labelled ``A``. With ``differing``, lines that are the same in all outputs are hidden.
     """
     groups = grouped(executed_results(results))
     if not groups:

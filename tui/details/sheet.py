@@ -25,9 +25,10 @@ class Sheet:
     """Builder for the text of a detail pane or describe page: labelled values, titled sections and tables."""
 
     def __init__(self, ctx: RenderContext, cells: int, *, full: bool = False, label: int = LABEL) -> None:
-        """Creates an empty sheet, ``cells`` columns wide.
+        """Creates an empty sheet that is ``cells`` terminal cells wide.
 
-        ``full`` is for the describe page, where nothing is abbreviated. ``label`` is the width of the label column.
+        With ``full``, nothing is abbreviated, as on an object's full-screen description. ``label`` is the width of the
+        label column.
         """
         self.ctx = ctx
         self.cells = max(cells, 20)
@@ -77,7 +78,10 @@ class Sheet:
     def grid(
         self, heads: Sequence[str], rows: Iterable[Sequence[Line | str]], aligns: str = "", cuts: str = ""
     ) -> None:
-        """Adds a table as a new section, titled by the first heading. See the ``grid`` function for the arguments."""
+        """Adds a table as a new section. The first column heading serves as the section's title.
+
+        The arguments are those of the ``grid`` function.
+        """
         self.gap()
         self.rows += grid(heads, rows, self.cells, aligns, cuts)
 
@@ -87,7 +91,10 @@ class Sheet:
             self.text((f"{count} more", "muted"))
 
     def environment(self, env: Sequence[str]) -> None:
-        """Adds environment variables: all names and values on the describe page, otherwise only the first few names."""
+        """Adds a row for environment variables, with only the first few names.
+
+        On the full-page description, lists every variable with its value instead. Secret values are redacted.
+        """
         if not self.full:
             self.fact("env", listing([pair.partition("=")[0] for pair in env], max_items=6) if env else "")
             return
@@ -123,16 +130,18 @@ class Sheet:
         self.rows += command_lines(command, self.cells)
 
     def _command_head(self) -> None:
-        """Adds the heading of the command section. The describe page has no copy hint, because ``c`` copies the whole
-        page there.
+        """Adds the heading "Equivalent command", with a hint that the ``c`` key copies the command.
+
+        The describe page omits the hint, because ``c`` copies the whole page there.
         """
         key = ((self.ctx.hint("c"), "strong bold"), (" copy", "muted"))
         self.head("Equivalent command", () if self.full else key)
 
     def creation_command(self, key: Key, start: str) -> str:
-        """Adds and returns the docker command that would recreate the object ``key``.
+        """Adds the docker command that would recreate the object ``key`` to the pane, and returns the command.
 
-        Until that command has been built, only ``start`` is shown, such as ``docker run``, and the result is empty.
+        The command may not be available yet. In that case the pane shows only ``start``, such as ``docker run``, and an
+        empty string is returned.
         """
         command, note = self.ctx.commands.get(key, ("", ""))
         hint = self.ctx.hint
@@ -150,10 +159,13 @@ class Sheet:
 def grid(
     heads: Sequence[str], rows: Iterable[Sequence[Line | str]], cells: int, aligns: str = "", cuts: str = ""
 ) -> list[Line]:
-    """Renders a table within ``cells`` columns. If it does not fit, the widest column shrinks first.
+    """Renders a table in ``cells`` terminal cells. If it does not fit, the widest column shrinks first.
 
-    ``aligns`` has a letter per column: ``l`` or ``r``. So does ``cuts``, for where long text is truncated: ``l``, ``m``
-    (middle) or ``r``. A right-aligned last column is pushed to the edge.
+    ``aligns`` has one letter per column: ``l`` (left) or ``r`` (right). A right-aligned last column is moved to the
+    right edge.
+
+    ``cuts`` has one letter per column that says where long text is truncated: ``l`` (left), ``m`` (middle) or ``r``
+    (right).
     """
     body = [[((cell, ""),) if isinstance(cell, str) else cell for cell in row] for row in rows]
     title: list[Line] = [((head, "strong bold" if index == 0 else "faint"),) for index, head in enumerate(heads)]

@@ -125,7 +125,10 @@ def field_row(edit: LineEdit, cells: int, *, hidden: bool, active: bool) -> Line
 
 
 def unknown_key_rows(question: Question, ctx: RenderContext, cells: int) -> list[Line]:
-    """Renders an unknown host key: its fingerprint, how to verify it, and the file it is added to if trusted."""
+    """Renders the prompt for an unknown SSH host key.
+
+    It shows the fingerprint, how to verify it, and the file in which the key is saved if the user trusts it.
+    """
     sheet = Sheet(ctx, cells, label=LABEL)
     nodes = waiting_nodes(question, ctx)
     sheet.rows.append(BLANK)

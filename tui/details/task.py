@@ -47,9 +47,9 @@ def other_tasks_in_slot(task: Task, snapshot: Snapshot) -> tuple[Task, ...]:
 
 
 def note(task: Task, ctx: RenderContext, same_error_as: str = "") -> str:
-    """Returns a note on a task that is waiting to start: the remaining restart delay and its slot's recent failures.
+    """Returns a note on why a task has not started: the remaining restart delay and its slot's recent failures.
 
-    ``same_error_as`` names another slot that already shows the same error, so that the note can refer to it.
+    If ``same_error_as`` names another replica, the note says that the failures had the same error as that replica.
     """
     if task.is_over or task.state == "running" or task.error:
         return ""

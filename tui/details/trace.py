@@ -98,7 +98,10 @@ def _hop(number: int, hop: TraceHop, names: int, cells: int) -> list[Line]:
 
 
 def _other_paths(sheet: Sheet, report: TraceReport) -> None:
-    """Adds the trace results for the remaining source and target pairs, after the main path, to help locate a fault."""
+    """Adds the "Other paths" section, with one row for each further source and target pair that was tested.
+
+    Seeing which pairs work helps the user locate a fault.
+    """
     others = report.paths[1:]
     if not others:
         return
@@ -116,7 +119,7 @@ def _other_paths(sheet: Sheet, report: TraceReport) -> None:
 
 
 def _tested(sheet: Sheet, report: TraceReport) -> None:
-    """Adds the nodes on which the trace ran its tests and by which method."""
+    """Adds a row that lists the nodes on which the network trace ran, each with the access method used."""
     sheet.gap()
     names = sheet.ctx.snapshot.node_name
     probed = [

@@ -1,5 +1,6 @@
-"""Traffic rows and details: an object's connections, the details of a client-server pair, and unused ports and
-networks.
+"""Renders observed network traffic for the detail pane.
+
+Covers an object's connections, the connections between one client and one server, and unused ports and networks.
 """
 
 from __future__ import annotations
@@ -39,9 +40,9 @@ _MAX_IDLE, _MAX_ROWS = 8, 6
 
 
 def sides_of(key: Key, snapshot: Snapshot) -> frozenset[Key]:
-    """Returns all keys that may stand for an object as the client or server of a traffic flow.
+    """Returns the keys of all objects whose network traffic counts as traffic of the object ``key``.
 
-    A task and its container are equivalent; a node covers everything that runs on it.
+    For a task, this includes its container, and vice versa. For a node, it includes all of its tasks and containers.
     """
     related, task, container = relations(snapshot), snapshot.tasks.get(key.id), snapshot.containers.get(key.id)
     if key.kind is Kind.NODE:
@@ -54,7 +55,10 @@ def sides_of(key: Key, snapshot: Snapshot) -> frozenset[Key]:
 
 
 def service_of(side: Key | None, snapshot: Snapshot) -> Key | None:
-    """Returns the key of the service that owns the task or container ``side``, or ``side`` itself if there is none."""
+    """Returns the key of the service that a task or container belongs to.
+
+    ``side`` is the key of the task or container. It is returned unchanged if there is no such service.
+    """
     workload = None if side is None else snapshot.tasks.get(side.id) or snapshot.containers.get(side.id)
     return Key(Kind.SERVICE, workload.service_id) if workload is not None and workload.service_id else side
 
@@ -80,7 +84,7 @@ class TrafficRow(Value, frozen=True, kw_only=True):
 
     @property
     def names(self) -> tuple[str, str, str]:
-        """The display names of the client, the server, and ``peer`` (the one that actions on this row apply to)."""
+        """The display names of the client, the server and ``peer``, in that order."""
         return _name(self.flow.caller), _name(self.flow.called), _name(self.peer)
 
 
@@ -89,7 +93,10 @@ def _name(party: FlowEndpoint) -> str:
 
 
 def traffic_rows(traffic: Traffic, snapshot: Snapshot, of: Key | None) -> Iterator[TrafficRow]:
-    """Yields the traffic rows of the object ``of``, or of all client-server pairs if ``of`` is ``None``."""
+    """Yields the rows of the traffic list for one object, whose key is ``of``.
+
+    If ``of`` is ``None``, yields a row for every client-server pair.
+    """
     if of is None:
         yield from (_pair("", flow, flow.called if flow.called.key else flow.caller) for flow in traffic.flows)
         return
@@ -124,7 +131,10 @@ def _via_label(flow: Flow) -> str:
 
 
 def _listeners(traffic: Traffic, snapshot: Snapshot, of: Key, own: frozenset[Key]) -> Iterator[TrafficRow]:
-    """Yields an object's listening ports, deduplicated across replicas. For a node, yields each container's ports."""
+    """Yields a table row for each port that the object ``of`` listens on.
+
+    A port that several replicas listen on appears once. For a node, each container's ports are listed separately.
+    """
     callers: dict[tuple[Key | None, int, str], list[str]] = {}
     for flow in traffic.flows:
         callers.setdefault((flow.called.key, flow.port, flow.protocol), []).append(_name(flow.caller))
@@ -173,7 +183,7 @@ def _idle_neighbours(
 def row_detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
     """Builds the detail pane for a row of the traffic list.
 
-    In the swarm-wide list, the pane starts with the unused ports and networks.
+    If the list covers the whole swarm, the pane starts with the ports and networks on which no traffic was seen.
     """
     sheet = Sheet(ctx, cells)
     compact: tuple[Line, ...] = ()
@@ -300,7 +310,10 @@ def _unused_block(sheet: Sheet, traffic: Traffic) -> None:
 
 
 def _unused_rows(traffic: Traffic, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
-    """Summarises unused service dependencies, ports and networks in at most six rows, for the compact detail pane."""
+    """Lists what saw no traffic, in at most six rows, for the small detail pane.
+
+    Covers ports, networks, and services that an environment variable refers to but that were never contacted.
+    """
     report = unused(traffic, ctx.snapshot)
     rows = [cut_line(_unmet(one), cells) for one in report.dependencies]
     if len(rows) > 4:

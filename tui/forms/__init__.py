@@ -1,19 +1,23 @@
-"""Forms: pages for entering a verb's arguments and flags, validated while typing.
+"""Forms: pages for entering the arguments and flags of a docker subcommand, validated while typing.
 
-Everything here is pure (no Textual); ``tui.screens.form.page`` displays it. **To add a form**:
+This package does not use Textual; ``tui.screens.form.page`` displays the forms. To add a form:
 
-1. Write ``tui/forms/<noun>/<verb>.py`` with ``SPEC = FormSpec(id="network-create", verb=verb_for(NetworkCreate), …)``;
-``service/create.py`` is a good example. Only ``id``, ``verb``, ``title``, ``view``, ``button`` and ``essentials`` are
-required: the verb's other flags get fields automatically, with parsing, errors, completion and help from the flag
-table.
-2. Add it to ``tui.forms.registry.FORMS``, and to ``BY_SUBCOMMAND`` for the docker command that prefills it.
-3. Open it from an ``ActionSpec`` in ``tui/actions/forms.py`` with ``context.ui.go(form_location("network-create"))``. A
-form for an object has that object as its scope: ``form_location(id, key)``. ``line=`` prefills it from a docker
-command.
+1. Write ``tui/forms/<noun>/<verb>.py`` and define ``SPEC = FormSpec(…)`` in it, following ``service/create.py``. Only
+   ``id``, ``verb`` (the subcommand), ``title``, ``view``, ``button`` and ``essentials`` (the main fields) are required.
+   The subcommand's other flags get fields automatically, with parsing, errors, completion and help.
 
-A ``FieldSpec`` customises a field: ``verdict`` (right of the value: ``✓ free``), ``below`` (a row under it), ``offer``
-(accepted with ``^o``), ``suggest`` and ``choices``. The ``FormSpec`` customises the form: ``side`` (the side panel),
-``gather`` (queries the engine when the form opens), ``checks`` (diagnostics in addition to those of
-``backends.change.plan``, each shown at its ``Diagnostic.flag``), ``done`` (the location to open afterwards), and
-``edit`` for changing an existing object.
+2. Add the form to ``tui.forms.registry.FORMS``. Also add it to ``BY_SUBCOMMAND``, under the docker command that
+   prefills it.
+
+3. Add an ``ActionSpec`` in ``tui/actions/forms.py`` that calls ``context.ui.go(form_location(id))``. Use
+   ``form_location(id, key)`` for a form about an existing object. Pass ``line=`` to prefill the form from a docker
+   command.
+
+To customise a field, give it a ``FieldSpec``. ``verdict`` is a hint to the right of the value, such as ``✓ free``.
+``below`` is a hint under the field. ``offer`` is a proposed value that ``ctrl+o`` accepts. ``suggest`` and ``choices``
+supply values to pick from.
+
+``FormSpec`` has further options. ``side`` renders the side panel. ``gather`` queries the engine when the form opens.
+``checks`` adds to the diagnostics of ``backends.change.plan``; each appears at the field named by ``Diagnostic.flag``.
+``done`` gives the page to open afterwards. ``edit`` is for forms that change an existing object.
 """

@@ -51,9 +51,10 @@ class StoredDraft:
         )
 
     def applied_to(self, form: Form) -> dict[str, tuple[str, ...]]:
-        """Returns the field values with which to restore this draft in ``form``.
+        """Returns the field values that restore this draft in ``form``.
 
-        In an edit form, fields that the draft did not change keep their values. In a create form, they are left out.
+        If the form edits an existing object, the result also has the form's current values for fields that the draft
+        did not change. If it creates an object, only the changed fields are returned.
         """
         fields, values = all_fields(form.spec), dict(form.values) if form.spec.edits else {}
         for name, texts in self.changed.items():

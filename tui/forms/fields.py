@@ -1,8 +1,10 @@
 """Builds a form's fields and sections from the arguments and flags of its docker subcommand.
 
-A multi-value field shows its values as one string, separated by a comma and a space. CLI values contain commas (mounts,
-long-form ports), but rarely a comma followed by a space. Free text can (``GREETING=Hello, world``), so each field
-defines what the start of a new value looks like. Ambiguous values are double-quoted, with inner quotes doubled.
+A field with several values shows them as one string, separated by a comma and a space. A comma alone would not do,
+because mounts and long-form ports contain commas.
+
+Free text, such as ``GREETING=Hello, world``, can contain the separator too. So each field defines what the start of a
+new value looks like. A value that is still ambiguous is put in double quotes, and its own quotes are doubled.
 """
 
 from __future__ import annotations
@@ -189,7 +191,7 @@ class FieldGroup:
 
 @lru_cache(maxsize=64)
 def groups_of(spec: FormSpec) -> tuple[FieldGroup, ...]:
-    """Returns the group of essential fields, then one group per non-empty section, in ``Section`` order."""
+    """Returns the pages of a form: first the essential fields, then one page per non-empty ``Section``."""
     return tuple(_groups(spec))
 
 

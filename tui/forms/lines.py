@@ -1,4 +1,4 @@
-"""Styled lines for field hints and the side panel."""
+"""Styled text for forms: the hints beside fields, such as ``✓ free``, and the lines of the side panel."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def bad(text: str) -> Line:
 
 
 def quiet(text: str) -> Line:
-    """Returns a muted hint without a symbol."""
+    """Returns ``text`` as a dimmed hint for a form field, without a status symbol such as ``✓``."""
     return ((text, "muted"),)
 
 

@@ -1,7 +1,8 @@
 """Three-way merge of the user's edits in a form with a change that someone else made to the same object.
 
-List values are matched by key (variables by name, ports by published port, mounts by target). One-sided changes are
-applied; the user resolves conflicts. Settings that have no form field keep their current value.
+A value that only one side changed is merged automatically. The user resolves conflicts. List items are matched by key:
+variables by name, ports by published port, and mounts by target. Settings that have no form field keep their current
+value.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from tui.forms.validation import validate
 
 
 class Side(Enum):
-    """Whose value wins in a merge: the concurrent change's (theirs), the user's (yours), or both."""
+    """Which value to keep when the user and someone else have changed the same setting at the same time."""
 
     THEIRS = "theirs"
     YOURS = "yours"
@@ -33,9 +34,10 @@ class Side(Enum):
 
 @dataclass(frozen=True, slots=True)
 class MergeRow:
-    """One setting in a three-way merge of a form: its original, concurrently changed and user-entered values.
+    """One setting in the three-way merge needed when someone else changes an object that the user is editing.
 
-    A value is empty if that version lacks the setting.
+    ``base`` is the original value, ``theirs`` is the other party's, and ``yours`` is the user's. A value is empty if
+    that version lacks the setting.
     """
 
     field: str
@@ -57,7 +59,10 @@ class MergeRow:
 
     @property
     def default(self) -> Side | None:
-        """The side (yours or theirs) that changed this setting and so wins the merge; ``None`` for a conflict."""
+        """The side whose value is kept by default: whichever of yours and theirs changed this setting.
+
+        ``None`` if both changed it to different values.
+        """
         if self.conflict:
             return None
         return Side.YOURS if self.base == self.theirs else Side.THEIRS
@@ -74,11 +79,17 @@ class EditMerge:
     """All differing values, conflicts first."""
 
     def values(self, choices: Mapping[int, Side]) -> dict[str, tuple[str, ...]]:
-        """Returns the merged field values; ``choices`` is keyed by row index."""
+        """Returns the form's values after the merge.
+
+        ``choices`` says whose value the user chose to keep, by index in ``rows``.
+        """
         return merged(self.now.values, self.rows, choices)
 
     def line(self, choices: Mapping[int, Side]) -> str:
-        """Returns the docker command for the merged values; empty if it changes nothing."""
+        """Returns the docker command that applies the user's edits, merged with someone else's concurrent changes.
+
+        ``choices`` says whose value to keep for each row. Returns an empty string if there is nothing to change.
+        """
         values, view = self.values(choices), self.form.view
         if values == dict(self.now.values):
             return ""
@@ -101,9 +112,11 @@ def merge(form: Form, outcome: Outcome) -> EditMerge | None:
 
 
 def merge_rows(base: Values, theirs: Values, yours: Values, lists: Sequence[str]) -> tuple[MergeRow, ...]:
-    """Compares three versions of a form's values and returns a row per differing setting, conflicts first.
+    """Compares the user's edits in a form with concurrent changes to the same object.
 
-    ``lists`` names the multi-value fields, which are compared item by item.
+    ``base`` has the values from before editing, ``theirs`` the object's current values, and ``yours`` the form's
+    values. Returns one row per setting that differs, conflicts first. ``lists`` names the multi-value fields, which are
+    compared item by item.
     """
     rows: list[MergeRow] = []
     published = _published(theirs)
@@ -133,9 +146,10 @@ def merge_rows(base: Values, theirs: Values, yours: Values, lists: Sequence[str]
 
 
 def merged(theirs: Values, rows: Sequence[MergeRow], choices: Mapping[int, Side]) -> dict[str, tuple[str, ...]]:
-    """Returns the merged form values: ``theirs``, with the user's value in each row where the user's side wins.
+    """Merges the user's form edits into ``theirs``, the values that someone else saved in the meantime.
 
-    ``choices`` holds the user's decisions by row index. In an undecided conflict, ``theirs`` wins.
+    Each of ``rows`` is one setting. ``choices`` maps a row's index to the version that the user chose to keep. A
+    conflict without a choice keeps the value from ``theirs``.
     """
     values = {name: tuple(texts) for name, texts in theirs.items()}
     for number, row in enumerate(rows):
@@ -202,7 +216,10 @@ def _published(values: Values) -> set[int]:
 
 
 def _on_free_port(name: str, yours: Sequence[str], published: set[int]) -> str:
-    """Returns the user's port mapping, moved to the next port that is not in ``published``."""
+    """Returns the ``--publish`` value ``yours[0]`` with the next higher port that is not in ``published``.
+
+    Returns an empty string if the field ``name`` is not ``publish``, or if the value does not publish exactly one port.
+    """
     if name != "publish" or not yours:
         return ""
     try:

@@ -1,4 +1,7 @@
-"""State of a form being filled in: values, cursor, completion and errors. No I/O except through ``new_form``."""
+"""The state of a form being filled in: values, cursor, completion and errors.
+
+Only forms created by ``new_form`` do I/O: they read the local environment and files for completion and checks.
+"""
 
 from __future__ import annotations
 
@@ -72,7 +75,10 @@ class Suggestions:
 
 
 class Form:
-    """A form being filled in. The caller updates ``ctx`` as the cluster changes, and ``validation`` is recomputed."""
+    """The state of a form that the user is filling in.
+
+    The caller must update ``ctx`` when the cluster changes. The values are then validated against the new state.
+    """
 
     def __init__(
         self, spec: FormSpec, ctx: RenderContext, completion: CompletionContext, environment: CommandEnvironment
@@ -147,7 +153,10 @@ class Form:
 
     @property
     def values_before_fill(self) -> Values:
-        """The values that were overwritten by the last ``fill``, such as a pasted command; empty if there were none."""
+        """The values that the form had before the last ``fill`` overwrote them, for example with a pasted command.
+
+        Empty if ``fill`` was not called, or if the form had only default values.
+        """
         return cleaned(self._undo[-1]) if self._undo and self._undo[-1] != self._defaults else {}
 
     def fill(self, values: Mapping[str, Sequence[str]], *, undo: bool = True) -> None:
@@ -176,7 +185,10 @@ class Form:
             self.go(self.spec.first)
 
     def rebase(self, original: Original, values: Values) -> None:
-        """Fills in ``values``, and from now on detects changes against ``original``, a newer version of the object."""
+        """Switches the form to ``original``, a newer version of the object being edited.
+
+        The fields are set to ``values``. From now on, the user's changes are computed relative to ``original``.
+        """
         self.fill(values)
         self.gathered = replace(self.gathered, original=original)
 
@@ -191,7 +203,10 @@ class Form:
             self._enter(-1)
 
     def reset_field(self) -> None:
-        """Resets the field to its original value. If the field is unchanged, undoes the last ``fill`` instead."""
+        """Resets the focused field to its original value, or undoes the last ``fill``, such as a pasted command.
+
+        In an edit form, the undo happens only if the field is unchanged. In other forms, the undo comes first.
+        """
         field = self.field
         old = (self.saved or self._defaults).get(field.name, ()) if field is not None else ()
         if field is not None and self.values.get(field.name, ()) != tuple(old) and (self.spec.edits or not self._undo):
@@ -204,7 +219,7 @@ class Form:
 
     @property
     def validation(self) -> Validation:
-        """The request built from the current values, and its errors. Cached until the form changes."""
+        """The docker command built from the form's current values, and its errors. Cached until the form changes."""
         field = self.field
         focused = field.name if field is not None else ""
         key = (self.values, self.ctx.snapshot, self.gathered, focused)
@@ -258,7 +273,7 @@ class Form:
 
     @property
     def group(self) -> FieldGroup:
-        """The visible page."""
+        """The group of fields on the form's current page."""
         groups = self.groups
         return groups[min(self.page, len(groups) - 1)]
 
@@ -282,7 +297,8 @@ class Form:
     def rows_of(self, field: Field) -> tuple[str, ...]:
         """Returns the text of each screen row of a field.
 
-        A multi-value field has one row per value if ``by_rows`` is set, plus an empty row while it has the focus.
+        If ``self.by_rows`` is set, a multi-value field has one row per value. While it has the focus, it also has an
+        empty row for the next value.
         """
         raw = self._raw.get(field.name, ())
         if field.shape is not InputType.LIST:
@@ -301,7 +317,10 @@ class Form:
         return next((field for field in all_fields(self.spec).values() if field.spec.lines), None)
 
     def go(self, name: str, row: int = -1) -> bool:
-        """Focuses a field by name, preferring the visible page."""
+        """Moves the focus to the form field ``name``. Returns whether the field was found.
+
+        If several pages of the form have that field, the current page is preferred.
+        """
         for page in (self.page, *range(len(self.groups))):
             names = [field.name for field in self.groups[min(page, len(self.groups) - 1)].fields]
             if name in names:
@@ -323,12 +342,15 @@ class Form:
         self._enter()
 
     def open_page(self, number: int) -> None:
-        """Opens a page by index."""
+        """Switches the form to the page with index ``number``. Does nothing if there is no such page."""
         if 0 <= number < len(self.groups):
             self.switch_page(number - self.page)
 
     def focus(self, at: int, row: int = 0) -> None:
-        """Focuses a field of the page by index. The index after the last field selects the button."""
+        """Focuses the field at index ``at`` on the current page.
+
+        The index after the last field focuses the form's submit button.
+        """
         self._leave()
         self.at = max(0, min(at, len(self.group.fields)))
         self._enter(row)
@@ -498,7 +520,10 @@ class Form:
         return True
 
     def accept_created(self, candidate: Candidate, name: str) -> None:
-        """Inserts the name of an object that the user has just created from a "create" suggestion."""
+        """Inserts ``name``, the name of a newly created object, into the focused field.
+
+        ``candidate`` is the suggestion that offered to create the object, such as a network that did not exist yet.
+        """
         field = self.field
         if field is not None:
             self._insert(field, self._item(field), Candidate(candidate.text.removesuffix(candidate.creates) + name))
@@ -515,10 +540,10 @@ class Form:
         return field.spec.offer(self.view) if field is not None else None
 
     def accept_offer(self) -> bool:
-        """Accepts the selected (or first) completion if the completion list is open.
+        """Accepts the value that the form suggests for the current field. Returns whether anything happened.
 
-        Otherwise accepts the value that the field proposes (``offer``) or, if there is none, opens the list. Returns
-        ``False`` if none of these is possible.
+        If the completion list is open, accepts its selected entry, or else its first. Otherwise accepts the field's
+        proposed value (``offer``), such as a free port. If there is no proposal, opens the completion list.
         """
         if self.suggestions is not None:
             if self.suggestions.chosen is None:
@@ -541,7 +566,10 @@ class Form:
         return tuple(Candidate(text) for text in ("", *(flag.choices if flag is not None else ())))
 
     def choose(self, by: int = 0, letter: str = "") -> None:
-        """Selects the next choice, or the next one starting with ``letter``; toggles a switch."""
+        """Changes the value of the focused field, if it is a choice or an on/off switch.
+
+        A choice moves ``by`` options, or to the next option that starts with ``letter``. A switch is toggled.
+        """
         field = self.field
         if field is None or self.frozen:
             return

@@ -118,7 +118,7 @@ class FormView:
         return bool(self.list(name)) and not any(f.severity is Severity.ERROR for f in self.errors(name))
 
     def once(self, name: str, make: Callable[[], Any]) -> Any:
-        """Calls ``make`` and caches the result under ``name`` for this view."""
+        """Returns the result of ``make()``, which is called only once per ``name`` and ``FormView``."""
         if name not in self.memo:
             self.memo[name] = make()
         return self.memo[name]
@@ -129,7 +129,7 @@ Verdict = Callable[[FormView], Line | None]
 
 
 def no_line(_: FormView) -> None:
-    """The default hint callback, which shows nothing."""
+    """Returns no hint. This is the default for form fields that show no hint text."""
     return
 
 

@@ -147,8 +147,9 @@ def _without(view: FormView, values: Values, names: Iterable[str]) -> dict[str, 
 
 
 def _checked(view: FormView, request: Request, whole: BuildResult, fields: Mapping[str, Field]) -> list[Diagnostic]:
-    """Returns the errors and warnings that ``backends.change.plan`` finds in a request, except those about required
-    arguments that are still empty.
+    """Returns the errors and warnings for the docker command that a form would run.
+
+    Errors about required arguments that the user has not filled in yet are left out.
     """
     before = after = None
     if view.spec.edit is not None and view.spec.edit.specs is not None and view.request is not None:
@@ -171,7 +172,10 @@ def _at_field(finding: Diagnostic, fields: Mapping[str, Field]) -> Diagnostic:
 
 
 def field_name(flag: str, fields: Mapping[str, Field]) -> str:
-    """Returns the field name for a flag or argument; empty if there is none."""
+    """Returns the name of the form field for a flag or argument, such as ``env`` for ``env-add``.
+
+    Returns an empty string if there is no such field.
+    """
     if flag in fields:
         return flag
     for ending in ("-add", "-rm"):
@@ -182,8 +186,9 @@ def field_name(flag: str, fields: Mapping[str, Field]) -> str:
 
 
 def _line(request: Request | None, whole: BuildResult, fields: Mapping[str, Field]) -> str:
-    """Renders the request as a docker command with secrets masked. An empty argument appears as its name, such as
-    ``IMAGE``.
+    """Returns the docker command to show below a form, with secrets masked.
+
+    A required argument that is still empty appears as its name, such as ``IMAGE``.
     """
     if request is None:
         return ""

@@ -1,4 +1,7 @@
-"""Converts field values to a request and back, using the Docker command's argument parsers."""
+"""Converts between a form's field values and the parsed docker command that the form stands for.
+
+Uses the same argument parsers as a typed command.
+"""
 
 from __future__ import annotations
 
@@ -79,8 +82,8 @@ class PastedCommand:
 def pasted_line(text: str, environment: CommandEnvironment | None = None) -> PastedCommand | None:
     """Parses pasted text as a docker command that changes something, such as ``docker service create``.
 
-    An invalid command is returned with its errors; any other text gives ``None``. The word ``docker`` is required,
-    because a field value can start with any word.
+    Returns ``None`` if the text is not such a command. An invalid command is returned with its errors. The text must
+    include the word ``docker``, so that an ordinary field value is not mistaken for a command.
     """
     words = first_command(text)
     whole = docker_words(words)

@@ -143,8 +143,8 @@ class Chrome:
 def _tab_of(view: str, outer: Kind | None) -> str:
     """Returns the tab to highlight for a view.
 
-    If the user drilled into an object of kind ``outer``, such as a service to see its tasks, returns the tab for that
-    kind.
+    ``outer`` is the kind of object that the user opened to get here, if any, and its tab takes priority. For example,
+    the list of one service's tasks highlights the services tab.
     """
     if outer is not None and f"{outer.value}s" in VIEWS:
         return f"{outer.value}s"
@@ -152,8 +152,9 @@ def _tab_of(view: str, outer: Kind | None) -> str:
 
 
 def _list_of(form: str) -> str:
-    """Returns the tab to highlight while a form is open, such as ``networks`` for ``network-create``; ``nodes`` by
-    default.
+    """Returns the tab to highlight while a form is open, such as ``networks`` for ``network-create``.
+
+    Forms without a matching tab get ``nodes``.
     """
     noun = form.partition("-")[0]
     return f"{noun}s" if f"{noun}s" in VIEWS else "nodes"
@@ -168,7 +169,7 @@ def only_kind(view: str, snapshot: Snapshot) -> Kind | None:
 
 
 def _clickable(row: Line) -> list[BarItem]:
-    """Splits a footer line into items; a key (bold) and its label form one click target."""
+    """Splits a footer line into clickable items. Clicking a key hint or its label acts like pressing that key."""
     items: list[BarItem] = []
     key = ""
     for text, style in row:

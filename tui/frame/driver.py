@@ -79,9 +79,10 @@ class FrameDriver(HandoverDriver):
         return BusyIndicator(super().write)
 
     def send_message(self, message: Message) -> None:
-        """Posts a message to the app from any thread, and notifies the busy indicator of keys and pastes.
+        """Posts a message to the app from any thread.
 
-        Overridden because Textual's implementation creates a task and two futures per message.
+        Overridden because Textual's implementation creates a task and two futures per message. Key presses and pastes
+        are also reported to the busy indicator, which appears if they are slow to handle.
         """
         if isinstance(message, (Key, Paste)) and not self.held:
             self._working.on_key()
@@ -106,21 +107,24 @@ class FrameDriver(HandoverDriver):
             paint_row(self._app.screen, 0)
 
     def reveal(self, over_first_paint: bool) -> None:
-        """Starts writing the app's frames, which are discarded during startup.
+        """Starts sending the app's screen output to the terminal. Until this call, the output is discarded.
 
         With ``over_first_paint``, the next frame is drawn over the startup screen without erasing it first.
         """
         self.held, self._revealing = False, over_first_paint
 
     def batch_frames(self) -> None:
-        """Merges the next frames into one: Textual paints a new page up to four times before it settles."""
+        """Briefly holds back screen output, so that the next few frames are written as one.
+
+        Textual paints a new page up to four times before its layout is final.
+        """
         if self._next is None:
             self._batch_until = self._loop.time() + _MAX_BATCH_TIME
 
     def write(self, data: str) -> None:
-        """Writes ``data`` to the terminal. For a frame, only the changed cells are written.
+        """Writes Textual's output to the terminal. For a screen update, only the changed cells are written.
 
-        The first switch to the alternate screen is skipped.
+        Textual's first switch to the alternate screen is dropped, because it would clear the screen drawn at startup.
         """
         if data in (_SYNC_START, _SYNC_END):
             self._supports_sync = True
@@ -160,10 +164,10 @@ class FrameDriver(HandoverDriver):
             super().write(_SYNC_START + new + _SYNC_END if self._supports_sync else new)
 
     def start_application_mode(self) -> None:
-        """Starts application mode and installs a resize handler.
+        """Starts Textual's application mode, and installs a handler that repaints after a window resize.
 
-        The handler is needed because the terminal may truncate its rows if the window shrinks and grows back before the
-        app notices.
+        If the window shrinks and quickly grows back, Textual sees no change in size. The terminal may still have cut
+        off text, so a repaint is needed.
         """
         super().start_application_mode()
         app_handler = signal.getsignal(signal.SIGWINCH)

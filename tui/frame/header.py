@@ -30,7 +30,7 @@ _SYMBOLS = {"err": "fail", "warn": "look", "chg": "changing", "ok": "ok", "off":
 
 
 class Banner(Struct, frozen=True):
-    """The ``Session`` fields that the header shows, for use before a session exists."""
+    """The values that the header shows at startup, before the ``Session`` that provides them exists."""
 
     context: str
     endpoint: str
@@ -49,7 +49,10 @@ class Header(Struct, frozen=True):
 
 
 def header(ctx: RenderContext, session: Session | Banner, counts: Counts, width: int, *, events: str = "") -> Header:
-    """Builds the header for a width in cells. ``events`` is the summary of the collapsed events strip, or empty."""
+    """Builds the screen's header line, ``width`` columns wide.
+
+    ``events`` is a summary of recent events to show while the events pane is collapsed; otherwise it is empty.
+    """
     wide = width >= WIDE_HEADER
     gap = "   " if wide else "  "
     left = [BarItem(line(" ", ("dnet", "accent bold"), " "))]
@@ -74,8 +77,9 @@ def header(ctx: RenderContext, session: Session | Banner, counts: Counts, width:
 
 
 def _pending_items(ctx: RenderContext, wide: bool, *, short: bool = False) -> list[BarItem]:
-    """Returns the header items for pending node joins, confirmations and logins, and the count of connected nodes
-    (``ssh 5 of 7``).
+    """Returns the header items for pending node joins and for prompts that are waiting for the user.
+
+    Also includes the number of nodes connected over SSH: ``ssh 5 of 7``.
     """
     out: list[BarItem] = []
     if ctx.joining:
@@ -116,9 +120,7 @@ def chips(session: Session | Banner, *, short: bool) -> list[Line]:
 
 
 def connection_status(ctx: RenderContext, session: Session | Banner, state: ScreenState) -> Line:
-    """Returns the connection status for the right end of the header, such as ``live``, ``stale`` or ``connecting``. The
-    last two include the elapsed time.
-    """
+    """Returns the connection status for the right end of the header, such as ``live`` or ``stale 12s``."""
     link = ctx.snapshot.link
     match state:
         case ScreenState.LIVE if link.problem:
@@ -245,7 +247,10 @@ def _count(noun: str, total: int, problems: tuple[tuple[str, str, int], ...], wi
 
 
 def folded_events(new: int) -> str:
-    """Formats the count of unseen events, shown in the header when there is no room for the events strip."""
+    """Formats the number of unseen events for the header, such as ``3 new``; empty for 0.
+
+    The header shows this when there is no room for the events pane.
+    """
     return plural(new, "new", "new") if new else ""
 
 

@@ -58,9 +58,10 @@ class History:
     def parent(self) -> Location | None:
         """Returns the location one level up, or ``None`` at the top level.
 
-        For a page such as a log or a form, or a list that has no tab, this is the previous history entry. If the user
-        drilled into an object, it is the most recent entry that is less deeply nested or, if there is none, the list
-        that contains that object.
+        From a page such as a log or a form, or from a list without its own tab, this is the previous history entry.
+
+        From a nested list, such as one service's tasks, it is the latest list in the history that is less deeply
+        nested. If there is none, it is the list that contains the parent object, in this example the services.
         """
         current = self.location
         if current.view in PAGE_IDS or current.argument or (not current.scope and current.view not in _TABS):
@@ -74,8 +75,9 @@ class History:
         return Location(f"{last.kind.value}s", tuple(outer), cursor=last)
 
     def go_up(self, location: Location) -> None:
-        """Navigates to the parent ``location``: goes back if it is the previous history entry, otherwise adds a new
-        entry.
+        """Navigates up to ``location``, the parent of the current page.
+
+        If the user came from there, this acts like Back. Otherwise it adds a new history entry.
         """
         if self._index and self._steps[self._index - 1] == location:
             self.walk(-1)
@@ -83,6 +85,9 @@ class History:
             self.go(location)
 
     def remember(self, location: Location) -> None:
-        """Stores the location to restore when its view is next opened."""
+        """Saves a view's filter, sort order and cursor, to restore them when that view is next opened.
+
+        Does nothing if the view was opened for a specific object or with an argument.
+        """
         if not location.scope and not location.argument:
             self._by_view[location.view] = location

@@ -31,7 +31,7 @@ _EOF_KEYS = ("ctrl+d", "ctrl+@")
 
 @dataclass(frozen=True, slots=True)
 class KeyOrigin:
-    """The key press that started an operation."""
+    """The key press that started an operation, and the page that the user was on at the time."""
 
     number: int
     """Sequence number of the key press."""
@@ -83,7 +83,10 @@ class InputGuard:
         """
 
     def interrupt(self) -> None:
-        """Starts ignoring input, because the focus has moved without a key press."""
+        """Starts ignoring input, so that keys meant for the previously focused widget do not reach the new one.
+
+        Called when the focus moves without a key press.
+        """
         self._ignoring_since = self.clock.now()
 
     def accepts(self, event: events.Key | events.Paste) -> bool:
@@ -105,7 +108,7 @@ class InputGuard:
         return True
 
     def terminal_returned(self) -> None:
-        """Records that a shell or editor has released the terminal."""
+        """Records that a shell or editor has just exited, so that a stray ``ctrl+d`` is ignored for a moment."""
         self._eof_until = self.clock.now() + EOF_WINDOW
 
     def is_late_eof(self) -> bool:
@@ -120,13 +123,18 @@ class InputGuard:
         return True
 
     def expect_rest_of_answer(self, rest: str) -> None:
-        """Records that a dialog was answered with the first letter of a word. The user may still type ``rest`` and
-        ``enter`` out of habit.
+        """Prepares to ignore the rest of ``yes`` or ``no`` after its first letter has answered a dialog.
+
+        ``rest`` is the remaining letters, such as ``es``. The user may still type them and press ``enter`` out of
+        habit.
         """
         self._rest, self._rest_until = rest, self._last[1] + IDLE_TIME
 
     def is_rest_of_answer(self) -> bool:
-        """Returns whether the last key continues a ``yes`` or ``no`` whose first letter already answered a dialog."""
+        """Returns whether the last key is the rest of a typed ``yes`` or ``no``.
+
+        A dialog closes on the first letter. The remaining letters and ``enter`` must not then act as shortcuts.
+        """
         key, now = self._last
         in_time, self._rest_until = now < self._rest_until, -math.inf
         if in_time and key and key == self._rest[:1]:
@@ -135,9 +143,10 @@ class InputGuard:
         return in_time and key == "enter"
 
     def call_if_fresh_press(self, call: Callable[[], None]) -> None:
-        """Runs ``call`` if the last key is a fresh press rather than a repeat of a held key.
+        """Runs ``call`` unless the last key press is the auto-repeat of a held key.
 
-        A key that follows a different key is always fresh.
+        If the key differs from the one before it, ``call`` runs at once. The same key counts only after a pause of
+        ``IDLE_TIME``. In that case ``call`` is delayed briefly, and is cancelled if another key arrives.
         """
         if self._pause == math.inf:
             call()

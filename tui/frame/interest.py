@@ -30,10 +30,10 @@ MANY_TASKS = 200
 def interest_of(
     spec: TableSpec[Any], location: Location, visible: Collection[Key], cursor: Key | None, snapshot: Snapshot | None
 ) -> Interest:
-    """Returns the data that must be kept up to date for a list.
+    """Returns which cluster data must be kept up to date while a table is shown.
 
-    This covers the object kinds in the list, the tasks of visible or selected services, and the endpoints of networks
-    that are drilled into or selected.
+    It includes the kinds of objects that the table lists, and the tasks of visible or selected services. It also
+    includes the endpoints of any network that the user has opened or selected.
     """
     services = {key.id for key in location.scope if key.kind is Kind.SERVICE}
     networks = {key.id for key in location.scope if key.kind is Kind.NETWORK}

@@ -86,11 +86,14 @@ def layout(width: int, height: int, detail: str = "normal") -> Layout:
 
 
 def list_areas(width: int, height: int, shape: Layout, events: int, detail: bool = True) -> dict[str, Area]:
-    """Returns the pane areas of a list page, by pane ID.
+    """Returns the screen area of each pane of a list page, by pane ID.
 
-    The IDs are ``rule``, ``list``, ``line``, ``detail-rule``, ``detail``, ``events-rule`` and ``events``. In the side-
-    by-side layout, the list and the events are on the left and the detail pane takes the full height. Otherwise the
-    panes are stacked. The list keeps at least three rows: the events shrink first, then the detail pane.
+    The panes are ``list``, ``detail`` and ``events``. Their title bars are ``rule``, ``detail-rule`` and
+    ``events-rule``.
+
+    In the side-by-side layout, the list and the events are on the left, the detail pane is on the right, and ``line``
+    is the divider. Otherwise the panes are stacked. The list keeps at least three rows: the events shrink first, then
+    the detail pane.
     """
     if width <= 0 or height <= 0:
         return {}
@@ -140,10 +143,10 @@ def joints(areas: Mapping[str, Area]) -> dict[int, str]:
 
 
 def overview_areas(width: int, height: int, findings: int, shape: Layout, summary: int = 0) -> dict[str, Area]:
-    """Returns the pane areas of the overview page: findings (up to half the height), the summary, then events.
+    """Returns the screen area of each pane of the Overview page: problems, swarm summary, then events.
 
-    The events get a quarter of the height, plus any rows that the summary, which is ``summary`` rows high, does not
-    need.
+    ``findings`` and ``summary`` are the numbers of rows that the first two panes need. The problems get at most half
+    the height. The events get a quarter (less on a narrow screen), plus any rows that the summary does not need.
     """
     if height < 3:
         return {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, height)}

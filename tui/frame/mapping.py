@@ -1,4 +1,4 @@
-"""Draft of a node's SSH settings: field values, validation and conversion to a configuration entry."""
+"""Holds and validates a node's SSH settings while they are edited, and converts them to a config entry."""
 
 from __future__ import annotations
 
@@ -125,7 +125,7 @@ def entry_lines(draft: MappingDraft, *, unchanged: bool = False) -> list[str]:
 
 
 def ssh_line(draft: MappingDraft, target: SshTarget | None, hostname: str) -> str:
-    """Returns the ``ssh`` command that a user could run to reach the node's Docker engine with the draft's settings."""
+    """Returns the ``ssh`` command that reaches a node's Docker engine with the form values in ``draft``."""
     args = ["ssh"]
     if draft.key:
         args += ["-i", draft.key]
@@ -143,7 +143,7 @@ def ssh_line(draft: MappingDraft, target: SshTarget | None, hostname: str) -> st
 def entries_for(hostname: str, known: Mapping[str, NodeMapping], used: str) -> Sequence[str]:
     """Returns the names under which a node's SSH settings can be saved in the configuration file.
 
-    These are the entry name now in use (``used``), the host name, and a pattern such as ``worker-*``.
+    The choices are ``used`` (the name of the entry that applies now), ``hostname``, and a pattern such as ``worker-*``.
     """
     stem = hostname.rstrip("0123456789")
     pattern = f"{stem}*" if stem and stem != hostname else ""

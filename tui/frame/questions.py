@@ -1,4 +1,4 @@
-"""Queue of SSH login prompts from background connections. They never take the focus; the user opens them."""
+"""Queue of SSH login prompts from background connections. A prompt opens only when the user asks for it."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class QuestionQueue:
         return tuple(self._open)
 
     async def ask(self, question: Question) -> str | None:
-        """Waits for an answer. Cancelling withdraws the question."""
+        """Queues a question for the user and waits for the answer. Cancelling the call removes the question."""
         answer: asyncio.Future[str | None] = asyncio.get_running_loop().create_future()
         self._open[question] = answer
         self.on_change()
@@ -35,7 +35,10 @@ class QuestionQueue:
             self.on_change()
 
     def answer(self, question: Question, text: str | None) -> None:
-        """Answers a question; ``None`` declines it. An answer to a withdrawn question is dropped."""
+        """Answers an SSH login question; ``None`` declines it.
+
+        Does nothing if the question is no longer waiting for an answer.
+        """
         answer = self._open.get(question)
         if answer is not None and not answer.done():
             answer.set_result(text)

@@ -17,10 +17,12 @@ from tui.widgets.table import ResourceTable
 
 
 def save_text(text: str, name: str, arguments: Sequence[str], now: float) -> tuple[str, bool]:
-    """Writes ``text`` to the path in ``arguments``, or else to the path from ``new_path``.
+    """Saves ``text`` to a new file. Returns (message for the user, whether it is an error).
 
-    Never overwrites a file. The file is readable only by its owner, since logs and specs contain secrets. Returns the
-    message to show and whether it is an error.
+    ``arguments`` is the path that the user typed, split into words. If it is empty, the file is called ``name`` with a
+    timestamp added.
+
+    Never overwrites a file. Only the owner can read the new file, since logs and specs contain secrets.
     """
     if arguments:
         path = Path(folders.expand(" ".join(arguments)))

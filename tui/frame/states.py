@@ -1,4 +1,7 @@
-"""Empty and error states shown in place of content, each with a message, details and key hints. No I/O."""
+"""Renders the screens that replace a view's content when there is an error or nothing to show.
+
+Each has a message, details and key hints. Does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -39,9 +42,9 @@ _STATE_BY_LINK = {
 
 
 def state_of(snapshot: Snapshot) -> ScreenState:
-    """Returns the state of the connection to the Docker engine that the session was opened on.
+    """Returns the state of the connection to the Docker engine that dnet-tui was started on.
 
-    An engine that has never responded stays unreachable during a retry, so that the error stays on screen.
+    If that engine has never responded, the state stays ``UNREACHABLE`` during a retry. This keeps the error on screen.
     """
     link = snapshot.link
     if link.state is LinkState.CONNECTING and link.problem and not link.fresh:
@@ -120,9 +123,9 @@ def _times(count: int) -> str:
 
 
 def notice(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]:
-    """Returns the message that replaces a view's rows if the node is not a manager or the swarm has no leader.
+    """Returns the message to show instead of a view's rows; empty if the rows can be shown.
 
-    The result is empty if the rows can be shown.
+    There is a message if the connected node is not a manager, or if the swarm has no leader.
     """
     if view == "overview":
         return ()
@@ -274,7 +277,10 @@ def _either(names: Sequence[str]) -> str:
 
 
 def demo_reason(session: Session) -> str:
-    """Returns the notification that explains why the demo was started instead of a real connection; otherwise empty."""
+    """Returns the message that explains why the demo was started instead of connecting to a real engine.
+
+    Returns an empty string if this is not the demo, or if the user asked for the demo.
+    """
     if not session.demo or not session.reason:
         return ""
     return (

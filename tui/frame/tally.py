@@ -52,7 +52,10 @@ def _count_notable(states: Iterable[str]) -> tuple[tuple[str, str, int], ...]:
 
 
 def by_class(counts: tuple[tuple[str, str, int], ...]) -> Mapping[str, int]:
-    """Sums (state, colour class, count) items by colour class, such as ``err`` or ``warn``, worst first."""
+    """Adds up object counts by colour. For example, all states that are shown as ``err`` get one total.
+
+    ``counts`` holds (state, colour, count) items. The result keeps their order, which is worst first.
+    """
     out: dict[str, int] = {}
     for _, tone, count in counts:
         out[tone] = out.get(tone, 0) + count

@@ -52,9 +52,9 @@ def counts(
     marked: int,
     sort: tuple[str, bool],
 ) -> Line:
-    """Returns the row count and sort order for a list's title, such as ``13 of 14   by name``.
+    """Returns the row count and sort order for a table's title, such as ``13 of 14   by name``.
 
-    The number of marked rows and the table's own note, such as on unreachable nodes, are included.
+    Also includes the number of marked rows, and any text from ``spec.note``, such as a note about unreachable nodes.
     """
     parts: list[Line] = []
     if location.faults:
@@ -106,8 +106,9 @@ def _spaced(parts: list[Line]) -> Line:
 
 
 def as_of(when: float, now: float) -> Line:
-    """Returns ``as of`` and the time of the last update, shown in a pane's title instead of the row count when its data
-    is stale.
+    """Returns a label such as ``as of 14:32:07``, which says when stale data was last updated.
+
+    It replaces the row count in a pane's title.
     """
     return line((f"{sym('look')} as of {clock(when, now)}", "warn bold"))
 

@@ -1,8 +1,7 @@
-"""Non-interactive commands for scripts.
+"""Non-interactive subcommands for scripts, such as ``ps``, ``services``, ``exec`` and ``events``.
 
-These are the lists (``ps``, ``services``, ``images``…), ``exec``, ``events``, ``plan``, ``do`` and the rest of
-``tui.cli.COMMANDS``. They share engines, state and wording with the user interface, but import neither Textual nor
-Rich's console.
+``tui.cli.COMMANDS`` lists them all. They share their backend code and messages with the interactive UI, but import
+neither Textual nor Rich's console.
 
 Scripts rely on the exit codes: see ``docs/headless.md``.
 """

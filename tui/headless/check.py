@@ -1,4 +1,7 @@
-"""``check``: a status line and an exit code for monitoring, based on the UI's "Needs attention" findings."""
+"""``dnet-tui check``: prints a status line and sets an exit code, for monitoring systems.
+
+It reports the same problems as the "Needs attention" list in the UI.
+"""
 
 from __future__ import annotations
 
@@ -56,9 +59,9 @@ def unknown(why: str, as_json: bool) -> int:
 
 
 async def run(cluster: Cluster, args: Arguments) -> int:
-    """Runs the checks, prints the result and returns the exit code.
+    """Runs ``dnet-tui check``: prints the results of the cluster health checks and returns the exit code.
 
-    Raises ``BackendError`` if there is no response, or ``UsageError``.
+    Raises ``BackendError`` if the engine does not respond, or ``UsageError`` for an unknown check.
     """
     names = tuple(dict.fromkeys(args.positionals)) or tuple(CHECKS)
     if wrong := next((name for name in names if name not in CHECKS), ""):
@@ -161,7 +164,7 @@ def _why_swarm_unknown(snapshot: Snapshot) -> str:
 
 
 def _is_critical(finding: Finding, snapshot: Snapshot, now: float) -> bool:
-    """Returns whether a finding is an error, or a service with no running replica."""
+    """Returns whether a problem is critical: its severity is ``err``, or a service has no running replica."""
     service = services_health(snapshot, now).get(finding.key.id) if finding.check == "replicas" else None
     return finding.severity == "err" or (service is not None and not service.running)
 

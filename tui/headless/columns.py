@@ -1,7 +1,7 @@
-"""Formats the cells of plain-text tables from the same records as the JSON output.
+"""Formats table cells for the plain-text output of subcommands, using the same data as the JSON output.
 
-``TableSpec.cli_columns`` selects the columns. No cell is empty and only the last may contain spaces, so that ``awk``
-can split the columns.
+``TableSpec.cli_columns`` selects the columns. So that ``awk`` can split a row, no cell is empty and only the last cell
+may contain spaces.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""``dnet-tui completion``: completes command lines in bash, zsh and fish.
+"""``dnet-tui completion``: tab completion for bash, zsh and fish.
 
-The shell scripts contain no option lists. They pass the line to ``completion --line``, which completes options from the
-option tables and object names from an engine on a unix socket. Other engines are never queried, because SSH might
-prompt.
+The shell scripts only pass the typed line to ``dnet-tui completion --line``, which does the work. Names of objects,
+such as services, are completed only if the engine is on a unix socket. Remote engines are never queried, because SSH
+might ask for a password.
 """
 
 from __future__ import annotations
@@ -46,7 +46,11 @@ _PLACEHOLDER_KINDS = {"FROM": "SERVICE|CONTAINER|NODE", "TO": "SERVICE|CONTAINER
 
 
 def run(args: Arguments) -> int:
-    """Prints the script for a shell, or the completions for the line on stdin. Raises ``UsageError``."""
+    """Runs ``dnet-tui completion``: prints the tab completion script for bash, zsh or fish.
+
+    With ``args.line``, it instead reads a partly typed command line from stdin and prints its completions. Raises
+    ``UsageError``.
+    """
     if args.line:
         line = sys.stdin.buffer.read(_MAX_LINE_LENGTH + 1).decode(errors="replace").removesuffix("\n")
         candidates = completions(line) if len(line) <= _MAX_LINE_LENGTH else []
@@ -205,7 +209,10 @@ class _TypedCommand:
         return ((one.text, one.detail) for one in result.candidates if not one.creates)
 
     def _snapshot(self, *views: str) -> Snapshot:
-        """Fetches the objects of the given views. The snapshot is empty if the engine is remote or too slow."""
+        """Fetches the objects that lists such as ``services`` show, so that their names can be completed.
+
+        The result is empty if the engine is remote or too slow.
+        """
         from backends.first_snapshot import first_snapshot
         from backends.model import EMPTY, Kind
         from tui.start.first_requests import first_kinds, send_first_requests

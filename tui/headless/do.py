@@ -187,7 +187,10 @@ def _show_result(result: ChangeResult, args: Arguments) -> None:
 
 
 def _show_secrets(outcome: Outcome) -> None:
-    """Prints join commands, keys and certificates as the docker CLI does. With ``-q``, prints only the token."""
+    """Prints the secret output of a command, such as a join token or unlock key, as the docker CLI does.
+
+    A join token is printed as a full ``docker swarm join`` command, or alone with ``--quiet``.
+    """
     for name in ("worker", "manager", "unlock-key", "certificate", *outcome.request.subjects):
         text = outcome.output.get(name, "")
         if text and name in ("worker", "manager") and outcome.request.options.flag("quiet"):

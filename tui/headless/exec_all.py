@@ -64,12 +64,18 @@ async def gather_results(tasks: Sequence[asyncio.Task[_T]], fallbacks: Sequence[
 
 
 def interrupted(blank: ExecResult) -> ExecResult:
-    """Returns the result to report for a command interrupted by ctrl-c: a copy of ``blank`` with exit code 130."""
+    """Returns the result to report for a command that was interrupted by ctrl-c, with exit code 130.
+
+    ``blank`` is a result without output that says where the command ran.
+    """
     return replace(blank, problem="interrupted; the command may still be running", effective_code=130)
 
 
 def print_results(results: Sequence[ExecResult], args: Arguments, style: plain.Style) -> None:
-    """Prints the results with identical ones grouped, or each one as JSON."""
+    """Prints a command's result for each container or node.
+
+    As text, identical results are printed only once. With ``--json``, each result gets its own record.
+    """
     groups = grouped(results)
     if args.json:
         for result in results:
@@ -83,8 +89,10 @@ def print_results(results: Sequence[ExecResult], args: Arguments, style: plain.S
 async def run_one(
     cluster: Cluster, key: Key, blank: ExecResult, exec_request: ExecRequest, gate: asyncio.Semaphore
 ) -> ExecResult:
-    """Runs a command in a container or task, and returns a copy of ``blank`` with the output or error filled in.
-    ``gate`` limits concurrency.
+    """Runs a command in one container or task, and returns its result.
+
+    ``blank`` is a result with only the container's name and location set. A copy is returned with the output or error
+    filled in. ``gate`` limits how many commands run at once.
     """
     async with gate:
         try:

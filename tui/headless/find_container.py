@@ -45,8 +45,8 @@ class Finder:
     async def find_one(self, name: str, node: str, *, stopped: bool = False, needs: str = "this needs") -> Container:
         """Returns the container that a container, task or service name refers to.
 
-        With ``stopped``, a stopped container also matches by its own name. Raises ``UsageError`` if the name is
-        ambiguous, or ``BackendError`` if nothing matches.
+        With ``stopped``, the container need not be running if ``name`` is the container's own name. Raises
+        ``UsageError`` if the name is ambiguous, or ``BackendError`` if nothing matches.
         """
         key, snapshot = await self._key(name, node)
         if stopped and key.id in snapshot.containers:
@@ -138,8 +138,10 @@ def _unique(snapshot: Snapshot, keys: list[Key]) -> bool:
 
 
 def matches(snapshot: Snapshot, name: str, kinds: tuple[Kind, ...] = _ORDER) -> list[Key]:
-    """Returns all objects that match a name, ID or ID prefix. Earlier entries of ``kinds`` take precedence, and name
-    matches take precedence over ID matches.
+    """Returns the keys of the objects that match a name, ID or ID prefix.
+
+    Tries ``kinds`` in order, and returns the matches of the first kind that has this exact name or ID. ID prefixes are
+    tried only if nothing matches exactly.
     """
     for kind in kinds:
         exact = keys_named(snapshot, name, kind)

@@ -1,4 +1,4 @@
-"""``flows``: traffic between services and containers, based on the last minute's connections."""
+"""The ``dnet-tui flows`` command: prints which services and containers connected in the last minute."""
 
 from __future__ import annotations
 

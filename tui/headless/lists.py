@@ -83,7 +83,8 @@ LISTS: dict[str, ListCommand] = {
 def filter_of(text: str, table: TableSpec[Any]) -> Filter:
     """Compiles a ``--filter`` expression for a table.
 
-    Raises ``UsageError`` if any part is invalid, since a script cannot see how it was interpreted.
+    Raises ``UsageError`` if any part is invalid. The UI can show a warning instead, but a script would silently get the
+    wrong rows.
     """
     compiled = compile_filter(text, table)
     if compiled.error:

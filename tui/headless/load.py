@@ -71,10 +71,10 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
 async def wait_for_metrics(
     cluster: Cluster, watch: ClusterWatch, limit: float, seen: float = 0.0, named: Collection[Key] | None = None
 ) -> tuple[SkippedNode, ...]:
-    """Waits up to ``limit`` seconds for new metrics from every monitored node.
+    """Waits up to ``limit`` seconds until every monitored node has sent metrics newer than the time ``seen``.
 
-    With ``named``, waits only for the nodes that run those containers and tasks. Returns the nodes that sent no
-    metrics. Nodes that denied access are omitted, because they were already reported.
+    If ``named`` lists containers or tasks, waits only for their nodes. Returns the nodes that timed out or reported an
+    error. Nodes that denied access are left out, because the user was already told about them.
     """
     deadline = time.monotonic() + limit
     while True:
@@ -106,9 +106,10 @@ def _new(snapshot: Snapshot, node_id: str, seen: float) -> bool:
 
 
 def _resolve_targets(snapshot: Snapshot, args: Arguments, missing: Sequence[SkippedNode]) -> Collection[Key]:
-    """Resolves the arguments to container and task keys; a service yields all its replicas.
+    """Returns the keys of the containers and tasks that are named on the command line.
 
-    Tasks are included for replicas whose container is not listed. Raises ``NotFound`` and ``UsageError``.
+    A service name stands for all its replicas. Task keys are included because a replica's container may not be in the
+    snapshot. Raises ``NotFound`` and ``UsageError``.
     """
     keys: set[Key] = set()
     related = relations(snapshot)

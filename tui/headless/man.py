@@ -84,5 +84,9 @@ def _paragraphs(text: str) -> Iterator[str]:
 
 
 def _text(text: str) -> str:
-    """Escapes characters that roff would interpret, or would print in a form that shells do not accept."""
+    """Escapes text for a man page (roff).
+
+    This includes characters such as ``-`` and ``'``. roff may print them as typographic variants, which do not work
+    when pasted into a shell.
+    """
     return "\\&" * text.startswith(".") + text.translate(_ESCAPES)

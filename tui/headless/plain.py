@@ -1,4 +1,7 @@
-"""Plain output: aligned, sanitised rows on stdout, coloured only on a terminal, and messages on stderr."""
+"""Output of the non-interactive commands: tables on stdout and messages on stderr.
+
+Rows are aligned and sanitised. They are coloured only on a terminal.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""``plan``: shows the effects and requests of a docker command. ``do`` uses the same planning code."""
+"""The ``plan`` subcommand: shows a docker command's effects and API requests without running it.
+
+The ``do`` subcommand, which runs the command, uses the same planning code.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +41,10 @@ USAGE_ERROR = 2
 
 
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
-    """Runs ``plan`` and returns the exit code. Raises ``UsageError`` and ``BackendError``."""
+    """Runs ``dnet-tui plan``, which prints what a docker command would do. Returns the exit code.
+
+    Raises ``UsageError`` or ``BackendError``.
+    """
     if print_usage(args):
         return 0
     prepared = await prepare(connection, args, Journal(None))
@@ -151,7 +157,10 @@ def _print_errors(errors: Sequence[FlagError], argv: Sequence[str]) -> int:
 
 
 def _point_at(line: str, start: int, end: int) -> None:
-    """Prints ``line`` with secrets redacted, and carets under ``start:end`` unless redaction has shifted that range."""
+    """Prints the command ``line`` and marks ``line[start:end]`` with ``^^^`` below it.
+
+    Secrets are redacted. If that changes the text up to ``end``, the marks would be misplaced and are omitted.
+    """
     shown = redacted_text(line)
     plain.note(clean(f"  {shown}"))
     if shown[:end] == line[:end]:

@@ -14,14 +14,17 @@ _HELPER = "--allow-helper starts a helper container there, which is equivalent t
 
 
 async def start_probes(cluster: Cluster, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
-    """Starts the network probe on the given nodes and returns each node's result. Failures are printed to stderr."""
+    """Starts the network probe, a script that inspects a node's network namespaces, on each given node.
+
+    Returns whether it could be started, per node. Failures are also printed to stderr.
+    """
     results = await cluster.inside.check_access(node_ids)
     plain.print_skipped(inaccessible_nodes(results, cluster.snapshot), as_json=False)
     return results
 
 
 def inaccessible_nodes(results: Iterable[NodeAccess], snapshot: Snapshot) -> list[SkippedNode]:
-    """Returns the nodes on which the network probe could not start, each with the reason and a hint."""
+    """Returns the nodes on which the diagnostic script could not start, each with the reason and a hint."""
     return [
         SkippedNode(
             snapshot.node_name(result.node_id) or "this machine",

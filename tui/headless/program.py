@@ -97,7 +97,11 @@ def run(options: StartOptions, args: Arguments) -> int:
 
 
 def _flush_stdout() -> None:
-    """Flushes stdout; after a closed pipe Python would otherwise report an error at exit."""
+    """Flushes stdout.
+
+    If that fails, as with a closed pipe, stdout is redirected to ``/dev/null``. Otherwise Python would print an error
+    when it flushes again at exit.
+    """
     try:
         sys.stdout.flush()
     except OSError:
@@ -272,10 +276,10 @@ def _makes_changes(args: Arguments) -> bool:
 
 
 def _confirm_without_config(args: Arguments) -> None:
-    """Asks the user to confirm a change when dnet-tui runs in a container that cannot see their configuration.
+    """Asks the user to confirm a change if dnet-tui runs in a container without the user's configuration file.
 
-    Read-only and production settings do not apply in that case. Without a terminal, ``--yes`` is required. Raises
-    ``UsageError`` if declined.
+    That file may mark the cluster as read-only or production, and those safeguards would be missed. Without a terminal,
+    ``--yes`` is required. Raises ``UsageError`` if the change is not confirmed.
     """
     if args.yes:
         plain.print_message(own_container.NO_GUARDS)

@@ -1,4 +1,4 @@
-"""Groups the results of a command run on several targets, and computes the overall exit code."""
+"""Groups identical results of a command run in several replicas or nodes, and picks the exit code."""
 
 from __future__ import annotations
 
@@ -64,6 +64,9 @@ def grouped(results: Sequence[ExecResult]) -> list[ResultGroup]:
 
 
 def worst(results: Sequence[ExecResult], any_skipped: bool) -> int:
-    """Returns the highest exit code, or 3 if all succeeded but some targets were unreachable."""
+    """Returns the overall exit code of a command run in several replicas or nodes: the highest of their codes.
+
+    If all succeeded but some were skipped as unreachable (``any_skipped``), returns 3.
+    """
     code = max((result.effective_code for result in results), default=0)
     return code or (_EXIT_INCOMPLETE if any_skipped else 0)

@@ -1,7 +1,7 @@
 """Converts ANSI colours in logs to theme styles and drops every other escape sequence.
 
-Only SGR (ECMA-48 8.3.117) is interpreted, and only the codes that map to a theme token: a log must not be able to use a
-colour that means something else on screen, move the cursor, set the title or write to the clipboard.
+Only style codes (SGR, ECMA-48 8.3.117) that have an equivalent in the theme are kept. A log must not be able to move
+the cursor, set the title or write to the clipboard. Nor may it use a colour that has another meaning in the UI.
 """
 
 from __future__ import annotations

@@ -24,8 +24,9 @@ MAX_BYTES = 64 * 1024 * 1024
 
 @dataclass(eq=False, slots=True)
 class LogNote:
-    """A note inserted between log lines, for skipped lines, the end of a stream or a user's marker. ``text`` is
-    mutable.
+    """A message that dnet-tui inserts between log lines.
+
+    It marks skipped lines, the end of a stream, or a place that the user marked. ``text`` may be updated later.
     """
 
     text: str
@@ -37,11 +38,11 @@ Entry = LogLine | LogNote
 
 
 class LogBuffer:
-    """A bounded list of log entries with a filtered view.
+    """Stores the most recent log entries, and tracks which of them are shown.
 
-    Stores up to ``limit`` lines and ``MAX_BYTES``. The view contains all entries, unless ``only_hits`` is set or
-    sources are hidden. Indices count from the start of the log; ``first`` is the index of the oldest entry still
-    stored.
+    It keeps up to ``limit`` lines and ``MAX_BYTES``. All entries are shown, unless ``only_hits`` limits them to search
+    matches, or some tasks or containers are hidden. An entry keeps its index when older ones are dropped. ``first`` is
+    the index of the oldest entry still stored.
     """
 
     def __init__(self, limit: int = 100_000) -> None:
@@ -82,13 +83,13 @@ class LogBuffer:
         return self._entries[position if self._shown is None else self._shown[position] - self.first]
 
     def index(self, position: int) -> int:
-        """Converts a position among the visible entries to an index counted from the start of the log."""
+        """Converts a position in the filtered log to the entry's index in the whole log."""
         return position + self.first if self._shown is None else self._shown[position]
 
     def position(self, index: int) -> int:
-        """Converts an index counted from the start of the log to a position among the visible entries.
+        """Converts an entry's index in the whole log to its index among the entries that are shown.
 
-        A hidden entry maps to the next visible one.
+        For a hidden entry, returns the index of the next entry that is shown.
         """
         if self._shown is None:
             return min(max(index - self.first, 0), max(len(self._entries) - 1, 0))

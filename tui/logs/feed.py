@@ -1,6 +1,7 @@
-"""Streams a log into a buffer without losing or duplicating lines when connections, engines or nodes fail.
+"""Streams a log into a buffer, without losing or repeating lines when a connection or node fails.
 
-Lines that a manager does not relay are read from the node's own engine.
+Service logs normally come through a manager. If the manager stops relaying a node's lines, they are read from that
+node's own engine.
 """
 
 from __future__ import annotations
@@ -75,9 +76,10 @@ class LogFeed:
         name: str = "",
         outages: Outages | None = None,
     ) -> None:
-        """If several feeds write to one buffer, pass the same ``outages`` to all and a different ``name`` to each.
+        """Several feeds can write to one ``buffer``. They must then share ``outages`` and have different names.
 
-        ``name`` prefixes the notes that this feed inserts into the log.
+        ``name`` is the prefix of the notes that this feed adds to the log, such as a note about a lost connection.
+        Sharing ``outages`` ensures that an unresponsive node is reported only once.
         """
         self._cluster = cluster
         self._key = key
@@ -139,8 +141,9 @@ class LogFeed:
 
     @property
     def over(self) -> str:
-        """Why the log ended, as a sentence fragment. Unlike ``ended``, it is already set while the last lines are
-        arriving.
+        """Why the log has ended or is about to end, as a sentence fragment; otherwise empty.
+
+        Unlike ``ended``, this is already set while the last lines are still arriving.
         """
         return self.ended or (self._why_over() if self._is_over() else "")
 
@@ -335,11 +338,13 @@ class LogFeed:
             self._restart_from(min([*starts, *back]))
 
     async def _newest(self) -> list[LogLine] | None:
-        """Fetches the newest line of each task on the nodes that respond; returns ``None`` if the manager does not
-        respond.
+        """Fetches the newest log line of each task, skipping nodes that do not respond.
 
-        Uses a follow request, because after a network partition a manager may reject one-off log requests for a node
-        but still stream its logs. Raises ``NotFound`` if the object was removed.
+        Returns ``None`` if the manager does not respond. Raises ``NotFound`` if the object whose log this is was
+        removed.
+
+        The request uses ``follow``. After a network partition, a manager may reject a plain log request for a node, yet
+        still stream that node's logs.
         """
         first: dict[str, LogLine] = {}
         last: dict[str, LogLine] = {}
@@ -364,7 +369,7 @@ class LogFeed:
         return None
 
     def _writing(self) -> set[str]:
-        """Returns the IDs of the nodes that run an unfinished task that has written to this log."""
+        """Returns the IDs of the nodes whose tasks have written to this log and have not ended yet."""
         tasks = self._cluster.snapshot.tasks
         return {tasks[by].node_id for by in self._seen.newest if by in tasks and not tasks[by].is_over}
 
@@ -387,9 +392,9 @@ class LogFeed:
     # Nodes that the manager cannot reach
 
     def _tasks_on(self, node_id: str) -> list[Task]:
-        """Returns this log's tasks that have a container on the node.
+        """Returns the tasks on a node whose output belongs in this log. Tasks without a container are skipped.
 
-        For a service log, finished tasks are excluded.
+        The log of a whole service also skips tasks that have ended.
         """
         return [
             task
@@ -400,17 +405,19 @@ class LogFeed:
         ]
 
     def _down(self) -> set[str]:
-        """Returns the nodes that are down and have tasks of this log. A manager waits for such nodes without reporting
-        an error.
+        """Returns the IDs of the nodes that are down and have tasks whose output belongs in this log.
+
+        A manager does not report that their lines are missing. It just keeps waiting for them.
         """
         nodes = self._cluster.snapshot.nodes.values()
         return {node.id for node in nodes if node.state == "down" and self._tasks_on(node.id)}
 
     def _note_missing(self, missing: set[str]) -> list[float]:
-        """Reads logs directly from the engines of the ``missing`` nodes, whose lines the manager no longer relays.
+        """Updates which nodes' logs are read directly from their own engines, instead of through the manager.
 
-        Stops doing so for nodes that are no longer missing, and returns the time at which each of those went missing.
-        The log must be requested again from that time.
+        ``missing`` has the IDs of the nodes whose lines the manager no longer relays. For each node that has recovered,
+        direct reading stops, and the time at which it went missing is returned. The caller must request the log again
+        from that time.
         """
         since: list[float] = []
         for node_id in self._unrelayed.keys() - missing:
@@ -431,7 +438,11 @@ class LogFeed:
         return since
 
     async def _read_direct(self, task: Task, last: float | None) -> None:
-        """Reads a task's log from its node's engine; ``last`` is the time of the node's last line."""
+        """Reads a task's log directly from the engine on its node, retrying after errors.
+
+        ``last`` is the time of the last log line received from that node. It is used to report since when the log is
+        missing.
+        """
         while True:
             try:
                 engine = await self._cluster.engine_at(task.node_id)
@@ -455,7 +466,7 @@ class LogFeed:
             await asyncio.sleep(MAX_RETRY)
 
     def _has_direct_readers(self) -> bool:
-        """True if more lines may still arrive directly from a node's engine."""
+        """Whether any log stream that is read directly from a node, not through the manager, is still open."""
         return any(
             not reader.done() and node_id not in self.missing
             for node_id, (_, readers) in self._unrelayed.items()
@@ -463,7 +474,10 @@ class LogFeed:
         )
 
     async def _late(self, lines: list[LogLine]) -> list[LogLine]:
-        """Waits for a grace period, then returns the ``lines`` that the stream has still not delivered."""
+        """Returns those of ``lines`` that the live log stream has missed.
+
+        ``lines`` were fetched by a separate request. The stream first gets a grace period in which to deliver them too.
+        """
         while True:
             newest = self._seen.newest
             lines = [line for line in lines if line.time and line.time > newest.get(line.source, 0.0)]

@@ -81,7 +81,10 @@ def readable(text: str) -> Line | None:
 
 
 def _take(fields: list[tuple[str, str]], names: Sequence[str], fits: Callable[[str], object] = bool) -> str:
-    """Removes the first field whose name is in ``names`` and whose value passes ``fits``, and returns that value."""
+    """Removes one field from ``fields`` and returns its value; empty if none qualifies.
+
+    Tries ``names`` in order, and takes the first field with that name for which ``fits(value)`` is true.
+    """
     for wanted in names:
         for index, (name, value) in enumerate(fields):
             if name == wanted and fits(value):
@@ -106,9 +109,10 @@ def _fields(text: str) -> list[tuple[str, str]] | None:
 
 
 def _flat(pairs: _Object, prefix: str = "") -> Iterator[tuple[str, str]]:
-    """Yields nested fields by dotted path, such as ``request.method``.
+    """Yields (name, value) for each field of a JSON log line. Nested names are dotted: ``request.method``.
 
-    Raises ``ValueError`` for overlong paths, which would multiply the size of the line.
+    Raises ``ValueError`` if a name's prefix exceeds ``_MAX_PATH``. The prefix is repeated for every field below it, so
+    a long one would inflate the line.
     """
     if len(prefix) > _MAX_PATH:
         raise ValueError(prefix)

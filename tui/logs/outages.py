@@ -20,9 +20,9 @@ class _LogGap:
 
 
 class Outages:
-    """Tracks when a log's connection is lost or a node's lines are unavailable, and adds a note to the log each time.
+    """Adds a note to a displayed log when the connection is lost, or when a node's log lines are unavailable.
 
-    All ``LogFeed`` objects of a buffer share one instance, so that an unresponsive node is reported only once.
+    All ``LogFeed`` objects that write to the same buffer share one instance, so that each node is reported only once.
     """
 
     def __init__(self, cluster: Cluster, buffer: LogBuffer) -> None:
@@ -34,7 +34,10 @@ class Outages:
         self._lost: set[object] = set()
 
     def lost(self, feed: object, why: object) -> None:
-        """Records that a ``LogFeed`` lost its connection. The first such loss adds a note to the log."""
+        """Records that ``feed``, a ``LogFeed``, lost its connection.
+
+        Adds a "connection lost" note to the log, unless a feed is already disconnected.
+        """
         if not self._lost:
             self._buffer.add_note(f"▲ connection lost: {why}", "warn")
         self._lost.add(feed)
@@ -49,8 +52,10 @@ class Outages:
                 self._buffer.add_note("reconnected")
 
     def mark_unreadable(self, node_id: str, since: float | None) -> None:
-        """Records that a node's lines are unavailable from both the manager and the node's engine. ``since`` is the
-        time of the node's last line.
+        """Adds a ``logs missing`` note for a node whose log lines cannot be read.
+
+        This applies when neither the manager nor the node's own engine delivers them. ``since`` is the time of the
+        node's last line.
         """
         if node_id not in self.missing:
             note = self._buffer.add_note(
@@ -74,7 +79,11 @@ class Outages:
             self._direct.discard(node_id)
 
     def fill_gaps(self, lines: Iterable[LogLine]) -> None:
-        """Changes a ``logs missing`` note to say that the lines were read later, if ``lines`` covers that period."""
+        """Updates the log's ``logs missing`` notes when the missing lines arrive after all.
+
+        If one of ``lines`` comes from a node's outage, the note for that outage now says that its lines were read
+        later.
+        """
         for gap in tuple(self._closed):
             if any(line.node_id == gap.node_id and gap.since < (line.time or 0.0) < gap.until for line in lines):
                 gap.note.text = f"{self._name(gap.node_id)} did not respond {_span(gap)}; its lines were read later"

@@ -18,7 +18,10 @@ _RANKS = {head: float(rank) for rank, head in enumerate(STYLES)}
 
 @dataclass(frozen=True, slots=True)
 class Search:
-    """A compiled log search. ``problem`` is set if part of it is invalid and is therefore matched as plain text."""
+    """A compiled log search.
+
+    An invalid part of the search is matched as plain text, and ``problem`` then holds the error message.
+    """
 
     text: str = ""
     typing: bool = False
@@ -78,9 +81,10 @@ def _expression(text: str) -> tuple[re.Pattern[str], str]:
 
 
 def _field(name: str, sign: str, value: str, typing: bool) -> tuple[Callable[[str], bool], str]:
-    """Builds a predicate on log lines for one search term, such as ``status>499``. Returns (predicate, error).
+    """Returns (predicate on log lines, error message) for a search term such as ``status>499``.
 
-    A line that lacks the field is searched for the term's literal text.
+    If a line has no field ``name``, it matches if it contains the term as plain text. With ``!=``, such a line always
+    matches.
     """
     read, typed = reader(name), f"{name}{sign}{value}"
     rank = _rank if name.lower() in LEVELS else _number

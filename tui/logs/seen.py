@@ -16,10 +16,10 @@ def _line_hash(line: LogLine) -> int:
 
 
 class SeenLines:
-    """Remembers the log lines already received.
+    """Remembers the log lines already received, so that duplicates can be dropped.
 
-    Lines are identified by source, stream, nanosecond timestamp and text, so that none is lost if a clock is set back.
-    Lines older than the oldest remembered line are treated as already seen.
+    A line is identified by its source, stream, nanosecond timestamp and text. Comparing only timestamps would lose
+    lines when a clock is set back. Memory is limited, so a line older than all remembered ones counts as already seen.
     """
 
     def __init__(self, remembered: int = REMEMBERED) -> None:

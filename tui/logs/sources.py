@@ -1,4 +1,4 @@
-"""Finds the logs that belong to an object, and the replicas that write to them."""
+"""Finds which logs to show for an object such as a service, and which replicas write to those logs."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from tui.details.container import container_name
 
 
 def log_keys(snapshot: Snapshot, keys: Iterable[Key]) -> tuple[Key, ...]:
-    """Returns the keys whose logs to read: a stack expands to its services, a Compose project to its containers."""
+    """Returns the objects whose logs to read for the selected objects ``keys``.
+
+    A stack is replaced by its services, and a Compose project by its containers.
+    """
 
     def each() -> Iterator[Key]:
         for key in keys:
@@ -28,7 +31,10 @@ def log_keys(snapshot: Snapshot, keys: Iterable[Key]) -> tuple[Key, ...]:
 
 
 def services_of(snapshot: Snapshot, keys: Iterable[Key]) -> frozenset[str]:
-    """Returns the IDs of the services whose tasks write to the logs of ``keys``."""
+    """Returns the IDs of the services whose tasks appear in the logs of the objects ``keys``.
+
+    A service yields itself, a task yields its service, and a stack yields all its services.
+    """
     logs = log_keys(snapshot, keys)
     tasks = (snapshot.tasks.get(key.id) for key in logs)
     return frozenset(
@@ -47,9 +53,10 @@ def replica(snapshot: Snapshot, source: str) -> str:
 
 
 def replicas(snapshot: Snapshot, logs: Iterable[Key], seen: Iterable[str]) -> dict[str, str]:
-    """Maps the name of each replica that writes to ``logs`` to its newest task or container ID, sorted by name.
+    """Returns {replica name: ID of its newest task or container} for a log view, sorted by name.
 
-    ``seen`` holds the IDs of the tasks and containers that have already written lines.
+    ``logs`` are the services, tasks or containers whose logs are shown. ``seen`` holds the IDs of the tasks and
+    containers that have already written lines; they are included even if they have ended.
     """
     sources = {source for source in seen if source}
     for key in logs:

@@ -40,7 +40,10 @@ async def unreadable(cluster: Cluster, key: Key) -> Unreadable | None:
 
 
 def check_log_driver(document: Json, key: Key, snapshot: Snapshot) -> Unreadable | None:
-    """Returns why an object's log driver prevents reading its log, or ``None``. ``document`` is its inspect JSON."""
+    """Returns why the log driver of a service, task or container prevents reading its logs, or ``None``.
+
+    ``document`` is the object's ``docker inspect`` JSON.
+    """
     path, name, options = _DRIVER_PATHS[key.kind]
     config = _lookup(document, path)
     driver, chosen = "", {}

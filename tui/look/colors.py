@@ -1,4 +1,4 @@
-"""Colour tables for each colour depth, as (dark, light) pairs."""
+"""Colour tables for each terminal colour depth. Each entry is a (dark theme, light theme) pair."""
 
 from __future__ import annotations
 

@@ -106,15 +106,19 @@ _UNKNOWN: Final = ("unknown", "muted")
 
 
 def state_of(word: str) -> tuple[str, str]:
-    """Returns the symbol and theme colour name for a state: ``("●", "ok")`` for ``running``, ``?`` if it is unknown."""
+    """Returns the symbol and theme colour name for a state, such as ``("●", "ok")`` for ``running``.
+
+    An unknown state gets the symbol ``?``.
+    """
     name, token = STATES.get(word, _UNKNOWN)
     return SYMBOLS[name][0], token
 
 
 def state(name: str, label: str = "", token: str = "") -> Line:
-    """Draws ``● healthy``: a coloured symbol, with the text coloured only for problems and transitions.
+    """Renders a state as a coloured symbol and a word, such as ``● healthy``.
 
-    ``label`` replaces the state's name (``updating 3/8``, ``up 6m``); ``token`` overrides its colour.
+    The word is coloured too if the state is a problem or a transition. ``label`` replaces the word, as in ``updating
+    3/8``. ``token`` names a theme colour to use instead of the state's own.
     """
     symbol, default_token = state_of(name)
     tone = token or default_token
@@ -128,10 +132,10 @@ def health_state(name: str, label: str = "") -> Line:
 
 
 def gauge(used: float, total: float, cells: int, tone: str = "") -> Line:
-    """Draws a usage bar: ``━`` for the used part (``muted`` unless ``tone`` is given) and ``─`` for the rest.
+    """Draws a usage bar such as ``━━━───``, ``cells`` wide. ``tone`` is the colour of the used part.
 
-    Non-zero usage fills at least one cell, and non-zero free capacity leaves at least one empty. Callers should show
-    the numbers ("27 of 29") next to the bar.
+    The bar looks empty only if nothing is used, and full only if everything is. Callers should show the numbers ("27 of
+    29") next to it.
     """
     if cells <= 0:
         return ()
@@ -153,9 +157,10 @@ _BARS: Final = "▁▂▃▄▅▆▇█"
 def histogram(
     values: Sequence[float], cells: int, rows: int = 1, style: str = "muted", top: float = 0.0
 ) -> tuple[Line, ...]:
-    """Draws the last ``cells`` values as bars ``rows`` lines high, newest on the right.
+    """Draws the last ``cells`` values as a bar chart that is ``rows`` lines high, newest on the right.
 
-    With ``top`` 0, scales to the largest value. NaN is blank; zero is the lowest bar.
+    ``top`` is the value of a full-height bar; 0 means the largest value shown. NaN leaves a gap, and zero draws the
+    smallest bar.
     """
     shown = list(values[-cells:]) if cells > 0 else []
     scale = top or max((value for value in shown if value == value), default=0.0) or 1.0

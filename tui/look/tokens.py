@@ -72,8 +72,10 @@ def _depth(environ: Mapping[str, str]) -> Depth:
 
 
 def _dark(environ: Mapping[str, str]) -> bool:
-    """Returns whether the background is dark, based on the last field of ``COLORFGBG`` (rxvt, Konsole). Colour 7 and
-    colours above 8 are light.
+    """Returns whether the terminal's background is dark; true if unknown.
+
+    Terminals such as rxvt and Konsole put the background's colour number in the last field of ``COLORFGBG``. Colours 0
+    to 6 and 8 are dark.
     """
     background = environ.get("COLORFGBG", "").rpartition(";")[2]
     return not (background.isdigit() and int(background) >= 7 and int(background) != 8)
@@ -148,10 +150,11 @@ class Palette:
                 return Color.default()
 
     def resolve(self, style: str) -> Style:
-        """Returns the cached Rich style for a string such as ``"err bold on_sel"``.
+        """Returns the Rich style for a string of theme colours and attributes, such as ``"err bold on_sel"``.
 
-        The last colour wins and attributes accumulate; the default is ``text`` on ``bg``. Unknown words raise
-        ``KeyError``.
+        An ``on_`` prefix selects the background. Later colours override earlier ones, and attributes such as ``bold``
+        add up. The default is the theme's ``text`` colour on its ``bg`` colour. Raises ``KeyError`` for an unknown
+        word.
         """
         resolved = self._styles.get(style)
         if resolved is None:
@@ -194,7 +197,10 @@ class Palette:
         return Style.parse(" ".join(sorted(attributes))) + Style(color=foreground, bgcolor=background)
 
     def _over(self, fore: str, back: str) -> Color:
-        """Returns the text colour for a PRODUCTION or STAGING badge, which is the same in the dark and light themes."""
+        """Returns the colour of text on a PRODUCTION or STAGING badge.
+
+        Normal text has the same colour there in the dark and light themes.
+        """
         if fore not in ("text", "strong", "onaccent"):
             return self.color(fore)
         match self.choice.depth:

@@ -1,6 +1,6 @@
-"""Evaluates a session's alarms and notifies once per alarm.
+"""Checks the alarm rules against the connected cluster, and notifies the user once per alarm.
 
-Runs on every page, even while a shell or editor is open.
+The checks run whichever page is shown, even while a shell or editor is open.
 """
 
 from __future__ import annotations
@@ -100,9 +100,10 @@ class AlarmWatcher:
     # Notifications
 
     def notify(self, fired: Sequence[Alarm]) -> None:
-        """Announces each alarm as its rule specifies: by bell, toast, terminal notification or the user's command.
+        """Announces alarms by bell, toast, terminal notification or a user-configured command.
 
-        A test alarm has no rule and uses every method that any rule uses.
+        Each alarm's rule selects which of these are used. A test alarm has no rule, so it uses all those that at least
+        one rule selects.
         """
         channels = {rule.id: rule.channels for rule in self.state.rules}
         channels[""] = sum(channels.values(), ())

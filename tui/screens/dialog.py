@@ -48,7 +48,7 @@ def answer_key(screen: ScreenUi, key: str, confirm_label: str, answer: Callable[
 
 
 class Button(Struct, frozen=True):
-    """A dialog button; ``act`` is passed to :meth:`Dialog.on_button`."""
+    """A dialog button. ``act`` identifies it, and is passed to :meth:`Dialog.on_button` when it is pressed."""
 
     label: str
     act: str
@@ -88,7 +88,7 @@ class Dialog:
 
     @property
     def yes(self) -> str:
-        """The ``act`` of the button that the ``y`` key presses; empty if there is nothing to confirm."""
+        """The action name of the button that the ``y`` key presses; empty if the dialog has no such button."""
         return next((button.act for button in self.buttons() if button.act in (self.confirm_act, "closed")), "")
 
     def all_keys(self) -> Sequence[tuple[str, str]]:
@@ -347,7 +347,11 @@ class DialogWidget(Widget):
         return painter.strip(line(("│", tone), "  ", fit(row, width - 6), "  ", edge), width, base)
 
     def show_keys(self, bar: Bar, hint: Line) -> None:
-        """Shows the key hints in the footer, or the status message if the dialog covers the tab bar."""
+        """Shows the dialog's key hints in the footer ``bar``.
+
+        A full-screen dialog hides the tab bar, where status messages normally appear. In that case, a non-empty status
+        message ``hint`` is shown instead of the key hints.
+        """
         content = self.content
         if hint and self._full_screen:
             bar.show([BarItem(hint)], base="on_surf")

@@ -16,10 +16,10 @@ _MAX_HISTORY = 50
 
 
 class FilterInput:
-    """State of the filter input; receives the keys while active.
+    """The input line in which the user types a filter. It receives all key presses while it is open.
 
-    Starts empty, as in ``less`` and k9s. Until something is typed, ``up`` and ``down`` browse the history, starting
-    with the current filter; afterwards they move the list cursor.
+    It starts empty, as in ``less`` and k9s. Until the user types something, ``up`` and ``down`` browse earlier filters,
+    starting with the one in effect. After that, they move the cursor in the list.
     """
 
     def __init__(self, screen: ScreenUi) -> None:
@@ -41,14 +41,17 @@ class FilterInput:
         return self._edit.text if self._edit is not None else ""
 
     def start(self, text: str) -> None:
-        """Opens an empty input; ``text`` is the current filter."""
+        """Opens the filter input, initially empty. ``text`` is the filter in effect, which is saved in the history."""
         self._before, self._at = text, 0
         self._remember(text)
         self._set(LineEdit(""))
         self._screen.chrome.footer()
 
     def reapply(self) -> None:
-        """Applies the filter being typed to the current page. Needed if the user typed while that page was mounting."""
+        """Applies the text in the filter input to the current page.
+
+        This is needed if the user started typing before the page was mounted.
+        """
         if self._edit is not None:
             self._set(self._edit)
 
@@ -90,10 +93,10 @@ class FilterInput:
         return True
 
     def paste(self, text: str) -> bool:
-        """Handles pasted text. Returns ``False`` if the input is not active.
+        """Inserts pasted text into the filter. Returns ``False`` if the filter is not being edited.
 
         A trailing newline acts as ``enter``, because keys typed over a stalled connection arrive together and look like
-        a paste. This is safe, since it only affects the filter.
+        a paste. This is safe, since ``enter`` only applies the filter.
         """
         if self._edit is None:
             return False
@@ -114,7 +117,10 @@ class FilterInput:
         return line(" ", titles.keys(*pairs))
 
     def _enter(self) -> None:
-        """Submits the input. Empty input repeats the previous search, or on a table removes the current filter."""
+        """Applies the typed search or filter.
+
+        If the input is empty, a text page repeats its previous search, and a table removes its filter.
+        """
         repeat = self._screen.page.searches and self._edit is not None and not self._edit.text and self._before
         if repeat:
             self._edit = LineEdit.of(self._before)
@@ -123,7 +129,10 @@ class FilterInput:
             self._screen.page.act("next-match", ())
 
     def _browse_history(self, key: str) -> bool:
-        """Recalls an older (``up``) or newer (``down``) filter, unless text was typed. Returns whether it did so."""
+        """Recalls an older (``up``) or newer (``down``) filter from the history. Returns whether one was recalled.
+
+        Does nothing if the user has typed a filter of their own.
+        """
         if self._edit is None or not self._history or (self._edit.text and not self._at):
             return False
         at = min(max(self._at + (1 if key == "up" else -1), 0), len(self._history))

@@ -1,4 +1,4 @@
-"""Starts a port forward from the UI, and offers to swap ports that were given in the wrong order."""
+"""Starts a port forward from the UI. If the two ports in ``PORT:LOCAL`` seem reversed, offers to swap them."""
 
 from __future__ import annotations
 

@@ -29,11 +29,13 @@ _MAX_SKIPPED = 4
 async def prepare_node_access(
     main: ScreenUi, node_ids: Iterable[str], *, optional: bool = True, on_ask: Callable[[], object] = lambda: None
 ) -> bool:
-    """Sets up access to the nodes' network namespaces, asking the user first if helper containers are needed.
+    """Sets up access to the nodes' network namespaces. Returns whether the caller should go ahead.
 
-    The user is asked once per run. Returns whether the operation should continue; it then has no results for
-    inaccessible nodes. Pass ``optional=False`` if the operation cannot work without helpers: the user is then asked
-    even if they declined earlier. ``on_ask`` is called just before the user is asked.
+    If a node needs a helper container for this, the user is asked for permission, once per run of dnet-tui. ``on_ask``
+    is called just before the question. Some nodes may stay inaccessible even if the result is true.
+
+    Pass ``optional=False`` if the caller cannot work without helper containers. A user who declined earlier is then
+    asked again.
     """
     # The question belongs to the page that is open now, not to the one on which the key that opened it was pressed.
     KEY_ORIGIN.set(KeyOrigin(main.input_guard.count, main.nav.location))

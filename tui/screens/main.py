@@ -223,7 +223,7 @@ class MainScreen(Screen[None]):
 
     @property
     def location(self) -> Location:
-        """The current view and the objects drilled into, with the page's current cursor and sort order."""
+        """Where the user is in the UI, such as one service's task list, with the current cursor and sort order."""
         page = self.page
         return (
             page.current_location
@@ -232,10 +232,10 @@ class MainScreen(Screen[None]):
         )
 
     def go(self, location: Location, *, replace: bool = False) -> None:
-        """Navigates to ``location``. If it specifies only a view, that view's last filter, sort and cursor are
-        restored.
+        """Navigates to ``location``.
 
-        With ``replace``, the current history entry is replaced instead of a new one being added.
+        If ``location`` names only a view, such as ``services``, that view's last filter, sort order and cursor are
+        restored. With ``replace``, the current history entry is overwritten instead of a new one being added.
         """
         self.filter_input.end()
         current = self.location
@@ -251,10 +251,10 @@ class MainScreen(Screen[None]):
         self.show_location()
 
     def back(self) -> None:
-        """Undoes one level of navigation.
+        """Goes back one step.
 
         Does the first of these that applies: cancel a shell that is connecting, leave the detail pane, clear the
-        filter, turn off faults-only mode, clear the marks, or go to the parent location.
+        filter, show the healthy rows again, unmark the marked rows, or go up to the parent page.
         """
         if self.cancel_shell():
             return
@@ -338,7 +338,7 @@ class MainScreen(Screen[None]):
                 self.host.mount(page)
 
     def page_mounted(self, page: Page) -> None:
-        """Opens a newly mounted page if it is still the current one."""
+        """Shows a page that Textual has just mounted, unless the user has navigated elsewhere in the meantime."""
         if self.pages.get(page_id(self.nav.location)) is page:
             self._opened(page, self.nav.location)
 
@@ -359,7 +359,7 @@ class MainScreen(Screen[None]):
         self.watch_soon()
 
     def _show_state(self) -> None:
-        """Replaces the page with a whole-screen error state, or restores the page once the error is resolved."""
+        """Shows a full-page error if the engine is unreachable or denies access. Otherwise restores the page."""
         content = states.whole_screen(self.ctx, self.session, self.size.width)
         page = self._state_page
         if content is None:
@@ -395,7 +395,7 @@ class MainScreen(Screen[None]):
             self._read_last_logs()
 
     def tick(self, now: float) -> bool:
-        """Updates ages and timers on screen for the time ``now``. Returns whether anything was redrawn."""
+        """Updates elapsed times on screen, such as the age column. Returns whether anything was redrawn."""
         self.ctx = replace(self.ctx, now=now)
         moved = self.chrome.tick(self.ctx)
         self.dialog.redraw()
@@ -405,9 +405,9 @@ class MainScreen(Screen[None]):
         return page.tick(now) or moved if page.ready else moved
 
     def watch_soon(self) -> None:
-        """After ``WATCH_DELAY``, tells the cluster which data the current page needs kept up to date.
+        """Schedules an update of which cluster data is kept fresh, to match what the current page needs.
 
-        Another call within that time restarts the delay.
+        The update runs after ``WATCH_DELAY``. Another call within that time restarts the delay.
         """
         if self._watch_timer is not None:
             self._watch_timer.stop()
@@ -495,9 +495,10 @@ class MainScreen(Screen[None]):
     # Keys
 
     async def on_event(self, event: events.Event) -> None:
-        """Dispatches a Textual event.
+        """Dispatches a Textual event, with special handling for key presses and pastes.
 
-        A key press waits until the page opened by the previous key is mounted, and its effect is painted immediately.
+        These first wait until the current page is mounted, since the previous key may have just opened it. Afterwards
+        the screen is repainted immediately.
         """
         typed = isinstance(event, (events.Key, events.Paste))
         if typed and self.page.is_attached:
@@ -860,9 +861,11 @@ class MainScreen(Screen[None]):
             self._drop_shell_input()
 
     def defer_until_confirmed(self, retry: Callable[[], object]) -> bool:
-        """Postpones a change if dnet-tui runs in a container that cannot see the user's configuration file.
+        """Asks for confirmation before a change if the user's config file is missing. Returns whether it asked.
 
-        In that case, asks the user whether to continue, calls ``retry`` if they agree, and returns ``True``.
+        This happens when dnet-tui runs in a container without that file, so that safeguards such as ``readonly`` do not
+        apply. If the result is ``True``, the caller must not make the change. ``retry`` is called later if the user
+        agrees.
         """
         if not self.config_missing or self.session.demo or self.readonly:
             return False

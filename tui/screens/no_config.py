@@ -1,4 +1,7 @@
-"""Confirmation before the first change in a container that was started without the user's configuration."""
+"""Warns before the first change if dnet-tui runs in a container without the user's configuration file.
+
+Safeguards set in that file, such as read-only mode, do not apply then.
+"""
 
 from __future__ import annotations
 

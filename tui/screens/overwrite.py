@@ -16,8 +16,8 @@ from tui.text.span import BLANK, Line
 def confirm_on(screen: ScreenUi, name: str) -> Confirm:
     """Returns a callback that asks the user before a file in the container ``name`` is overwritten.
 
-    It asks only if the file would be overwritten in place or the cluster is marked as production, and raises
-    ``Declined`` if the user cancels.
+    The callback asks in two cases: the cluster is marked as production, or the file cannot be replaced atomically (a
+    bind-mounted file, for example). It raises ``Declined`` if the user cancels.
     """
     production = screen.session.mark == "production"
 
@@ -33,7 +33,10 @@ def confirm_on(screen: ScreenUi, name: str) -> Confirm:
 
 
 class OverwriteDialog(Dialog):
-    """Confirms an overwrite, with the focus on Cancel. In production, the container's name must be typed first."""
+    """Asks the user to confirm overwriting a file in a container. The Cancel button has the focus at first.
+
+    If the cluster is marked as production, the user must also type the container's name.
+    """
 
     docked = False
     tone = "warn"

@@ -1,6 +1,6 @@
-"""Base class of pages with page-specific key bindings.
+"""Base class for pages that have their own key bindings.
 
-The bindings are declared in ``tui.actions`` as part of a key mode, and dispatched here by action ID.
+The bindings are declared in ``tui.actions``. This module calls the page's handler when one of the keys is pressed.
 """
 
 from __future__ import annotations
@@ -17,20 +17,21 @@ from tui.text.span import Line
 
 
 class OwnKeysPage(Page):
-    """Page with its own key bindings, which are grouped into modes (see ``tui.actions.keys.modes``).
+    """Base class for a page with its own key bindings, such as a form.
 
-    A subclass defines its active modes, its action handlers and how typed characters are handled.
+    The bindings are grouped into modes. A mode is a page state, such as "the suggestion list is open" (see
+    ``tui.actions.keys.modes``). Subclasses override ``modes``, ``acts`` and ``type_key``.
     """
 
     @property
     def acts(self) -> Mapping[str, Callable[[], object]]:
-        """The page's handlers by action ID."""
+        """Maps the ID of each action that this page handles to the function that runs it."""
         return {}
 
     def wants(self, action: ActionSpec) -> bool:
-        """Returns whether one of the page's own actions is currently available.
+        """Returns whether ``action``, one of this page's own key bindings, can run right now.
 
-        If not, the key is passed on to ``type_key`` and then to the global keymap.
+        If it cannot, the key press goes to ``type_key`` and then to the global key bindings.
         """
         return True
 
@@ -42,7 +43,7 @@ class OwnKeysPage(Page):
         return False
 
     def after_key(self) -> None:
-        """Called after a key was handled, to redraw."""
+        """Called after the page has handled a key press. Subclasses can redraw here."""
 
     def consume_key(self, event: events.Key) -> bool:
         """Runs the page action bound to a key, or else passes the key to ``type_key``. Returns whether the key was

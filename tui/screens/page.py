@@ -53,7 +53,10 @@ class Page(Widget):
 
     @property
     def layout(self) -> TextualLayout:
-        """The layout set by ``lay_out``, if any. Overridden because Textual styles accept a layout only by name."""
+        """The layout that ``lay_out`` has set, or else Textual's default.
+
+        This override is needed because Textual's styles accept only the name of a layout, not a layout object.
+        """
         return self._planned or super().layout
 
     def lay_out(self, plan: LayoutPlan) -> None:
@@ -61,10 +64,10 @@ class Page(Widget):
         self._planned = PlannedLayout(plan)
 
     def relayout(self) -> None:
-        """Recomputes the layout although the page's size has not changed.
+        """Forces Textual to recompute the page's layout, even if the page's size has not changed.
 
-        Textual invalidates a widget's cached arrangement when one of its children requests a layout, but not when the
-        widget itself does.
+        The layout is requested through a child widget. Textual would reuse its cached layout if the page requested it
+        directly.
         """
         for child in self.children[:1]:
             child.refresh(layout=True)
@@ -108,17 +111,16 @@ class Page(Widget):
 
     @property
     def modes(self) -> tuple[str, ...]:
-        """Names of the active key binding modes (see ``tui.actions.keys.modes``), most specific first.
+        """Names of the groups of page-specific key bindings that are active now, most specific first.
 
-        The keys of these modes take precedence over the normal keymap.
+        For example, a form with an open suggestion list has ``("form.list", "form")``. These bindings take precedence
+        over the normal keymap. See ``tui.actions.keys.modes``.
         """
         return ()
 
     @property
     def current_location(self) -> Location:
-        """The page's location, updated with the current cursor, sort order and filter, so that going back restores
-        them.
-        """
+        """The page's ``Location`` with the current cursor, sort order and filter, saved for navigating back."""
         return self.location
 
     @property
@@ -128,7 +130,7 @@ class Page(Widget):
 
     @property
     def marked(self) -> bool:
-        """Whether any rows are marked."""
+        """Whether the user has marked any rows, to act on several at once."""
         return False
 
     @property
@@ -152,11 +154,11 @@ class Page(Widget):
         return ""
 
     def unmark(self, keys: Collection[Key]) -> None:
-        """Clears the marks on the given rows. Called when a change is applied to them."""
+        """Deselects the given rows, which the user had marked for a bulk action. Called when the action is applied."""
 
     @property
     def interest(self) -> Interest:
-        """The data that the cluster must keep fresh for this page."""
+        """The data that this page needs kept up to date while it is shown, such as services and tasks."""
         return Interest()
 
     @property
@@ -171,7 +173,7 @@ class Page(Widget):
 
     @property
     def typing(self) -> bool:
-        """Whether characters are typed into the page, which disables global keys."""
+        """Whether the page is taking text input. Global keyboard shortcuts are disabled while it is."""
         return False
 
     @property

@@ -12,11 +12,13 @@ from textual.widget import Widget
 
 
 class SteadyCompositor(Compositor):
-    """Compositor that keeps its widget position map until the next layout.
+    """Textual compositor that ignores updates of hidden widgets, to work around a repainting bug.
 
-    Textual invalidates the map when a hidden widget changes, and rebuilds it at the next size query. Widgets that moved
-    or disappeared in between are then never repainted. A container that scrolls child widgets would still invalidate
-    the map, but this app's widgets only scroll their own lines.
+    When a hidden widget changes, Textual discards its map of widget positions and rebuilds it later. Widgets that moved
+    or disappeared in between are then never repainted.
+
+    Scrolling a widget's children would trigger the same bug. This app avoids that: its widgets scroll only their own
+    lines.
     """
 
     def update_widgets(self, widgets: set[Widget]) -> None:

@@ -32,7 +32,7 @@ _DESCRIPTION_SCORE = 0.5 / _MAX_RESULTS
 
 
 class PaletteProvider(Provider):
-    """Offers the actions that apply in the current view, and all named objects."""
+    """Supplies the command palette's entries: the available actions, and cluster objects such as services."""
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)

@@ -1,4 +1,4 @@
-"""Positions widgets with a pure function of the page size. CSS has no effect on positions, so panes never shift."""
+"""Positions a page's widgets from the page size alone. CSS is ignored, so panes never shift."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class PlannedLayout(Layout):
         self._plan = plan
 
     def arrange(self, parent: Widget, children: list[Widget], size: Size, greedy: bool = True) -> list[WidgetPlacement]:
-        """Places each child that has a non-empty region in the plan."""
+        """Positions each child widget in the region that ``plan`` gives it. Children without a region are hidden."""
         regions = self._plan(size.width, size.height)
         return [
             # Title rules are drawn on top, so that they cover the first row of a list without column titles.

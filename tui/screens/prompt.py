@@ -19,7 +19,7 @@ from tui.widgets.bar import Bar
 
 
 class Prompt:
-    """Content and key handling of an inline prompt."""
+    """Base class for a question shown in a pane of the main screen. Defines its content and key handling."""
 
     takes_keys = True
     """Whether the prompt receives all keys. Otherwise it gets only ``esc``, and the rest go to the page."""

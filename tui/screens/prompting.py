@@ -1,4 +1,8 @@
-"""Decides when prompts open. Prompts that the user triggered open at once; others wait until the user opens them."""
+"""Decides when to show confirmations and SSH login prompts.
+
+A prompt caused by the user's own action opens at once. Any other prompt is queued until the user opens it, so that it
+does not interrupt them.
+"""
 
 from __future__ import annotations
 
@@ -77,11 +81,14 @@ class PromptScheduler:
             self._open_login(question)
 
     def done(self, node_id: str) -> None:
-        """Records that the connection attempt to a node has ended, so that its login prompts no longer open at once."""
+        """Records that the user's attempt to connect to a node has ended. Reverses ``expect_login``.
+
+        From now on, SSH prompts for that node may be deferred again instead of opening immediately.
+        """
         self._requested_nodes.pop(node_id, None)
 
     def open_next(self) -> None:
-        """Opens the first pending prompt, or focuses the open dialog."""
+        """Opens the first prompt that is waiting for the user. If an unfocused dialog is open, focuses it instead."""
         dialog = self.screen.dialog
         if dialog.content is not None and not dialog.active:
             dialog.activate(True)
@@ -95,9 +102,9 @@ class PromptScheduler:
             self.screen.hint("no pending prompts")
 
     def offer(self, question: Prompt | Dialog, drop: Callable[[], None] = lambda: None) -> None:
-        """Opens a prompt, or defers it if the user has moved on since the key press that caused it.
+        """Opens a prompt now, or queues it if opening would interrupt the user (see ``is_free``).
 
-        ``drop`` is called if the prompt is discarded without being opened.
+        ``drop`` is called if a queued prompt is discarded without being opened.
         """
         screen = self.screen
         if self.is_free:
@@ -120,9 +127,10 @@ class PromptScheduler:
             self.screen.show_message(refused, bad=True)
 
     async def confirmed(self, question: Callable[[Callable[[bool], None]], Prompt | Dialog]) -> bool:
-        """Shows a confirmation prompt and returns the answer. ``question`` builds the prompt from an answer callback.
+        """Shows a yes/no prompt and returns the answer.
 
-        Switching sessions counts as no. Cancelling the calling task removes the prompt.
+        ``question`` creates the prompt. It is passed the callback that the prompt must call with the answer. If the
+        user switches to another cluster, the answer is no. Cancelling the calling task removes the prompt.
         """
         answer: asyncio.Future[tuple[bool, KeyOrigin | None]] = asyncio.get_running_loop().create_future()
 
@@ -153,7 +161,7 @@ class PromptScheduler:
         self._update_header()
 
     def discard_deferred(self) -> None:
-        """Drops the deferred prompts, so that they do not carry over to another session."""
+        """Drops the prompts that are still waiting to be shown. Called when switching to another cluster."""
         late, self.deferred = self.deferred, []
         for prompt in late:
             prompt.drop()
@@ -167,7 +175,8 @@ class PromptScheduler:
     def is_free(self) -> bool:
         """Whether a prompt can open without interrupting the user.
 
-        False if the user has navigated or started typing since the key press that began the current operation.
+        A prompt may appear long after the key press that caused it. If the user has since gone to another page or
+        started typing, this is false.
         """
         screen, origin = self.screen, KEY_ORIGIN.get()
         if screen.input_has_focus or screen.shell_active:
@@ -180,7 +189,7 @@ class PromptScheduler:
         return not screen.page.typing or screen.input_guard.count == origin.number
 
     def on_questions_changed(self) -> None:
-        """Opens the dialog for a new SSH login question if the user is waiting for that connection."""
+        """Opens the dialog for a new SSH prompt, such as a password request, if the user is waiting to connect."""
         new = [question for question in self.waiting if question not in self._seen]
         self._seen = set(self.waiting)
         self.screen.dialog.redraw()
@@ -191,9 +200,9 @@ class PromptScheduler:
                     return
 
     def on_nodes_changed(self) -> None:
-        """Opens any pending SSH login prompt for a node that the user asked to connect to.
+        """Opens a waiting SSH login prompt, if it is for a node that the user asked to connect to.
 
-        Called when the nodes' SSH states change, because a prompt can be matched to its node only through that state.
+        Called whenever a node's SSH status changes, because only that status tells which node a prompt belongs to.
         """
         if self.screen.dialog.content is None and self._requested_nodes and not self.screen.input_has_focus:
             now = asyncio.get_running_loop().time()
@@ -216,8 +225,9 @@ class PromptScheduler:
             self._requested_nodes.clear()
 
     def postpone(self) -> None:
-        """Closes the SSH login dialog, leaving its question unanswered for later, and cancels any shell that is waiting
-        for it.
+        """Closes the SSH login dialog without answering it, so that the user can answer later.
+
+        Also cancels any shell that is waiting for the login.
         """
         self._requested_nodes.clear()
         self.screen.dialog.close()
@@ -245,7 +255,11 @@ class PromptScheduler:
         self._open(dialog_for(self, question), unsolicited=unsolicited)
 
     def _open(self, question: Prompt | Dialog, *, unsolicited: bool = False) -> None:
-        """Opens and focuses a prompt. If it is ``unsolicited``, keys are ignored until the user pauses typing."""
+        """Opens and focuses a prompt.
+
+        ``unsolicited`` means that the user may not expect it. Keys are then ignored until the user pauses typing, so
+        that the prompt is not answered by accident.
+        """
         if isinstance(question, Prompt):
             self.screen.prompt_pane.open(question)
         else:

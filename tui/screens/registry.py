@@ -1,4 +1,7 @@
-"""Maps views to pages. Pages are imported on first use, since most runs need only a few."""
+"""Maps each view name, such as ``services``, to the page that displays it.
+
+Pages are imported on first use, since most runs need only a few.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +49,7 @@ PAGES: dict[str, str] = {
 
 
 def page_id(location: Location) -> str:
-    """Returns the ID of the page that shows a location; all lists share one page."""
+    """Returns the ID of the page that displays ``location``. Ordinary tables all use the page ``list``."""
     return location.view if location.view in PAGES else "list"
 
 

@@ -32,8 +32,9 @@ _MEANING = {126: "not executable", 127: "not found", 130: "interrupted", 137: "k
 
 
 def banner(app: DnetApp, title: str, command: str) -> str:
-    """Returns the line printed above the shell: the production or staging badge, the shell's
-    target, and how to exit.
+    """Returns the line printed when a shell opens, which says where it runs and how to exit.
+
+    On a production or staging cluster, the line starts with a badge that says so.
     """
     session = app.session
     chip = {"production": "\x1b[1;97;41m PRODUCTION \x1b[0m ", "staging": "\x1b[30;43m STAGING \x1b[0m "}.get(
@@ -45,9 +46,9 @@ def banner(app: DnetApp, title: str, command: str) -> str:
 
 
 def outcome(title: str, command: str, ending: HandoverEnd, code: int | None, *, node: bool = False) -> tuple[str, bool]:
-    """Returns the message that reports how a shell or command ended, and whether it is an error.
+    """Returns (message, is an error) to tell the user how a shell or command ended.
 
-    ``title`` names where it ran; ``node`` means that this is a node rather than a container.
+    ``title`` is the name of the container that it ran in or, if ``node`` is set, of the node.
     """
     title = f"on {title}" if node else f"in {title}"
     if ending.problem:
@@ -120,10 +121,10 @@ class _Cancelled(Exception):
 
 
 async def _tools(app: DnetApp, node_id: str) -> tuple[str, str]:
-    """Chooses where a debug shell gets its tools. Returns the image and a description for the banner.
+    """Chooses whether a debug shell takes its programs from a tools image or from the node.
 
-    The image is empty if the node's own programs are used. Asks before starting a helper container, and raises
-    ``_Cancelled`` if the user declines.
+    Returns the image, or an empty string for the node, and a description to print when the shell opens. If access to
+    the node needs a privileged container, asks the user first. Raises ``_Cancelled`` if the user declines.
     """
     from backends.inside.probes import PrivilegeMethod
     from backends.inside.tools import has_image
@@ -149,9 +150,10 @@ async def _close_and_report(app: DnetApp, session: ExecSession, text: str, *, ba
 
 
 def _lost_notice(title: str, command: str, ending: HandoverEnd, code: int | None, key: Key) -> str:
-    """Returns the notice for a shell that ended unexpectedly.
+    """Returns the notice to print in the terminal when a shell ends unexpectedly.
 
-    The notice is shown before the app resumes, because the user may still be typing.
+    The user may still be typing into the shell. The notice asks for a key press before the app resumes, so that those
+    keys do not trigger shortcuts.
     """
     text, _ = outcome(title, command, ending, code, node=key.kind is Kind.NODE)
     hint = "the shell has ended; press ctrl+] or enter to return"
@@ -194,11 +196,11 @@ async def _run_in_terminal(
     *,
     show_output: bool = False,
 ) -> tuple[HandoverEnd, int | None]:
-    """Connects the terminal to ``session`` until its command exits or the user detaches. Returns how it ended and its
-    exit code.
+    """Hands the terminal to ``session`` until its command exits or the user detaches.
 
-    If the shell ends unexpectedly (lost connection, killed container), waits for acknowledgement, since the user may
-    still be typing. With ``show_output``, waits for a key so that the output can be read.
+    Returns (how the session ended, exit code). If the connection is lost or the container is killed, shows the message
+    from ``lost`` and waits for Enter. This keeps keys meant for the shell out of the app. With ``show_output``, also
+    waits for a key after a normal exit, so that the user can read the output.
     """
     app.pause()
     failure: Exception | None = None
@@ -233,9 +235,9 @@ async def _run_in_terminal(
 
 
 async def wait_for_exit_code(session: ExecSession, ending: HandoverEnd) -> tuple[HandoverEnd, int | None]:
-    """Waits for the exit code of a command whose output has ended, and returns ``ending`` with that code.
+    """Waits for the exit code of a command whose output has ended. Returns (``ending``, exit code or ``None``).
 
-    If no exit code arrives, the connection is presumed lost and the returned ``ending`` says so.
+    If no exit code arrives in time, the connection is presumed lost, and ``problem`` is set in the returned ``ending``.
     """
     if ending.detached or ending.problem:
         return ending, None

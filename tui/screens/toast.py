@@ -42,8 +42,9 @@ class Toast(Widget):
 
     @property
     def takes_escape(self) -> bool:
-        """Whether ``esc`` should only dismiss the toast. True if the key would otherwise discard text that the user has
-        typed.
+        """Whether ``esc`` should dismiss the toast (a pop-up message) and do nothing else.
+
+        True if ``esc`` would otherwise discard text that the user has typed.
         """
         if not self._text:
             return False

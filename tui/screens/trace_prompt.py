@@ -1,4 +1,7 @@
-"""Prompts for the other endpoint of a trace, suggesting targets that the source is likely to connect to."""
+"""Asks for the source or the target of a connectivity trace, after the user has selected the other one.
+
+Suggests targets that the source is likely to connect to.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ _MAX_SUGGESTIONS = 6
 
 @dataclass(frozen=True, slots=True)
 class TraceSuggestion:
-    """A suggested trace endpoint, as input text, and the reason for suggesting it."""
+    """A source or target to suggest for a connectivity trace: the text to insert, and why it is suggested."""
 
     text: str
     why: str
@@ -83,14 +86,18 @@ def _service_of(snapshot: Snapshot, key: Key) -> Service | None:
 
 
 class TracePrompt(Prompt):
-    """Asks for the target of a network trace from the selected object, or for the source of a trace to a published
-    port.
+    """Prompt that asks for the missing end of a network trace, which tests whether one end can reach the other.
+
+    For a selected object, it asks for the target. For a selected published port, it asks for the source.
     """
 
     has_input = True
 
     def __init__(self, screen: ScreenUi, key: Key | None, port: str = "") -> None:
-        """Pass either ``key``, the trace's source, or ``port``, a published port to trace to, such as ``:8080``."""
+        """Pass either ``key`` or ``port``. The prompt asks for the other end of the network trace.
+
+        ``key`` is the trace's source. ``port`` is its target, a published port such as ``:8080``.
+        """
         self._screen, self._key, self._port = screen, key, port
         self._location = screen.location
         self._edit, self._at = LineEdit(), 0
@@ -116,8 +123,10 @@ class TracePrompt(Prompt):
 
     @property
     def _chosen(self) -> str:
-        """The endpoint that Enter submits: the typed text, or the selected suggestion if the user has moved to one or
-        typed nothing.
+        """The source or target that Enter would submit.
+
+        This is the typed text. If nothing is typed, or the user has moved down the suggestions, it is the selected
+        suggestion.
         """
         suggestions = self._suggestions()
         if self._edit.text and (self._at == 0 or not suggestions):
@@ -145,7 +154,7 @@ class TracePrompt(Prompt):
         return out
 
     def _resolve(self) -> Location | str:
-        """Returns the trace page's location for the chosen endpoint, or an error message if it is invalid."""
+        """Returns the trace page to open for the source or target that the user entered, or an error message."""
         if self._key is None:
             source = find(self._snapshot, self._chosen, KINDS)
             return source if isinstance(source, str) else Location("trace", (source,), argument=self._port)

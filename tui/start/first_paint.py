@@ -1,6 +1,6 @@
-"""Pure rendering of the first screen with data (a list or the Overview), before Textual is loaded.
+"""Renders the first screen (a list or the Overview) at start-up, before Textual is loaded. Does no I/O.
 
-The output is identical to what the app renders from the same snapshot, except for key hints and events;
+The output is identical to what the app renders from the same snapshot, except for key hints and events.
 ``tests/tui/test_first_paint.py`` compares the two.
 """
 

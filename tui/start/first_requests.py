@@ -1,4 +1,4 @@
-"""Sends the engine requests for the first paint before the slow imports begin."""
+"""Sends the Engine API requests for the first screen early, before the slow imports at start-up."""
 
 from __future__ import annotations
 

@@ -12,7 +12,11 @@ from tui.look.tokens import ColorMode, detect
 
 
 def choose_theme(theme: str, config: Settings, options: StartOptions) -> ColorMode:
-    """Returns the theme and colour depth: from the options, then the configuration, then the terminal."""
+    """Returns the theme and colour depth to use.
+
+    The order of precedence is ``theme``, the command-line options, the configuration, and what is detected from the
+    terminal.
+    """
     name = theme or options.theme or config.theme
     color: str = config.color
     if options.no_color:

@@ -39,9 +39,10 @@ _MIN_SIZE = (40, 10)
 
 
 class Startup:
-    """Runs start-up until Textual is loaded, and holds what the app takes over.
+    """Handles startup while Textual is still loading, and holds the state that the app then takes over.
 
-    That is the settings, the screen painted so far and its snapshot, and any keys typed in the meantime.
+    That state is the settings, the screen painted so far, the cluster snapshot that it shows, and any keys typed in the
+    meantime.
     """
 
     def __init__(self, options: StartOptions, skeleton: Skeleton, requests: FirstRequests | None) -> None:

@@ -1,4 +1,7 @@
-"""Hands the terminal from the first paint to the app without flicker, and replays the keys typed in the meantime."""
+"""Hands the terminal from the screen drawn at start-up to the Textual app, without flicker.
+
+Keys that were typed while the app was loading are replayed.
+"""
 
 from __future__ import annotations
 
@@ -25,10 +28,10 @@ _FEED_POLLS = 5000
 
 
 class Takeover:
-    """Hands the terminal from the screen painted during start-up to the Textual app.
+    """Switches the terminal from the preliminary screen drawn during start-up to the Textual app.
 
-    Until the keys typed during start-up are handled, the app shows the start-up snapshot, since those keys refer to its
-    rows.
+    The user may already have pressed keys that refer to rows on that screen. So the app keeps showing the same cluster
+    data until those keys have been handled.
     """
 
     def __init__(self, startup: Startup) -> None:
@@ -38,7 +41,7 @@ class Takeover:
         """Queued keys and pastes."""
 
     async def catch_up(self, cluster: Cluster) -> None:
-        """Connects to the cluster and waits briefly until it has loaded the objects shown at start-up."""
+        """Connects to the cluster, then waits briefly for it to load the data that the start-up screen shows."""
         if self.snapshot is not None:
             await cluster.start()
             await _until(lambda: self._caught_up(cluster))
@@ -48,7 +51,10 @@ class Takeover:
         return self.snapshot is None or bool(live.link.problem) or self.snapshot.listed.keys() <= live.listed.keys()
 
     def prepare(self, driver: FrameDriver) -> None:
-        """Gives the terminal driver the screen contents and keyboard input from start-up. Call before it starts."""
+        """Passes what was drawn and typed during start-up to the terminal driver.
+
+        Must be called before the driver starts.
+        """
         self._driver = driver
         driver.memory, driver.keyboard = self._startup.memory, self._startup.keyboard
         driver.held = True
@@ -56,7 +62,10 @@ class Takeover:
             driver.rate = SLOW_RATE
 
     async def run(self, screen: MainScreen) -> None:
-        """Shows the app's screen once it is fully rendered, then replays the buffered keys one by one."""
+        """Replaces the startup screen with the Textual app's screen, once that is fully rendered.
+
+        Then replays the keys that the user typed during startup, one by one.
+        """
         startup, driver = self._startup, self._driver
         # Shells and editors get the terminal as it was found, not as the skeleton set it.
         driver.attrs_before = startup.skeleton.attributes

@@ -1,4 +1,4 @@
-"""The alarms table (when each fired, why, and its state) and the list of rules."""
+"""The table of alarms, with each one's time, cause and state, and the list of rules that raise alarms."""
 
 from __future__ import annotations
 

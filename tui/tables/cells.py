@@ -85,7 +85,7 @@ def state_column(
 
 
 def node_column(width: int, node_id: Callable[[R], str], none: str = "", **options: Unpack[ColumnOptions]) -> Column[R]:
-    """Returns the NODE column of a table. Rows without a node show the text ``none``."""
+    """Returns the NODE column of a table. The argument ``none`` is the text shown in rows without a node."""
 
     def cell(row: R, ctx: RenderContext) -> Line:
         id = node_id(row)
@@ -141,7 +141,10 @@ def labels_text(labels: Mapping[str, str]) -> str:
 
 
 def stack_name(name: str, stack: str, inside: bool) -> Line:
-    """Formats an object's name, dimming its ``STACK_`` prefix if the list shows only that stack (``inside``)."""
+    """Formats the name of a stack's object, such as ``shop_api``.
+
+    ``inside`` means that the list shows only that stack. The prefix ``shop_`` is then dimmed.
+    """
     prefix = f"{stack}_"
     if inside and stack and name.startswith(prefix):
         return ((prefix, "muted"), (name[len(prefix) :], ""))

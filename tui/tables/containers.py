@@ -40,9 +40,10 @@ class ContainerRow(Value, frozen=True, kw_only=True):
 
     @property
     def suffix(self) -> str:
-        """Text appended to a stopped task container's name: a dot and the first four characters of the task ID.
+        """The suffix that tells apart stopped containers of the same replica, as in ``web.2.k3f9``.
 
-        It distinguishes stopped containers of the same replica slot. Empty for other containers.
+        It is a dot and the first four characters of the task ID. Empty unless the container is stopped and belongs to a
+        task.
         """
         container = self.container
         stopped = container.state in ("exited", "dead", "created")
@@ -96,10 +97,10 @@ def _row(snapshot: Snapshot, location: Location, key: Key) -> ContainerRow | Non
 
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
-    """Returns the keys of the rows that must be rebuilt after ``changes``, or ``None`` for all rows.
+    """Returns the keys of the container rows to rebuild after ``changes``, or ``None`` for all rows.
 
-    These are changed containers, containers of changed tasks, and renamed containers of changed services. All rows are
-    rebuilt if a node's name may have changed.
+    A row is rebuilt if its container or task changed. If a service changed, only those of its containers that no longer
+    have their swarm-assigned name are rebuilt. All rows are rebuilt if a node's name may have changed.
     """
     engine = snapshot.engine if snapshot.node_id not in snapshot.nodes else None
     if Kind.NODE in changes.kinds or (engine is not None and engine.key in changes.keys):

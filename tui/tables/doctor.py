@@ -45,7 +45,10 @@ class DoctorResult(Value, frozen=True, kw_only=True):
     runs: tuple[Run, ...] = ()
 
     def rows(self) -> Iterable[DoctorRow]:
-        """Yields the table rows: the faults, worst first, then summaries of skipped nodes, checks and earlier runs."""
+        """Yields the table rows: the network faults, worst first, followed by summary rows.
+
+        The summaries cover the nodes that could not be checked, the checks that passed, and earlier runs.
+        """
         from backends.doctor.examine import is_minor
 
         parts: list[tuple[str, str, str, str, NetworkFault | None]] = []
@@ -75,7 +78,7 @@ class DoctorResult(Value, frozen=True, kw_only=True):
 
     @property
     def unprobed(self) -> dict[str, str]:
-        """Maps each node that could not be probed to the reason and how to fix it."""
+        """Maps each node where the diagnostic script could not run to a message with the reason and the fix."""
         return {name: one.why for name, one in self.report.nodes.items() if one.method is None}
 
     def _history_summary(self) -> str:
@@ -97,7 +100,10 @@ def _since(row: DoctorRow, result: DoctorResult, ctx: RenderContext) -> Line:
 
 
 def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int) -> Detail:
-    """Renders the detail pane for a row: a fault's evidence and fix, or a section of the report."""
+    """Renders the detail pane for a row of the network diagnosis (``doctor``).
+
+    For a fault, it shows the evidence and the fix. For any other row, it shows that section of the report.
+    """
     sheet, fault = Sheet(ctx, cells), row.fault
     if fault is not None:
         sheet.text((row.text, "strong bold"))

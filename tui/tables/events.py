@@ -142,7 +142,10 @@ _SOURCES = {
 
 
 def _group_name(event: Event) -> str:
-    """Returns the name used to find related events: that of the event's service if any, else of its object."""
+    """Returns the name by which related events are grouped.
+
+    This is the service name if the event belongs to a service. Otherwise it is the name of the event's object.
+    """
     service = event.attributes.get("com.docker.swarm.service.name", "")
     if service:
         return service

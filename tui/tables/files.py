@@ -1,4 +1,4 @@
-"""The file browser table: a container directory, a preview of the selected file, and running copies."""
+"""The file browser's table: a directory in a container, a file preview, and file transfers in progress."""
 
 from __future__ import annotations
 

@@ -57,7 +57,7 @@ def _took(entry: JournalEntry) -> str:
 
 
 def _detail(entry: JournalEntry, ctx: RenderContext, cells: int) -> Detail:
-    """Renders the detail pane for a journal entry: its outcome, plan, API requests and undo command."""
+    """Renders the detail pane for a logged change: its outcome, plan, API requests and undo command."""
     sent = entry.outcome not in ("cancelled", "dry run")
     sheet = Sheet(ctx, cells)
     sheet.fact("outcome", outcome_line(entry), f"   {_took(entry)}" if _took(entry) else "")
@@ -110,8 +110,9 @@ def _footer(where: str) -> Callable[[RenderContext, Location, int], Sequence[Lin
 
 
 def journal_table(entries: Callable[[], Iterable[JournalEntry]], where: str) -> TableSpec[JournalEntry]:
-    """Builds the journal table. ``entries`` returns the entries in any order; ``where`` describes where they are
-    stored.
+    """Builds the table that lists the journal, the local history of changes.
+
+    ``entries`` returns the journal's entries in any order. ``where`` tells the user where the journal is stored.
     """
 
     def rows(_: Snapshot, __: Location) -> Iterable[JournalEntry]:
@@ -157,7 +158,7 @@ def journal_table(entries: Callable[[], Iterable[JournalEntry]], where: str) -> 
 
 
 def _name(entry: JournalEntry) -> str:
-    """Returns the name of the object that a journal entry changed, without its kind."""
+    """Returns the name of the object that a journal entry is about: ``web`` for ``service web``."""
     return entry.what.partition(" ")[2]
 
 

@@ -1,4 +1,7 @@
-"""A table's rows as plain data: filtered, grouped and sorted, with cursor and marks tracked by key."""
+"""A table's rows as plain data: filtered, grouped and sorted.
+
+The cursor and the rows that the user has marked are stored as object keys, so they survive reordering.
+"""
 
 from __future__ import annotations
 
@@ -29,10 +32,10 @@ class Delta(Struct):
 
 
 class TableModel(Generic[R]):
-    """Holds a table's rows, with their filter, sort order, cursor and marks.
+    """Holds a table's rows, filter, sort order and cursor, and which rows the user has marked.
 
-    Passing ``hold`` to an update keeps existing rows in position, so that the table does not reorder while the user
-    works in it. New rows are inserted in sort order; :meth:`settle` re-sorts everything.
+    An update with ``hold=True`` does not move existing rows, so the table stays still while the user works in it. New
+    rows are still inserted in sort order. :meth:`settle` sorts all rows again.
     """
 
     def __init__(self, spec: TableSpec[R], location: Location) -> None:
@@ -214,9 +217,9 @@ class TableModel(Generic[R]):
         return moved
 
     def settle(self) -> bool:
-        """Re-sorts and refilters the rows if an update with ``hold`` or new metrics left them out of order.
+        """Sorts and filters the rows again if they are out of date. Returns whether any row moved.
 
-        Returns whether any row moved.
+        Rows can be out of order after new metrics arrive, or after ``update(hold=True)``, which keeps them in place.
         """
         if self.settled:
             return False
@@ -230,7 +233,7 @@ class TableModel(Generic[R]):
         return key in self._rank_of
 
     def index(self, key: Key | None) -> int:
-        """Returns a row's index in ``order``, or -1 if it is hidden."""
+        """Returns a row's position among the rows that are shown, or -1 if the row is not shown."""
         rank = None if key is None else self._rank_of.get(key)
         return -1 if rank is None else bisect_left(self._ranks, rank)
 
@@ -251,8 +254,8 @@ class TableModel(Generic[R]):
     def filter_by(self, predicate: Predicate | None, within: Predicate | None = None) -> bool:
         """Shows only rows that match ``predicate``. Returns whether the visible rows changed.
 
-        ``within`` is a broader predicate that matches everything ``predicate`` does. If it is the current filter, only
-        the visible rows are tested.
+        ``within`` is an optimization: a broader filter that matches every row that ``predicate`` matches. If ``within``
+        is the filter currently applied, only the visible rows need testing.
         """
         narrower = predicate is not None and within is not None and within is self.predicate
         self.predicate = predicate
@@ -328,8 +331,8 @@ class TableModel(Generic[R]):
     def cursor_to_restore(self) -> Key | None:
         """Key of the row to select when the user returns to this table.
 
-        This is the selected row. If there is none, it is the previously selected row that disappeared, or the row that
-        is waiting to be selected once it appears.
+        Normally this is the selected row. If that row has disappeared, its key is still returned. Failing that, this is
+        ``pending_cursor``, a row that is to be selected as soon as it appears.
         """
         return self.cursor or (self.lost[0] if self.lost is not None else self.pending_cursor)
 
@@ -366,7 +369,10 @@ class TableModel(Generic[R]):
             self.marks[self.cursor] = None
 
     def mark_range(self) -> None:
-        """Marks the rows from the most recent mark to the cursor, or only the cursor row if nothing is marked."""
+        """Selects a range of rows for a bulk action, from the row that was marked last to the cursor.
+
+        If no row is marked yet, marks only the cursor's row.
+        """
         end = self.index(self.cursor)
         if end < 0:
             return

@@ -18,7 +18,7 @@ _NUMBER = re.compile(r"[0-9]++(?![A-Za-z])")
 
 
 class Descending:
-    """Reverses the sort order of a string or tuple, which cannot be negated."""
+    """Wraps a sort key so that it sorts in reverse. Needed for strings and tuples, which cannot be negated."""
 
     __slots__ = ("value",)
 
@@ -51,8 +51,8 @@ def _descending(value: Any) -> Any:
 def ranker(spec: TableSpec[R], sort: str, reverse: bool) -> Callable[[Key, R, RenderContext], Rank]:
     """Returns a function that computes a table row's sort key.
 
-    Rows sort by group, then by the ``sort`` column, then in the table's default order. ``reverse`` inverts the
-    direction of ``sort``, or of the first default column if ``sort`` is empty.
+    Rows sort first by their group heading, then by the column ``sort``, then by the columns in ``spec.order``.
+    ``reverse`` inverts only the first of these columns.
     """
     by_id = {column.id: column for column in spec.columns}
     parts: list[tuple[Column[R], bool]] = []

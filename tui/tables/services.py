@@ -131,7 +131,7 @@ def _haystack(row: ServiceRow, ctx: RenderContext) -> str:
 
 
 def _record(row: ServiceRow, ctx: RenderContext) -> Record:
-    """Returns a service as JSON. ``state`` is as displayed (``healthy``, ``failing``, ``pending``, …)."""
+    """Returns a service as a JSON record. Its ``state`` is the word shown in the list, such as ``failing``."""
     s = row.service
     h = health(s, ctx)
     return {

@@ -1,6 +1,7 @@
-"""Declares a table for both the UI and scripts: rows, columns, sort orders, filters, faults and detail.
+"""Types that define a table: its rows, columns, sort orders, filters and detail pane.
 
-Independent of Textual: ``tui.tables.model`` builds and sorts the rows, ``tui.widgets.table`` displays them.
+The same definition serves the interactive UI and the command-line output, so this module does not use Textual.
+``tui.tables.model`` builds and sorts the rows, and ``tui.widgets.table`` displays them.
 """
 
 from __future__ import annotations

@@ -52,10 +52,10 @@ def _used(item: _Any, ctx: RenderContext) -> str:
 
 
 def _users(item: _Any, ctx: RenderContext) -> Record:
-    """Returns the ``services`` and ``containers`` JSON fields, which name the users of a volume, image, config or
-    secret.
+    """Returns the names of the services and containers that use a volume, image, config or secret.
 
-    Containers that belong to one of the listed services are omitted.
+    They become the ``services`` and ``containers`` fields of the JSON output. Containers that belong to one of those
+    services are omitted.
     """
     users = relations(ctx.snapshot).users(item.key)
     names = user_names(item.key, ctx.snapshot)
@@ -108,10 +108,10 @@ def _swarm_record(item: Config | Secret, ctx: RenderContext) -> Record:
 
 
 def _affected(kind: Kind, users: frozenset[Kind]) -> Callable[[Snapshot, Location, Changes], Iterable[Key] | None]:
-    """Returns a callback that tells which table rows to rebuild after a cluster change.
+    """Returns a callback that tells which rows of a table of ``kind`` objects to rebuild after a change.
 
-    The callback returns the keys of the changed objects of ``kind``, or ``None`` (all rows) if an object of a kind in
-    ``users`` changed.
+    Normally the callback returns the keys of the changed objects. ``users`` are the kinds that can use those objects,
+    as containers use volumes. If an object of such a kind changed, the callback returns ``None``, which means all rows.
     """
 
     def affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:

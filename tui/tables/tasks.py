@@ -53,9 +53,10 @@ _CACHE: dict[str, tuple[Sequence[Task], _TaskStatuses]] = {}
 
 
 def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
-    """Maps the ID of each task of a service to its ``past``, ``error`` and ``same_error_as`` values for ``TaskRow``.
+    """Returns (is past, error, same error as) for each task of a service, by task ID.
 
-    The result is cached until one of the tasks changes.
+    These become the ``TaskRow`` fields ``past``, ``error`` and ``same_error_as``. The result is cached until one of the
+    tasks changes.
     """
     tasks = relations(snapshot).tasks_of(service_id)
     cached = _CACHE.get(service_id)
@@ -93,9 +94,10 @@ def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
 
 
 def _current_task(mates: Sequence[Task]) -> Task | None:
-    """Returns the current task among all the tasks of one replica slot (``mates``).
+    """Returns the task that represents a replica slot, given all of that slot's tasks (``mates``).
 
-    Returns ``None`` if the slot is no longer in use, unless its last task failed or completed.
+    If all of them are meant to be shut down or removed, the newest is returned only if it failed or completed.
+    Otherwise the slot counts as unused, and the result is ``None``.
     """
     desired = [t for t in mates if t.desired_state not in ("shutdown", "remove")]
     newest = max([t for t in desired if not t.is_over] or desired or mates, key=lambda t: t.created or 0.0)
@@ -239,10 +241,10 @@ def _stack(row: TaskRow, ctx: RenderContext) -> str:
 
 
 def _record(row: TaskRow, ctx: RenderContext) -> Record:
-    """Returns a task as JSON.
+    """Returns a task's fields for JSON output.
 
-    ``past`` means that it was replaced or is no longer desired; ``last_error`` is its own error or that of the task it
-    replaces.
+    ``past`` is true if the task was replaced or is no longer meant to run. ``last_error`` is the task's own error, or
+    else the error of the task that it replaced.
     """
     t = row.task
     service = ctx.snapshot.services.get(t.service_id)

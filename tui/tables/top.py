@@ -28,8 +28,9 @@ _GRAPH = 10
 
 
 class TaskLoadRow(ContainerRow, frozen=True, kw_only=True):
-    """A container row built from the container's task, for a node that reports metrics but whose engine is not
-    connected.
+    """A row of container metrics that is built from a task, because the container's details are unavailable.
+
+    Used when a node reports metrics but its engine is not connected.
     """
 
     task: Task
@@ -64,7 +65,7 @@ def _detail(row: ContainerRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _cpu_history(row: ContainerRow, ctx: RenderContext) -> Line:
-    """Draws recent CPU usage, scaled to one core unless the container uses more."""
+    """Draws a graph of a container's recent CPU usage. Full height is one core, or the peak if that is higher."""
     past = [one.cpu for one in ctx.history(row.container.id[:ID_LENGTH])]
     return histogram(past, _GRAPH, top=max(100.0, *past[-_GRAPH:], 0.0))[0]
 
@@ -98,9 +99,10 @@ def _record(row: ContainerRow, ctx: RenderContext) -> Record:
 
 
 def _nodes(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]:
-    """Renders the lines below the ``:top`` table: nodes without metrics, the sampling overhead, and each node's usage.
+    """Renders the per-node lines below the ``:top`` table.
 
-    Usage covers CPU, memory and free disk space. Nodes that are low on resources come first.
+    Nodes without metrics come first, then a line on the cost of collecting metrics. Each remaining node follows with
+    its CPU, memory and free disk space, starting with those that are low on resources.
     """
     snapshot = ctx.snapshot
     unread = [*unconnected_rows(ctx, location, Kind.CONTAINER, cells)]

@@ -1,4 +1,7 @@
-"""The traffic table: an object's inbound and outbound connections and listening ports, or all pairs in the swarm."""
+"""The traffic table, which lists network connections.
+
+It shows either one object's connections and listening ports, or all client-server pairs in the swarm.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Footer rows for unconnected nodes, shown below the tables of per-node objects."""
+"""Rows below a table that name the nodes whose data is missing, because dnet-tui is not connected to them.
+
+They appear in tables of objects that each node lists separately, such as containers.
+"""
 
 from __future__ import annotations
 
@@ -35,10 +38,10 @@ def stale_style(node_id: str, ctx: RenderContext) -> str:
 
 
 def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: int) -> Sequence[Line]:
-    """Returns the lines below a table that list the nodes whose objects are missing because they are not connected.
+    """Returns the notes below a table that say which nodes are not connected, and so are missing from it.
 
-    Each line has the reason and a key hint. Nodes that are waiting on a prompt come first; the rest are sorted by
-    severity.
+    Each note gives the reason and a key to press. Nodes whose SSH login is waiting for user input come first. The rest
+    are sorted by severity.
     """
     snapshot = ctx.snapshot
     rows: list[tuple[int, str, tuple[Line, Line]]] = []

@@ -1,8 +1,10 @@
-"""Measures output still in flight on this terminal's SSH connection.
+"""Measures how much of this program's output is still in transit to the user over SSH.
 
-sshd buffers 2 MB before a write blocks, which is minutes on a slow link. Linux lets any user read how much of a TCP
-connection is unacknowledged (``sock_diag(7)``). The terminal itself is not queried: its reply could arrive after the
-program has exited, or in a shell.
+Writes do not reveal a slow link: sshd buffers 2 MB before a write blocks, which can be minutes of output. Instead, this
+reads the TCP connection's unacknowledged bytes, which Linux lets any user do (``sock_diag(7)``).
+
+Querying the terminal is not an option. Its reply could arrive after the program has exited, or end up as input to a
+shell.
 """
 
 from __future__ import annotations
@@ -43,9 +45,9 @@ def tcp_progress(connection: str) -> tuple[int, int]:
 
 
 def ssh_connection(environ: Mapping[str, str], descriptor: int) -> str:
-    """Returns ``SSH_CONNECTION`` if sshd created this terminal, otherwise an empty string.
+    """Returns ``$SSH_CONNECTION`` if sshd created this terminal, otherwise an empty string.
 
-    Inside tmux, the variable may refer to an earlier connection that has stalled.
+    The variable alone is unreliable: inside tmux, it may describe an earlier SSH connection that has stalled.
     """
     try:
         return environ.get("SSH_CONNECTION", "") if environ.get("SSH_TTY") == os.ttyname(descriptor) else ""
@@ -56,11 +58,11 @@ def ssh_connection(environ: Mapping[str, str], descriptor: int) -> str:
 class Backlog:
     """Estimates how much terminal output has not yet reached the user's SSH client.
 
-    Queries the kernel only once ``MAX_BYTES`` have been written.
+    The kernel is asked about the TCP send queue only when more than ``MAX_BYTES`` may be undelivered.
     """
 
     def __init__(self, progress: Callable[[], tuple[int, int]]) -> None:
-        """``progress`` returns the acknowledged and queued bytes, like :func:`tcp_progress`."""
+        """``progress`` returns the TCP connection's (acknowledged, queued) byte counts; see ``tcp_progress``."""
         self._progress = progress
         self._undelivered = 0
         """Bytes that may still be in flight."""

@@ -47,10 +47,9 @@ class Cells(NamedTuple):
 
 
 class Styles:
-    """Parses text with ANSI style codes into terminal cells, giving each distinct style a one-character ID (a "mark").
+    """Parses text with ANSI style codes into terminal cells. Each style gets a one-character ID (a "mark").
 
-    For a space, attributes that would be invisible are dropped from the style first, which usually leaves only the
-    background.
+    Spaces lose the attributes that are invisible on a space, such as bold. Usually only the background colour remains.
     """
 
     def __init__(self) -> None:

@@ -1,7 +1,8 @@
-"""Copies text to the user's clipboard, also through tmux and GNU screen.
+"""Copies text to the user's clipboard, even from inside tmux or GNU screen.
 
-OSC 52 reaches the terminal through SSH. tmux blocks it unless ``set-clipboard`` is ``on`` (the default is
-``external``), but forwards text given to its own command. GNU screen forwards the content of a DCS.
+It uses the OSC 52 escape sequence, which also works over SSH. tmux blocks that sequence unless ``set-clipboard`` is
+``on`` (the default is ``external``), so the text is also passed to the ``tmux`` command. GNU screen forwards the
+sequence only if it is wrapped in a device control string (DCS).
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ def passthrough(code: str, environ: Mapping[str, str]) -> str:
 
 
 async def copy_and_report(text: str, what: str, environ: Mapping[str, str]) -> str:
-    """Copies text through tmux if running inside it, and returns a status message for the user.
+    """Returns the status message for a clipboard copy. Inside tmux, also copies ``text`` through tmux.
 
     ``what`` names the text in the message, such as ``the fingerprint``.
     """
@@ -54,7 +55,7 @@ async def copy_and_report(text: str, what: str, environ: Mapping[str, str]) -> s
 
 
 async def _tmux(text: str, *args: str) -> str | None:
-    """Runs a tmux command and returns its output, or ``None`` if it fails."""
+    """Runs ``tmux`` with ``args`` and ``text`` on stdin. Returns its output, or ``None`` if it fails."""
     pipe, null = asyncio.subprocess.PIPE, asyncio.subprocess.DEVNULL
     try:
         process = await asyncio.create_subprocess_exec("tmux", *args, stdin=pipe, stdout=pipe, stderr=null)

@@ -1,8 +1,9 @@
-"""Driver that drops output while a shell has the terminal, and survives a broken or closed terminal.
+"""Textual terminal driver that keeps the app from hanging or crashing on terminal problems.
 
-Textual's driver queues up to 30 writes for a thread that is stopped during ``App.suspend``. Event streams keep causing
-frames, which would fill the queue and block the event loop forever; the same happens if that thread dies because the
-terminal has closed. Textual's input thread also crashes the app on the first byte that is not UTF-8, and a signal exits
+It drops output while the app is suspended for a shell, or after the terminal has closed. In both cases Textual's writer
+thread is no longer running. Redraws would fill that thread's queue of 30 writes and block the event loop forever.
+
+It also fixes two other problems of Textual's driver: input that is not UTF-8 crashes the app, and a signal exits
 without restoring the terminal.
 """
 
@@ -42,8 +43,8 @@ _ESCAPE_DELAY, _LONGEST_WAIT = 0.04, 1.0
 class _TerminalWriter:
     """File-like wrapper of standard output for Textual's writer thread.
 
-    Always writes UTF-8; terminals with other encodings only ever receive ASCII. Never raises: if the terminal has
-    closed, it calls ``on_closed`` and drops further output.
+    Always writes UTF-8. This is safe on terminals with other encodings, because the app uses only ASCII on them. Never
+    raises: if the terminal has closed, it calls ``on_closed`` and drops further output.
     """
 
     def __init__(self, descriptor: int, on_closed: Callable[[], None]) -> None:
@@ -80,9 +81,10 @@ class _TerminalWriter:
 
 
 class HandoverDriver(LinuxDriver):
-    """``LinuxDriver`` that drops output while suspended and accepts any byte as input.
+    """Textual terminal driver that can hand the terminal over to another program, such as a shell.
 
-    Shuts the app down cleanly on a signal, or when the terminal closes.
+    The app's output is dropped while that program runs. The driver also accepts any byte as input, and shuts the app
+    down cleanly on a signal or when the terminal closes.
     """
 
     _handed_over = False
@@ -143,10 +145,10 @@ class HandoverDriver(LinuxDriver):
         self._handed_over = True
 
     def resume_application_mode(self) -> None:
-        """Resumes control of the terminal and repaints everything.
+        """Takes back control of the terminal after the app was suspended, and repaints everything.
 
-        If the app was never suspended, as after SIGSTOP, only repaints. If the process is in the background, it stops
-        again until it is brought to the foreground.
+        If the app did not give up the terminal, as with SIGSTOP, it only repaints. A process that was continued in the
+        background stops itself again until it is brought to the foreground.
         """
         if self._handed_over:
             self._wait_for_foreground()
@@ -159,8 +161,9 @@ class HandoverDriver(LinuxDriver):
     def _wait_for_foreground(self) -> None:
         """Blocks until this process is in the terminal's foreground.
 
-        Uses ``tcdrain``, which stops a background process with SIGTTOU. Rewriting the terminal modes would also do
-        that, but could undo the raw mode that a nested SIGCONT handler has set in the meantime.
+        Calls ``tcdrain``, for which the kernel suspends a background process with SIGTTOU. Setting the terminal modes
+        would suspend it too. But on resuming, that call could overwrite the raw mode that a SIGCONT handler has just
+        set.
         """
         while True:
             try:

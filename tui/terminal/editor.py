@@ -135,7 +135,10 @@ def _without_interrupts() -> Iterator[None]:
 
 @contextlib.contextmanager
 def _folder(*, secret: bool) -> Iterator[Path]:
-    """Creates a private temporary directory and removes it afterwards. For a secret, overwrites its files first."""
+    """Creates a private temporary directory and removes it afterwards.
+
+    With ``secret``, its files are overwritten with zeros before they are removed.
+    """
     folder = Path(tempfile.mkdtemp(prefix="dnet-tui-", dir=tmpfs_directory() if secret else None))
     try:
         yield folder

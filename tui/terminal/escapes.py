@@ -1,8 +1,10 @@
-"""Distinguishes the escape key from escape sequences when several keys arrive in one read.
+"""Tells the Escape key from an Alt combination when several keys arrive in one read.
 
-A terminal sends ``ESC`` both for the escape key and as the prefix of alt combinations, and on a slow connection
-consecutive keys arrive together. Textual then parses ``ESC : q`` as ``: q`` and ``ESC 6`` as ``§``. The app uses alt
-only with the keys in :data:`META`, so anything else is treated as escape followed by that key.
+A terminal sends the byte ``ESC`` both for the Escape key and as the prefix for Alt. On a slow connection, Escape and
+the next key can arrive together. Textual then misreads them: it drops the Escape from ``ESC : q``, and turns ``ESC 6``
+into ``§``.
+
+The app uses Alt only with the keys in :data:`META`. So ``ESC`` before any other key is treated as the Escape key.
 """
 
 from __future__ import annotations
@@ -42,7 +44,10 @@ class Escapes:
         self._last_input = 0.0
 
     def feed(self, text: str, now: float) -> list[str | Escape]:
-        """Splits input into text for Textual's parser and ``Escape`` keys. ``now`` is monotonic time in seconds."""
+        """Splits terminal input into presses of the escape key (``Escape``) and other text, for Textual to parse.
+
+        ``now`` is monotonic time in seconds.
+        """
         self._last_input = now
         if not self._held and not self._pasting:
             text = "".join(_bracket_paste(part) for part in _SEQUENCE.split(text)) if may_be_paste(text) else text
@@ -62,9 +67,9 @@ class Escapes:
         return pieces
 
     def tick(self, now: float) -> list[str | Escape]:
-        """Returns any input held back as a possible escape sequence, now that no more has arrived.
+        """Called when input pauses. Returns the input that was held back in case it began an escape sequence.
 
-        Also ends a bracketed paste whose end marker is overdue.
+        Also ends a bracketed paste if its end marker has not arrived within ``PASTE_TIMEOUT``.
         """
         held, self._held = self._held, ""
         if held:
@@ -82,10 +87,11 @@ def may_be_paste(text: str) -> bool:
 
 
 def _bracket_paste(text: str) -> str:
-    """Adds bracketed-paste markers to pasted text, so that its newlines are not treated as key presses.
+    """Wraps ``text`` in bracketed-paste markers if it looks pasted, so that its newlines do not act as Enter.
 
-    GNU screen and the Linux console send no such markers. Keys typed over a stalled connection also arrive in one read,
-    so a paste is recognised by its greater length. A repeating key counts as one character.
+    This is needed because GNU screen and the Linux console do not mark pastes. Text looks pasted if more than
+    ``MAX_TYPED`` characters arrive in one read. Shorter text may be keys typed while the connection stalled. A run of
+    the same character counts as one, since it may be a held key.
     """
     pasted = may_be_paste(text) and sum(1 for _ in groupby(text)) > MAX_TYPED
     return f"{_BEGIN}{text}{_END}" if pasted else text

@@ -105,7 +105,10 @@ def raw(descriptor: int) -> Iterator[None]:
 
 @contextlib.contextmanager
 def _size_changes(call: Callable[[], None]) -> Iterator[None]:
-    """Runs ``call`` on every window resize. Signal handlers can be set only from the main thread."""
+    """Calls ``call`` whenever the terminal is resized during the ``with`` block.
+
+    Does nothing outside the main thread, because only that thread can set signal handlers.
+    """
     if threading.current_thread() is not threading.main_thread():
         yield
         return
@@ -218,10 +221,11 @@ class _Handover:
 
 
 async def hand_over(session: ExecSession, *, source: int = 0, sink: int = 1, typed: bytes = b"") -> HandoverEnd:
-    """Connects a session to the terminal's ``source`` and ``sink`` descriptors until it ends or the user detaches.
+    """Connects the user's terminal to ``session``, such as a shell, until it ends or the user detaches.
 
-    ``typed`` is input that was typed before the session started. The app must have released the terminal
-    (``App.suspend``). The session is not closed.
+    ``source`` and ``sink`` are the terminal's input and output file descriptors. ``typed`` is input that was typed
+    before the session started. The app must already have released the terminal (``App.suspend``). The session is not
+    closed.
     """
     with raw(source):
         return await _Handover(session, source, sink, typed).run()

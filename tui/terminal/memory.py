@@ -1,10 +1,11 @@
-"""Shadow copy of the terminal's cells, so that only changed cells are sent.
+"""Remembers what the terminal shows, so that only changed cells are sent to it.
 
-Textual resends every line of a changed region in full. One changed word in a list, next to events that scroll by one
-line, costs about 4 kB, of which 1 kB is new; the rest is noticeable over SSH.
+Textual resends every line of a changed region in full. A typical update is about 4 kB, of which only 1 kB is new. Over
+SSH, the extra bytes cause a noticeable delay.
 
-This is a filter on Textual's output (``textual._compositor``, ``render_segments``), which consists of cursor moves,
-each followed by styled text. Text of uncertain width is passed through unchanged and invalidates its row.
+This module filters Textual's output (``textual._compositor``, ``render_segments``). That output consists of cursor
+moves, each followed by styled text. If the display width of a text is uncertain, the text is sent unchanged and its row
+is forgotten.
 """
 
 from __future__ import annotations
@@ -58,9 +59,10 @@ class ScreenMemory:
         self._rows.pop(y, None)
 
     def add_frame(self, frame: str, height: int = 0) -> None:
-        """Queues a frame of Textual's terminal output for :meth:`changes`, dropping queued text that it overwrites.
+        """Queues a frame of Textual's terminal output until :meth:`changes` is called.
 
-        The frame counts as a full-screen frame if it rewrites each of the ``height`` rows with a single write.
+        Text that is already queued is dropped if this frame overwrites it. ``height`` is the screen height. It is used
+        to recognize a full-screen frame, which rewrites every row with one write per row.
         """
         fields = _MOVE.split(frame)
         moves = zip(fields[1::3], fields[2::3], fields[3::3], strict=True)
@@ -77,9 +79,10 @@ class ScreenMemory:
         self._pending_cursor = f"\x1b[{fields[-3]};{fields[-2]}H" if not fields[-1] else ""
 
     def changes(self) -> str:
-        """Returns the terminal output for the pending frames; empty if no cell has changed.
+        """Returns the text to send to the terminal to bring it up to date; empty if nothing has changed.
 
-        If a full-screen frame changes most rows, the screen is repainted in full, which also repairs any corruption.
+        If Textual redrew the whole screen and most rows differ, every row is sent in full. That also repairs a garbled
+        screen.
         """
         if len(self._styles.of) > _MAX_STYLES:
             self._styles = Styles()

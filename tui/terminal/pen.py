@@ -74,7 +74,8 @@ class Pen:
     def repaint(self, rows: Mapping[int, Cells]) -> None:
         """Erases the screen and writes all rows.
 
-        Output is grouped by style, since a cursor move takes half as many bytes as a style change.
+        All text of one style is written together, wherever it is on the screen. This saves bytes: a cursor move is half
+        as long as a style change.
         """
         self._width = max(len(cells.text) for cells in rows.values())
         # A row's base colour is the background of most of its blanks.
@@ -91,9 +92,10 @@ class Pen:
         self._width = 0
 
     def _erase(self, backgrounds: Mapping[int, str]) -> None:
-        """Erases the screen, filling each row with the background style that ``backgrounds`` maps it to.
+        """Erases the screen. ``backgrounds`` maps each row number to the background style to fill that row with.
 
-        The last cell is written explicitly, because tmux omits trailing erased cells from its captures.
+        A space is written to the last cell of each row, because ``tmux capture-pane`` omits erased cells at the end of
+        a row.
         """
         usual = Counter(backgrounds.values()).most_common(1)[0][0]
         self._move(1, 1)
@@ -111,10 +113,10 @@ class Pen:
             self._at = None
 
     def _stretches(self, cells: Cells, ground: str) -> list[tuple[str, int, int]]:
-        """Splits a row into the runs of cells that must be written, as (style ID, start, end).
+        """Splits a screen row into the runs of cells that must be written, as (style ID, start, end).
 
-        Spaces in the style ``ground`` are skipped, since the row was already erased with it. Words of one style that
-        are separated by a few spaces, such as ``up 3 h``, form one run.
+        ``ground`` is the style in which the row was just erased, so spaces in that style are skipped. Words in the same
+        style form one run if only a few spaces separate them, as in ``up 3 h``.
         """
         runs: list[tuple[str, int, int]] = []
         for run in _RUN.finditer(cells.marks):

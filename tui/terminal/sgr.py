@@ -66,16 +66,18 @@ def switch(old: str, new: str) -> str:
 
 @lru_cache(maxsize=1024)
 def blank_style(style: str) -> str:
-    """Returns the part of a style that is visible on a space: only the background, unless the style has reverse video
-    or a line such as an underline.
+    """Reduces an ANSI style to the part that is visible on a space character.
+
+    Usually that is only the background colour. A style with reverse video, underline or a similar line is returned
+    whole.
     """
     attributes, _, back = parts(style)
     return back if attributes <= {"1", "2", "3"} else style
 
 
 def with_foreground_of(pen: str, background: str) -> str:
-    """Returns SGR style parameters with the foreground colour of the style ``pen`` and the given ``background``.
+    """Returns an ANSI style (SGR) that combines the foreground colour of the style ``pen`` with ``background``.
 
-    Keeping the foreground usually saves a style change before the next word.
+    Used for drawing blanks. The next word usually has the same foreground, so keeping it saves an escape sequence.
     """
     return ";".join(filter(None, (parts(pen)[1], background)))

@@ -44,13 +44,13 @@ class TypedAhead:
             self._text.append(event.character or _KEY_SEQUENCES.get(event.key, ""))
 
     def paste(self, text: str) -> None:
-        """Buffers pasted text, with line endings as a terminal sends them."""
+        """Buffers pasted text, converting line endings to the carriage returns that a terminal would send."""
         self._text.append(text.replace("\r\n", "\r").replace("\n", "\r"))
 
     async def drain(self, post: Callable[[events.Key], None]) -> bytes:
-        """Waits for the keys still in the event queue, then stops buffering and returns the buffered bytes.
+        """Stops buffering keys and returns the buffered bytes, including keys still in Textual's event queue.
 
-        ``post`` is used to enqueue a sentinel key that marks the end of the queue.
+        To wait for those keys, it sends a marker key through ``post`` and waits until the marker arrives.
         """
         post(events.Key(_END, None))
         with contextlib.suppress(TimeoutError):

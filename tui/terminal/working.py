@@ -17,7 +17,7 @@ class BusyIndicator:
         self._pending = self._shown = False
 
     def on_key(self) -> None:
-        """Records that a key is being delivered to the app."""
+        """Records that the app is about to handle a key press. Call ``key_done`` once it is handled."""
         self._pending = True
 
     def show_if_due(self, width: int) -> bool:
@@ -29,7 +29,10 @@ class BusyIndicator:
             return self._shown
 
     def key_done(self) -> bool:
-        """Records that the key was handled. Returns whether the indicator is shown and must be painted over."""
+        """Records that the app has finished handling a key press.
+
+        Returns whether ``working...`` is on screen, in which case the caller must paint over it.
+        """
         with self._lock:
             shown, self._pending, self._shown = self._shown, False, False
         return shown

@@ -1,4 +1,4 @@
-"""Formats ages, times, sizes and numbers. Pure: the current time is passed in, optionally with a time zone."""
+"""Formats ages, times, sizes and numbers. Never reads the clock: callers pass in the current time."""
 
 from __future__ import annotations
 

@@ -29,9 +29,10 @@ class PlacedItem(Struct, frozen=True):
 
 
 def place_items(left: Sequence[BarItem], right: Sequence[BarItem], width: int) -> list[PlacedItem]:
-    """Positions items in a one-line bar of ``width`` cells, aligning ``left`` to the left and ``right`` to the right.
+    """Positions the ``left`` and ``right`` items at the two ends of a one-line bar, ``width`` cells wide.
 
-    If they do not fit, items are dropped by priority, then the left ones are truncated, then the right ones.
+    If they do not fit, optional items are dropped in the order given by ``BarItem.drop``. If that is not enough, the
+    left items are truncated first, then the right ones.
     """
     sizes = {id(item): line_width(item.row) for item in (*left, *right)}
     visible = [*left, *right]

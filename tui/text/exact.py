@@ -1,4 +1,4 @@
-"""Final rendering step for every line: sanitized and fitted to an exact width."""
+"""The last rendering step for every line: sanitizes it, then truncates or pads it to an exact width."""
 
 from __future__ import annotations
 
@@ -32,10 +32,10 @@ _TO_ASCII = _AsciiTable()
 
 
 def exact_line(row: Line, cells: int, base: str, edge: Span | None, ascii: bool) -> list[Span]:
-    """Returns a line sanitized and truncated or padded to exactly ``cells``.
+    """Returns a styled line without control characters, truncated or padded to a width of exactly ``cells``.
 
-    ``base`` is prepended to each span's style. ``edge``, such as a scroll bar cell, goes at the right end. With
-    ``ascii``, other characters are replaced by ASCII ones.
+    ``base`` is the default style, to which each span's own style is added. ``edge``, such as a piece of a scroll bar,
+    goes at the right end. With ``ascii``, non-ASCII symbols are replaced by ASCII ones.
     """
     room = cells - width(edge[0]) if edge else cells
     if room < 0:

@@ -15,7 +15,7 @@ ELLIPSIS = "…"
 
 
 def width(text: str) -> int:
-    """Returns the width of sanitized text in cells."""
+    """Returns the width of text in terminal cells. The text must already have been sanitized with ``clean``."""
     return len(text) if text.isascii() else cell_len(text)
 
 
@@ -54,10 +54,11 @@ def tail(text: str, cells: int) -> str:
 
 
 def cut_text(text: str, cells: int, cut: Cut = "r") -> str:
-    """Truncates sanitized text to ``cells`` with ``…``.
+    """Shortens ``text`` to ``cells`` columns, marking the cut with ``…``. The text must be sanitized.
 
-    ``cut`` selects the end (``r``), the end after a whole word (``w``), the middle (``m``) or the start (``l``). With
-    ``l``, a path is cut between components, and an image's name is shortened before its tag.
+    ``cut`` says which part is dropped: ``r`` the end, ``w`` the end but only at a word boundary, ``m`` the middle,
+    ``l`` the start. With ``l``, a path is cut at a slash, and an image reference loses its name before it loses its
+    tag.
     """
     if width(text) <= cells:
         return text
@@ -76,8 +77,9 @@ def cut_text(text: str, cells: int, cut: Cut = "r") -> str:
 
 
 def words_within(text: str, cells: int) -> str:
-    """Returns the longest prefix that fits in ``cells`` and ends with a whole word; an overlong first word is
-    broken.
+    """Returns as many whole words from the start of ``text`` as fit in ``cells``.
+
+    If not even the first word fits, it is cut.
     """
     start, end = _breaks(text, cells, cells)[0] if text else (0, 0)
     return text[start:end]
@@ -100,9 +102,10 @@ def _cut_path(text: str, cells: int) -> str:
 
 @lru_cache(maxsize=2048)
 def fit_image(image: str, cells: int) -> str:
-    """Fits an image reference into ``cells``.
+    """Shortens an image reference to at most ``cells`` columns, keeping the tag as long as possible.
 
-    Drops the digest if there is a tag, then the path, then part of the name; the tag is kept as long as it fits.
+    The digest is always dropped if there is a tag. If the text is still too long, the registry and path are cut first,
+    then the image name.
     """
     text = clean(image)
     name, at, digest = text.partition("@")
@@ -162,7 +165,7 @@ def cut_line(row: Line, cells: int, cut: Cut = "r") -> Line:
 
 
 def without_head(row: Line, cells: int) -> Line:
-    """Returns ``row`` sanitized, with its first ``cells`` cells removed.
+    """Returns ``row`` without its leftmost ``cells`` terminal cells. The text is also sanitized.
 
     A wide character cut in half becomes a space.
     """

@@ -1,11 +1,13 @@
-"""Styled text as plain values, returned by every renderer and painted by every widget.
+"""Types for styled text, which all renderers return and all widgets paint.
 
-A ``Span`` is ``(text, style)``; a ``Line`` is a tuple of spans on one row. A style is a space-separated string: a
-foreground token (``err``), ``on_`` plus a background token (``on_sel``), and any of ``bold dim italic underline reverse
-strike``, such as ``"err bold"`` or ``"onaccent on_accent"``. The empty style is ``text``. There is no markup, so data
-can never become style.
+A ``Span`` is ``(text, style)``. A ``Line`` is a tuple of spans that make up one row.
 
-Span text is untrusted: ``tui.widgets.paint`` sanitizes it. Spans must not contain newlines.
+A style is a string of space-separated words, such as ``"err bold on_sel"``. A theme colour such as ``err`` sets the
+foreground. With the prefix ``on_``, it sets the background. The attributes are ``bold``, ``dim``, ``italic``,
+``underline``, ``reverse`` and ``strike``. An empty style uses the theme's ``text`` colour.
+
+Span text is untrusted. It is never parsed as markup, and ``tui.widgets.paint`` sanitizes it. It must not contain
+newlines.
 """
 
 from __future__ import annotations
@@ -62,7 +64,7 @@ def plain(row: Iterable[Span]) -> str:
 
 
 def restyle(row: Line, style: str) -> Line:
-    """Returns the line with all spans in one style, for stale panes and dimmed rows."""
+    """Returns the line with all of its text in ``style``. Used to dim rows and outdated data."""
     return tuple((text, style) for text, _ in row)
 
 

@@ -13,8 +13,8 @@ from textual.widget import Widget
 class CachedWidget(Widget):
     """Widget that caches its rendered lines until :meth:`refresh` is called.
 
-    The cache helps because on each frame, Textual requests all lines of every widget within the bounding box of all
-    changes.
+    Textual often requests lines that have not changed. On each frame, it renders every widget that lies in the smallest
+    rectangle around all changes.
     """
 
     ALLOW_SELECT = False
@@ -41,9 +41,10 @@ class CachedWidget(Widget):
     def refresh_rows(
         self, old: Sequence[Any], new: Sequence[Any], bars: tuple[range, range] = (range(0), range(0)), top: int = 0
     ) -> None:
-        """Repaints the rows that differ between ``old`` and ``new``.
+        """Repaints the rows that differ between ``old`` and ``new``, and those where the scroll bar has moved.
 
-        ``bars`` are the old and new rows of the scroll bar's thumb, counted from row ``top``.
+        ``bars`` has the rows that the scroll bar's handle covered before and covers now. They are counted from row
+        ``top``.
         """
         width, height = self.size.width, max(len(old), len(new))
         if not width or not self.size.height:
@@ -68,10 +69,10 @@ class CachedWidget(Widget):
         super().notify_style_update()
 
     def render_lines(self, crop: Region) -> list[Strip]:
-        """Returns cached lines, rendering those that are missing.
+        """Returns the widget's lines from its cache, rendering those that are missing.
 
-        Textual's styles and filters are bypassed, since each would copy every line; the painter already adapts to the
-        terminal.
+        Skips Textual's styles and filters, because each of them would copy every line. They are not needed: ``Painter``
+        has already adapted the colours and characters to the terminal.
         """
         size, strips = self.size, self._strips
         if size != self._painted_for:

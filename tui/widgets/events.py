@@ -12,7 +12,7 @@ class EventStrip(LinesView, can_focus=False):
         """Posted when an event is clicked; ``index`` 0 is the newest."""
 
     class Resized(LinesView.Resized):
-        """Posted when the strip is resized, which changes how many events fit."""
+        """Posted when the recent-events pane is resized, which changes how many events fit."""
 
     def __init__(self, *, id: str | None = None) -> None:
         super().__init__(margin=2, id=id)

@@ -20,7 +20,10 @@ HORIZONTAL_STEP = 8
 
 
 class LinesView(Scrolled, can_focus=True):
-    """Scrollable, searchable view of styled lines. The owner must wrap the lines to ``text_width``."""
+    """Scrollable, searchable view of styled lines.
+
+    It does not wrap text: the caller must wrap the lines to ``text_width``.
+    """
 
     DEFAULT_CSS = "LinesView { width: 1fr; height: 1fr; }"
 

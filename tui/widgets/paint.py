@@ -1,4 +1,4 @@
-"""Converts lines of spans to Textual strips, for all widgets."""
+"""Converts the app's styled lines, tuples of (text, style), to the ``Strip`` objects that Textual draws."""
 
 from __future__ import annotations
 
@@ -28,11 +28,12 @@ class Painter:
         self._strips: dict[tuple[Line, int, str, Span | None], Strip] = {}
 
     def strip(self, row: Line, width: int, base: str = "", edge: Span | None = None) -> Strip:
-        """Returns ``row`` sanitized, and cut or padded to ``width`` cells.
+        """Converts ``row`` to a Textual ``Strip`` that is safe to print and exactly ``width`` cells wide.
 
-        ``base`` is the style under all spans (``"on_sel"``, ``"muted on_surf"``); the background defaults to ``on_bg``.
-        ``edge`` replaces the last cells, for a scroll bar. The same row returns the same object, so callers may compare
-        by identity.
+        ``base`` is the default style of the whole row, such as ``"muted on_surf"``. The background defaults to
+        ``on_bg``. ``edge`` replaces the last cells, to draw a scroll bar.
+
+        Results are cached: the same arguments return the same object, so callers may compare with ``is``.
         """
         key = (row, width, base, edge)
         strips = self._strips

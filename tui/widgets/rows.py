@@ -1,4 +1,4 @@
-"""Renders table rows as lines: which columns fit, the header, and each row from its spec."""
+"""Renders a table's header and rows as styled lines, and decides which columns fit."""
 
 from __future__ import annotations
 
@@ -79,14 +79,15 @@ def measure(
 def place_columns(
     spec: TableSpec[Any], cells: int, wide: bool, first: str = "", content: ColumnMeasurements | None = None
 ) -> tuple[PlacedColumn, ...]:
-    """Returns the table columns that fit into ``cells``, with their positions and widths.
+    """Returns the table columns that fit into a width of ``cells``, with their positions and widths.
 
-    If space is short, columns that only wide mode shows are dropped first, then the others in the order of
-    ``Column.drop``. Columns that are never dropped shrink as a last resort. ``first`` is the ID of the sort column. If
-    it belongs to a set of related columns (``Column.group``), that set is dropped last.
+    If space is short, the extra columns of ``wide`` mode are dropped first. The others follow in the order of
+    ``Column.drop``. As a last resort, the remaining columns shrink.
 
-    With the measurements in ``content``, columns of object names grow into the space that other columns leave unused.
-    If names are still truncated, optional columns that are mostly empty are dropped.
+    ``first`` is the ID of the sort column. Columns with the same ``Column.group`` as that one are dropped last.
+
+    ``content`` holds measurements of the actual cell texts. With it, name columns grow into the space that other
+    columns do not use. If names still do not fit, optional columns that are mostly empty are dropped.
     """
     group = next((column.group for column in spec.columns if column.id == first), "")
     room = cells - LEFT - RIGHT
@@ -130,10 +131,10 @@ def place_columns(
 
 
 def _stretch(columns: Sequence[Column[Any]], sizes: list[int], spare: int) -> list[int]:
-    """Adjusts the column widths in ``sizes`` to use up ``spare`` cells, or to save them if it is negative.
+    """Widens the columns in ``sizes`` by ``spare`` cells in total, or narrows them if ``spare`` is negative.
 
-    The column that fills the remaining space is adjusted first, then name and image columns, which grow to at most
-    twice their width.
+    The flexible column (declared with width 0) is adjusted first. Anything left is spread over columns such as name and
+    image, which grow to at most twice their width.
     """
     rest = [index for index, column in enumerate(columns) if column.width == 0]
     soft = [index for index, column in enumerate(columns) if column.cut != "r" and column.width]
@@ -217,7 +218,7 @@ class RenderedRow(Struct, frozen=True, dict=True):
 
     @cached_property
     def plain_line(self) -> Line:
-        """The row's first line without cursor, mark or change highlight."""
+        """The row's first screen line, drawn as if the row were not under the cursor, marked or recently changed."""
         return first_line(self, (" ", ""), (" ", ""), "", "", frozenset())
 
 
@@ -287,7 +288,8 @@ def render(
 ) -> RenderedRow:
     """Renders a table row for the visible columns in ``slots``.
 
-    ``measured`` is the previous rendering of the row. If it is given, only the metric columns are rendered again.
+    If only metrics such as CPU usage have changed, pass the row's previous rendering as ``measured``. Its other cells
+    are then reused.
     """
     style = spec.style(row, ctx) if spec.style is not None else ""
     out: list[Line] = []
@@ -340,10 +342,10 @@ def changed_cells(old: RenderedRow, new: RenderedRow) -> frozenset[int]:
 
 
 def first_line(block: RenderedRow, bar: Span, mark: Span, name: str, highlight: str, changed: frozenset[int]) -> Line:
-    """Returns a table row's first line: the cursor indicator ``bar``, the ``mark`` symbol, then the cells.
+    """Returns the first screen line of a table row: the cursor ``bar``, the ``mark`` symbol, then the cells.
 
-    ``name`` is a style that overrides that of the first column. ``highlight`` is a text attribute, such as ``bold``,
-    for the cells whose indices are in ``changed``.
+    ``name``, if set, is the style for the first cell. ``changed`` holds the indices of the cells to emphasize with
+    ``highlight``, a text attribute such as ``bold``.
     """
     out: list[Span] = [bar, mark]
     for index, cell in enumerate(block.cells):

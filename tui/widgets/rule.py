@@ -91,7 +91,10 @@ class VLine(CachedWidget):
         self._joints: dict[int, str] = {}
 
     def show(self, joints: Mapping[int, str]) -> None:
-        """Sets the characters drawn where title bars meet the line, by row, as in ``{0: "┬", 12: "┤"}``."""
+        """Sets the junction characters where horizontal title bars meet this vertical line.
+
+        ``joints`` maps row numbers to characters, as in ``{0: "┬", 12: "┤"}``.
+        """
         if joints != self._joints:
             self._joints = dict(joints)
             self.refresh()

@@ -107,7 +107,8 @@ class ResourceTable(Scrolled, can_focus=True):
     def show(self, spec: TableSpec[Any], location: Location, ctx: RenderContext) -> None:
         """Switches to the table defined by ``spec``.
 
-        The sort order, faults-only mode and cursor come from ``location``; the marks and filter are reset.
+        ``location`` supplies the sort order, the cursor, and whether to show only rows with problems. The filter is
+        cleared, and all rows are unmarked.
         """
         old = self._table
         self._set_layout(TableLayout(spec, location))
@@ -133,8 +134,8 @@ class ResourceTable(Scrolled, can_focus=True):
     def update_metrics(self, ctx: RenderContext, resort: bool) -> None:
         """Redraws the visible rows with new CPU, memory, network and disk metrics.
 
-        With ``resort``, also reapplies sorting and filters that depend on them. That waits until input is idle, and
-        uses at most the fraction ``SORT_TIME_SHARE`` of the time.
+        With ``resort``, the rows are also sorted and filtered by the new values. Sorting a large table is slow, so it
+        waits until the user stops typing. It is also spaced out to use at most ``SORT_TIME_SHARE`` of the elapsed time.
         """
         self._table.tick(ctx.now, ctx)
         if resort or self._table.first:
@@ -154,10 +155,13 @@ class ResourceTable(Scrolled, can_focus=True):
         *,
         within: Predicate | None = None,
     ) -> None:
-        """Shows only rows that match ``predicate``.
+        """Shows only the rows that match ``predicate``.
 
-        If none does, ``text`` (the typed filter) and the suggestions from ``explain`` are shown. For ``within``, see
-        ``TableModel.filter_by``.
+        If no row matches, the table shows ``text``, the filter as the user typed it, and the hint that ``explain``
+        returns.
+
+        ``within`` is an optimization: a broader predicate that matches everything ``predicate`` does. If it is the
+        current filter, only the visible rows are tested.
         """
         self._explain = explain
         self._look = replace(self._look, filter_text=text if predicate is not None else "")
@@ -224,7 +228,7 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def shown(self) -> int:
-        """Number of rows that pass the filter and faults-only mode."""
+        """The number of rows left after the filter and the "only rows with problems" toggle are applied."""
         return len(self._table.model.order)
 
     @property
@@ -258,7 +262,7 @@ class ResourceTable(Scrolled, can_focus=True):
     def left_key(self) -> Key | None:
         """Key of the row to select when the user returns to this list; see ``TableModel.cursor_to_restore``.
 
-        ``None`` if the table keeps its cursor on the top row and the user has not moved it yet.
+        Some tables keep the cursor on the top row until the user moves it. For those, this is ``None`` until then.
         """
         table = self._table
         return None if table.spec.cursor_stays_on_top and not table.moved_by_user else table.model.cursor_to_restore
@@ -275,9 +279,10 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def targets(self) -> tuple[Key, ...]:
-        """Keys of the visible marked objects or, if none is marked, of the selected object.
+        """Keys of the objects that an action applies to: the visible marked rows, or else the row under the cursor.
 
-        Empty if the selected object has disappeared, or if the cursor has just moved to it automatically.
+        The row under the cursor is left out if its object has disappeared, or if the cursor has just moved there
+        automatically.
         """
         if not self.marks and self._clock() - self._jumped < JUMP_GUARD:
             return ()
@@ -330,9 +335,10 @@ class ResourceTable(Scrolled, can_focus=True):
         self._moved()
 
     def follow(self, key: Key) -> None:
-        """Moves the cursor to ``key`` on the program's initiative, such as when a task replaces the selected one.
+        """Moves the cursor to the row ``key`` automatically, for example when a new task replaces the selected one.
 
-        Actions ignore the row for ``JUMP_GUARD`` seconds, so that a key meant for the old row does not affect it.
+        Actions ignore the new row for ``JUMP_GUARD`` seconds. Otherwise a keypress meant for the old row could affect
+        it.
         """
         self.move_to(key)
         self._jumped = self._clock()
@@ -351,9 +357,10 @@ class ResourceTable(Scrolled, can_focus=True):
             self.post_message(self.RowSelected(self.cursor_key))
 
     def sort_by(self, column: str, reverse: bool | None = None) -> None:
-        """Sorts by a column; the same column again reverses the order, and ``""`` is the default order.
+        """Sorts the table by ``column``, or in its default order if ``column`` is empty.
 
-        Raises ``LookupError`` for columns that cannot be sorted.
+        If ``reverse`` is ``None``, sorting by the same column again flips the direction. Raises ``LookupError`` for a
+        column that cannot be sorted.
         """
         model = self._table.model
         is_reversed = (column == model.sort and not model.reverse) if reverse is None else reverse
@@ -402,9 +409,10 @@ class ResourceTable(Scrolled, can_focus=True):
     # Changing
 
     def _apply(self, change: Callable[[], Delta], *, by_user: bool = False) -> None:
-        """Calls ``change`` to update the model, keeping the selected row on the same screen line if possible.
+        """Calls ``change`` to update the table's rows, keeping the cursor on the same screen line if possible.
 
-        ``by_user`` means that the user changed the filter or sort order; the same object then stays selected.
+        Set ``by_user`` if the user changed the filter or sort order. The cursor then always follows the selected
+        object. Otherwise, a cursor that the user has not moved may stay on the top row.
         """
         table = self._table
         anchor, model = table.anchor(), table.model
@@ -422,9 +430,10 @@ class ResourceTable(Scrolled, can_focus=True):
         self._sync()
 
     def _settle(self) -> None:
-        """Re-sorts the rows that updates left out of order.
+        """Re-sorts the table after updates have left rows out of order.
 
-        Waits until input is idle, and uses at most the fraction ``SORT_TIME_SHARE`` of the time.
+        Waits until the user stops pressing keys. Sorts are spaced out so that they take at most ``SORT_TIME_SHARE`` of
+        the elapsed time.
         """
         self._settle_timer = None
         started = self._clock()
@@ -489,7 +498,7 @@ class ResourceTable(Scrolled, can_focus=True):
             self.post_message(self.Counted())
 
     def render_lines(self, crop: Region) -> list[Strip]:
-        """Lays out the table again first if it was resized, so that the first frame at the new size is correct."""
+        """Renders the visible lines. After a resize, it first redoes the layout so that no frame uses the old size."""
         if self._fits != self._measure():
             self._fit()
             self._compose_screen(self._clock())
@@ -523,7 +532,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self._sync()
 
     def on_mount(self) -> None:
-        """Posts messages for changes made before the widget was mounted."""
+        """Reports the cursor and row count changes that happened before Textual mounted the table."""
         self._sync()
 
     def watch_has_focus(self, has_focus: bool) -> None:

@@ -94,7 +94,7 @@ class TableLayout:
     # Size and rows
 
     def resize(self, width: int, height: int, wide: bool) -> None:
-        """Changes the size, or turns wide columns on or off."""
+        """Sets the table's size. ``wide`` is whether to show the extra columns that are normally hidden."""
         if (width, wide) != (self.width, self._wide):
             self._blocks.clear()
             self._under.clear()
@@ -105,10 +105,13 @@ class TableLayout:
         self.reveal()
 
     def anchor(self) -> tuple[Key | None, int]:
-        """Returns the key and screen line of the row that should stay in place during an update.
+        """Returns the key and screen line of the row that should stay in place when the table is updated.
 
-        This is the selected row if it is visible (or the row above, if it was removed), otherwise the first visible
-        row. A list sorted by a metric stays scrolled to the top, so that the busiest rows remain in view.
+        This is the selected row, or the row above it if the selected row was removed. If that row is off screen, the
+        first visible row is used.
+
+        Returns ``(None, 0)`` if the table should stay scrolled to the top. For example, a table sorted by CPU usage
+        stays at the top, so that the busiest rows remain in view.
         """
         model, scroll = self.model, self.scroll
         if scroll.top == 0 and (self.first or not self.moved_by_user or (model.lost is not None and not model.lost[1])):
@@ -291,9 +294,9 @@ class TableLayout:
         return block
 
     def _fit_columns(self, clock: float) -> bool:
-        """Resizes the columns to fit their content if a measurement is due.
+        """Resizes the columns to fit their content, and returns whether the column layout changed.
 
-        Returns whether the column layout changed.
+        Does nothing until ``clock`` reaches the time set for the next measurement.
         """
         model = self.model
         if clock < self._measure_at or model.ctx is None:
@@ -317,8 +320,8 @@ class TableLayout:
     def tick(self, now: float, measured: RenderContext | None = None) -> bool:
         """Re-renders the visible rows so that ages stay current. Returns whether any row changed.
 
-        Rows that rarely change are re-rendered less often. To update all visible rows with new metrics, pass a render
-        context that has them as ``measured``.
+        Rows that rarely change are re-rendered less often. When new metrics arrive, pass the render context that
+        contains them as ``measured``: all visible rows are then re-rendered.
         """
         model = self.model
         if model.ctx is None:

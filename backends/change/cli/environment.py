@@ -43,7 +43,10 @@ def _proxies() -> Mapping[str, str]:
 
 @dataclass(frozen=True, slots=True)
 class CommandEnvironment:
-    """Provides a command's local inputs; replaceable in tests."""
+    """The local inputs of a docker command: environment variables, files, stdin and registry credentials.
+
+    Tests can replace each of them.
+    """
 
     environ: Mapping[str, str] = field(default_factory=lambda: dict(os.environ), repr=False)
     read_file: Callable[[str], bytes] = _read

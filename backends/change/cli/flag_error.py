@@ -57,8 +57,9 @@ class BadValue(ValueError):
 
 @contextmanager
 def part_of_value(part: str) -> Iterator[None]:
-    """Marks ``part`` as the offending substring of any ``BadValue`` raised in the block, unless the error already names
-    one.
+    """Context manager that sets ``error.part`` on a ``BadValue`` raised in its block, unless already set.
+
+    ``part`` is the piece of a flag value being parsed, so the error can point to it.
     """
     try:
         yield
@@ -68,7 +69,7 @@ def part_of_value(part: str) -> Iterator[None]:
 
 
 class BadCommand(Exception):
-    """Raised for a command that cannot be sent. A caller catches it and returns its ``FlagError`` values."""
+    """Raised for an invalid docker command. ``errors`` has one ``FlagError`` for each problem."""
 
     def __init__(self, *errors: FlagError) -> None:
         super().__init__(errors[0].message if errors else "")
@@ -81,7 +82,10 @@ def refuse(message: str, flag: str = "", instead: str = "") -> BadCommand:
 
 
 def did_you_mean(name: str, candidates: Iterable[str]) -> str:
-    """Returns ``did you mean web?`` or a list of the candidates; empty if there are none."""
+    """Returns a hint for a mistyped name: ``did you mean web?``, or ``available: …`` if no candidate is close.
+
+    Returns an empty string if there are no candidates.
+    """
     names = sorted(set(candidates))
     near = get_close_matches(name, names, n=1, cutoff=0.6)
     return f"did you mean {near[0]}?" if near else f"available: {listing(names, 6)}" if names else ""

@@ -1,5 +1,6 @@
-"""Flag declarations (shared by the parser, renderer, forms, help and completion) and ``OptionSet``, which stores a
-request's flag values.
+"""Declarations of docker command flags, and ``OptionSet``, which holds the flag values of one command.
+
+Parsing, formatting, forms, help and completion all use the same declarations.
 """
 
 from __future__ import annotations
@@ -120,10 +121,13 @@ class FlagTable(dict[str, Flag]):
     def __init__(
         self, flags: Iterable[Flag], aliases: Mapping[str, str] = MappingProxyType({}), ignored: Iterable[Flag] = ()
     ) -> None:
-        """Builds the table.
+        """Builds the table from the flags of one docker subcommand.
 
-        ``aliases`` are old names that the CLI still accepts: ``net`` for ``network``. ``ignored`` flags are accepted
-        and dropped: they concern the CLI's own terminal, or the CLI ignores them too.
+        ``aliases`` maps old flag names that the docker CLI still accepts to current ones, such as ``net`` to
+        ``network``.
+
+        ``ignored`` flags are accepted but have no effect. They only affect the docker CLI's terminal handling, or the
+        CLI ignores them too.
         """
         super().__init__((flag.name, flag) for flag in flags)
         self.aliases = aliases

@@ -49,7 +49,10 @@ def with_digest(text: str, digest: str) -> str:
 
 
 def name_and_tag(text: str) -> tuple[str, str]:
-    """Returns (full name, digest or tag): ``docker.io/library/nginx`` and ``latest`` for ``nginx``."""
+    """Splits an image reference into (full name, digest or tag).
+
+    For example, ``nginx`` gives ``("docker.io/library/nginx", "latest")``.
+    """
     name, tag, digest = _split(text)
     return "/".join(_domain(name)), digest or tag or "latest"
 
@@ -69,7 +72,7 @@ def _split(text: str) -> tuple[str, str | None, str | None]:
 
 
 def _domain(name: str) -> tuple[str, str]:
-    """Returns (registry, path) with Docker Hub's defaults applied."""
+    """Splits an image name into (registry, path): ``nginx`` gives ``docker.io`` and ``library/nginx``."""
     first, slash, rest = name.partition("/")
     named = slash and ("." in first or ":" in first or first == "localhost" or first.lower() != first)
     domain, path = (first, rest) if named else ("docker.io", name)

@@ -35,7 +35,7 @@ def quoted(text: str) -> str:
 
 
 def escape_unprintable(text: str) -> str:
-    """Replaces invisible and bidirectional control characters with Go escapes."""
+    """Replaces unprintable characters, such as control characters, with escape sequences in Go's syntax."""
     return text if text.isprintable() else "".join(map(_escape, text))
 
 
@@ -47,14 +47,17 @@ def _escape(character: str) -> str:
 
 
 def parse_bool(text: str) -> bool:
-    """Parses a boolean like ``strconv.ParseBool``."""
+    """Parses a boolean the way Go's ``strconv.ParseBool`` does."""
     if text in _TRUE or text in _FALSE:
         return text in _TRUE
     raise BadValue(f"strconv.ParseBool: parsing {quoted(text)}: invalid syntax")
 
 
 def parse_uint(text: str, bits: int = 64, based: bool = True) -> int:
-    """Parses like ``strconv.ParseUint``. With ``based`` (base 0), accepts ``0x``, ``0o``, ``0b`` and underscores."""
+    """Parses an unsigned integer like Go's ``strconv.ParseUint``.
+
+    With ``based``, it also accepts underscores and the prefixes ``0x``, ``0o`` and ``0b``, as Go does for base 0.
+    """
     value = _integer(text, based)
     if value is None:
         raise BadValue(f"strconv.ParseUint: parsing {quoted(text)}: invalid syntax")
@@ -64,7 +67,10 @@ def parse_uint(text: str, bits: int = 64, based: bool = True) -> int:
 
 
 def parse_int(text: str, based: bool = True) -> int:
-    """Parses a 64-bit integer like ``strconv.ParseInt``."""
+    """Parses a 64-bit integer like Go's ``strconv.ParseInt``. Raises ``BadValue``.
+
+    With ``based``, a prefix such as ``0x`` selects the base. Otherwise the number is decimal.
+    """
     value = _signed(text, based)
     if value is None:
         raise BadValue(f"strconv.ParseInt: parsing {quoted(text)}: invalid syntax")
@@ -88,9 +94,10 @@ def _signed(text: str, based: bool) -> int | None:
 
 
 def _fraction(text: str, *, needs_exponent: bool) -> Fraction | None:
-    """Parses a decimal or hexadecimal float exactly; with ``needs_exponent``, a hexadecimal one must have an exponent.
+    """Parses a decimal or hexadecimal float exactly. Returns ``None`` if ``text`` is not one.
 
-    Returns ``None`` for other text, including ``Inf`` and ``NaN``, which no flag can send.
+    ``Inf`` and ``NaN`` are rejected, since no docker flag can send them to the engine. With ``needs_exponent``, a
+    hexadecimal float must have an exponent, as in ``0x1p4``.
     """
     hexadecimal = _HEX_FRACTION.fullmatch(text)
     with suppress(ValueError, OverflowError):
@@ -102,7 +109,10 @@ def _fraction(text: str, *, needs_exponent: bool) -> Fraction | None:
 
 
 def parse_float32(text: str) -> float:
-    """Parses like 32-bit ``strconv.ParseFloat``; returns the shortest decimal that has the same float32 value."""
+    """Parses a number as Go's ``strconv.ParseFloat(text, 32)`` does.
+
+    Returns the shortest decimal with the same float32 value: ``0.1``, not ``0.10000000149``.
+    """
     number = _float(text)
     try:
         bits = struct.pack("<f", number)
@@ -137,7 +147,7 @@ def show_float(value: float) -> str:
 
 
 def parse_duration(text: str) -> int:
-    """Parses a duration such as ``1m30s`` into nanoseconds, like ``time.ParseDuration``."""
+    """Parses a duration such as ``1m30s`` into nanoseconds, like Go's ``time.ParseDuration``."""
     bad = BadValue(f"time: invalid duration {quoted(text)}")
     start = 1 if text[:1] in ("+", "-") else 0
     if text[start:] == "0":
@@ -184,7 +194,7 @@ def show_duration(nanoseconds: int) -> str:
 
 
 def parse_size(text: str) -> int:
-    """Parses a size such as ``512m`` or ``1.5GiB`` into bytes, like ``units.RAMInBytes``."""
+    """Parses a size such as ``512m`` or ``1.5GiB`` into bytes, like Docker's Go function ``units.RAMInBytes``."""
     positions = [i for i, c in enumerate(text) if c in "01234567890. "]
     if not positions:
         raise BadValue(f"invalid size: '{text}'")
@@ -212,7 +222,7 @@ def show_size(size: int) -> str:
 
 
 def parse_cpus(text: str) -> int:
-    """Parses ``1.5`` or ``1/2`` into billionths of a core, like ``opts.ParseCPUs``."""
+    """Parses a CPU count, such as ``1.5`` or ``1/2``, into nano-CPUs, like the docker CLI's ``opts.ParseCPUs``."""
     numerator, divided, denominator = text.partition("/")
     ratio = None if divided else _fraction(text, needs_exponent=False)
     if ratio is None:

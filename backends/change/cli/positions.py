@@ -1,4 +1,4 @@
-"""Finds the command-line position of errors that are detected after parsing."""
+"""Finds the part of a command line that an error refers to, for errors detected after parsing."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ def locate_in_line(errors: Iterable[FlagError], text: str) -> tuple[FlagError, .
 
 
 def locate_in_words(errors: Iterable[FlagError], words: Sequence[str]) -> tuple[FlagError, ...]:
-    """Like ``locate_in_line``, for arguments already split by a shell; positions refer to ``shlex.join(words)``."""
+    """Returns the errors, each with the offsets of its flag or argument in ``shlex.join(words)``.
+
+    This is ``locate_in_line`` for arguments that a shell has already split.
+    """
     return _locate_all(errors, words_from_argv(words))
 
 
@@ -67,7 +70,10 @@ def _mentions(message: str, text: str) -> bool:
 
 
 def _flag(name: str, parsed: Parsed) -> Sequence[Word]:
-    """Returns the tokens that hold the values of a flag, or of its ``-add`` variant in ``service update``."""
+    """Returns the command-line words that hold the values of the flag ``name``.
+
+    Falls back to the flag's ``-add`` form, such as ``--env-add`` for ``env``, which ``service update`` uses.
+    """
     return parsed.value_words.get(name) or parsed.value_words.get(f"{name}-add") or ()
 
 

@@ -1,4 +1,7 @@
-"""Redacts secrets in docker flag values, using ``backends.redaction`` and each flag's declaration."""
+"""Redacts secrets in the values of docker flags.
+
+A flag can be declared as secret in its ``Flag``. Other secrets are recognized by ``backends.redaction``.
+"""
 
 from __future__ import annotations
 
@@ -30,8 +33,8 @@ def has_no_redactions(line: str) -> bool:
 def without_secret(value: str, flag: Flag | None, entrypoint: str = "") -> str:
     """Redacts the secrets in a flag's value.
 
-    If ``flag`` is ``None``, ``value`` is a container's command line. ``entrypoint`` is then the program that it is
-    passed to, which determines the options that take a password.
+    If ``flag`` is ``None``, ``value`` is a container's command line instead. ``entrypoint`` names the program that
+    receives it, because the options that take a password differ between programs.
     """
     if flag is None or flag.name == "args":
         program = f"{redacted_text(entrypoint)} " if entrypoint else ""

@@ -1,4 +1,4 @@
-"""Types of plain flag values, with the docker CLI's own checks (docker/cli ``opts``)."""
+"""Parsers for simple flag values. They apply the same checks as the docker CLI (docker/cli ``opts``)."""
 
 from __future__ import annotations
 

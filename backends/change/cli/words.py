@@ -1,8 +1,10 @@
-"""Splits typed or pasted text into commands and words like a shell, recording the position of each word.
+"""Splits typed or pasted text into commands and words like a shell, recording each word's position.
 
-Nothing is ever executed. The working directory, home directory, user name and IDs are expanded. Other expansions
-(``$NAME``, ``$(…)``), redirections and non-docker commands are errors, because the line would mean something else here.
-Copy-and-paste artifacts are tolerated: prompts, output below a command, comments in backticks, typographic quotes,
+Nothing is ever executed. Only a few expansions are supported, such as ``$PWD``, ``$HOME``, ``$(whoami)`` and ``$(id
+-u)``. Other expansions, redirections and non-docker commands are errors, because they would not do what they do in a
+shell.
+
+Copy-and-paste artifacts are tolerated: prompts, output below a command, comments in backticks, typographic quotes and
 non-breaking spaces.
 """
 
@@ -88,9 +90,10 @@ class Word:
     """The token as typed, including quotes."""
 
     def tail(self, value: str) -> Word:
-        """Returns the end of this token as a token of its own, such as ``web`` from ``--name=web``.
+        """Returns the end of this command-line word as a word of its own, such as ``web`` from ``--name=web``.
 
-        If ``value`` was typed with quotes in its middle, the result gets the position of the whole token.
+        The result has the position of ``value`` in the line. If ``value`` was typed with quotes inside, as in
+        ``--name=w"e"b``, it has the position of the whole word.
         """
         for quotes in (0, 1):
             end = len(self.raw) - quotes
@@ -99,8 +102,9 @@ class Word:
         return Word(value, self.start, self.end, self.raw)
 
     def within(self, part: str) -> tuple[int, int]:
-        """Returns the (start, end) offsets of the substring ``part`` in the command line, or those of the whole token
-        unless ``part`` occurs in it exactly once.
+        """Returns the (start, end) offsets in the command line of ``part``, a substring of this word.
+
+        If ``part`` does not occur exactly once in the word, returns the offsets of the whole word.
         """
         if part and part != self.text and self.raw.count(part) == 1:
             at = self.start + self.raw.index(part)
@@ -256,8 +260,10 @@ class _Splitter:
         self._at += len(part)
 
     def _special_space(self) -> None:
-        """Consumes Unicode spaces, such as non-breaking ones. They separate tokens, except inside the value of
-        ``NAME=VALUE``.
+        """Consumes a run of special Unicode spaces, such as non-breaking spaces.
+
+        They end the current word, like a normal space. Inside the value of ``NAME=VALUE``, they are kept as part of the
+        value.
         """
         run = _SPECIAL.match(self._text, self._at)
         assert run is not None
@@ -337,9 +343,10 @@ class _Splitter:
         self._at = end + 1
 
     def _expansion(self) -> tuple[str, int] | None:
-        """Returns the value and end offset of the shell expansion at the current position, if any.
+        """Expands the shell expression at the current position, such as ``$PWD`` or ``$(pwd)``.
 
-        The value is not split into words. Raises ``BadCommand`` if only a shell could evaluate it.
+        Returns (value, end offset), or ``None`` if there is no such expression. The value is not split into words. Only
+        a few variables and commands are supported; others raise ``BadCommand``.
         """
         if comment := _COMMENT.match(self._text, self._at):
             return "", comment.end()
@@ -357,8 +364,9 @@ class _Splitter:
         return None
 
     def _tilde(self) -> tuple[str, int] | None:
-        """If the current position has a ``~`` that starts a local path, returns the home directory and the offset after
-        the ``~``.
+        """Expands a ``~`` at the current position. Returns (home directory, position at which to continue).
+
+        Returns ``None`` if there is no ``~`` here that starts a local path.
         """
         if not _TILDE.match(self._text, self._at):
             return None
@@ -405,8 +413,9 @@ class _Splitter:
             self.words = []
 
     def _repeats(self, line: str) -> bool:
-        """Returns whether a pasted line is just an argument of the previous command, such as the name that ``docker
-        service rm`` prints.
+        """Returns whether a pasted line only repeats an argument of the previous command.
+
+        Such a line is output, not a command. For example, ``docker service rm web`` prints ``web``.
         """
         return line.strip() in (word.text for word in self.commands[-1][3:])
 

@@ -21,8 +21,10 @@ _MIN_MEMORY = 6 << 20
 
 
 def state_check(invalid_states: frozenset[str] = frozenset(), instead: str = "") -> Callable[..., Iterator[Diagnostic]]:
-    """Returns a preflight check that rejects unknown containers and those in any of ``invalid_states``. ``instead`` is
-    the fix to suggest.
+    """Returns a function that validates a command's containers before the command is sent.
+
+    It reports an error for each container that does not exist or is in one of ``invalid_states``. ``instead`` is the
+    advice shown for an invalid state.
     """
 
     def check(request: MultiTargetRequest, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:

@@ -1,4 +1,4 @@
-"""Compiles ``docker container`` requests into the API calls that the CLI sends."""
+"""Converts ``docker container`` commands into the API calls that the docker CLI would send."""
 
 from __future__ import annotations
 

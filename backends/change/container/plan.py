@@ -44,7 +44,10 @@ def title(verb: str, names: Sequence[str], snapshot: Snapshot) -> str:
 
 
 def _task_notes(targets: Sequence[Container], effect: str, snapshot: Snapshot) -> Iterator[str]:
-    """Yields one note per service that has tasks in ``targets``, describing the effect on those tasks."""
+    """Yields notes that tell the user which of the containers ``targets`` are swarm tasks, one per service.
+
+    ``effect`` is the text that says what the command means for such a task.
+    """
     for service in sorted({container.service_name for container in targets if container.service_name}):
         names = [container.name for container in targets if container.service_name == service]
         verb = "is a task" if len(names) == 1 else "are tasks"
@@ -58,11 +61,12 @@ def _task_notes(targets: Sequence[Container], effect: str, snapshot: Snapshot) -
 def action_planner(
     verb: str, effect: str, task_effect: str = "", needs_running: bool | None = None
 ) -> Callable[[MultiTargetRequest, Snapshot, Compiled | None], PlanSummary]:
-    """Returns a function that builds the plan for a command such as ``docker stop``, which does the same to each
-    container.
+    """Returns a function that describes what a command such as ``docker stop`` will do to its containers.
 
-    ``effect`` describes what happens to a container, and ``task_effect`` what happens to one that belongs to a swarm
-    task. Containers whose state does not match ``needs_running`` are reported as unchanged.
+    ``effect`` is the text for a standalone container, and ``task_effect`` the text for a swarm task's container.
+
+    ``needs_running`` is ``True`` if the command affects only running containers, and ``False`` if only stopped ones.
+    The other containers are reported as unchanged.
     """
 
     def plan(request: MultiTargetRequest, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
@@ -201,7 +205,10 @@ def undo_by(
 
 
 def undo_kill(request: ContainerKill, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Returns ``docker start`` as the undo if the signal terminates the containers; other signals cannot be undone."""
+    """Returns the ``docker start`` command that undoes a ``docker kill``.
+
+    If the signal does not terminate the containers, returns only a note that there is no undo.
+    """
     if _terminates(request):
         return Undo(ContainerStart(names=request.names))
     return Undo(note="none: the signal was delivered")

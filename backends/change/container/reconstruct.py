@@ -56,11 +56,13 @@ def as_run(
     info: Spec | None = None,
     mac_address: bool = False,
 ) -> ContainerRun:
-    """Returns the ``docker run`` request that recreates an inspected container, reusing its volumes.
+    """Returns the ``docker run`` request that recreates a container, reusing its volumes.
 
-    Omits values inherited from ``image`` (the image's ``Config``) and the defaults in the engine's ``info``. Keeps the
-    IP addresses on the networks in ``addressed``. If ``mac_address`` is set, also keeps the MAC address that the
-    container was created with.
+    ``inspected`` is the container's ``docker inspect`` data, ``image`` is its image's ``Config``, and ``info`` is
+    ``docker info``. Settings that equal the image's or the engine's defaults are omitted.
+
+    The container's IP addresses are kept only on the networks in ``addressed``. With ``mac_address``, the MAC address
+    that it was created with is also kept.
     """
     full_config, host = as_object(inspected.get("Config") or {}), as_object(inspected.get("HostConfig") or {})
     config = {key: value for key, value in full_config.items() if value != image.get(key)}
@@ -123,8 +125,10 @@ def as_run(
 def unreproduced_fields(
     inspected: Spec, request: ContainerRun, skipped_networks: Collection[str] = ()
 ) -> tuple[str, ...]:
-    """Returns the settings of an inspected container that are lost in ``request``, the ``docker run`` command that
-    ``as_run`` built for it.
+    """Returns the settings of a container that would be lost if it were recreated with ``request``.
+
+    ``inspected`` is the container's inspect JSON. ``request`` is the ``docker run`` command that ``as_run`` built from
+    that JSON.
     """
     try:
         body = new_container(request, CommandEnvironment(environ={}))
@@ -144,8 +148,10 @@ def unreproduced_fields(
 
 
 def _unreproduced_endpoints(inspected: Spec, body: Spec, skipped: Collection[str]) -> Iterator[str]:
-    """Yields descriptions of the container's static IP addresses, MAC addresses and gateway priorities that are missing
-    from the create request ``body``.
+    """Yields a description of each network setting that would be lost by recreating a container.
+
+    ``inspected`` is the existing container, and ``body`` is the request that recreates it. The settings checked are
+    static IP addresses, MAC addresses and gateway priorities.
     """
     if nested(inspected, "Config", "Labels", TASK_LABEL):
         return  # Swarm assigns all addresses of a task
@@ -200,7 +206,10 @@ def _port(port: str, binding: Spec) -> str:
 
 
 def _mounts(inspected: Spec, host: Spec) -> Iterator[Spec]:
-    """Yields the mounts given with ``--mount``, plus anonymous volumes, which are referenced by name."""
+    """Yields the ``--mount`` entries needed to recreate a container.
+
+    Anonymous volumes are included under their generated names, so that the new container gets the same data.
+    """
     volumes = {mount.get("Destination"): mount for mount in inspected.get("Mounts") or () if mount.get("Name")}
     for bind in host.get("Binds") or ():
         volumes.pop([*bind.split(":"), ""][1], None)
@@ -212,8 +221,9 @@ def _mounts(inspected: Spec, host: Spec) -> Iterator[Spec]:
 
 
 def _networks(inspected: Spec, mode: str, skipped: Collection[str], addressed: Collection[str]) -> Iterator[str]:
-    """Yields a ``--network`` value for each of the container's networks, starting with the network that it was created
-    on.
+    """Yields a ``--network`` value for each network of a container.
+
+    The network that the container was created on comes first.
     """
     if mode in ("host", "none") or mode.startswith("container:"):
         yield mode

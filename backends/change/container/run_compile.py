@@ -1,4 +1,7 @@
-"""Compiles ``docker run`` and ``docker create`` into the CLI's API calls (docker/cli ``cli/command/container``)."""
+"""Translates ``docker run`` and ``docker create`` into the API requests that the docker CLI would send.
+
+Follows ``cli/command/container`` in the docker/cli repository.
+"""
 
 from __future__ import annotations
 
@@ -360,8 +363,9 @@ async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:
 
 
 async def describe_leftovers(responses: Sequence[Json], engine: Lookup) -> str:
-    """After a failed ``docker run``, returns a note that the container was created and how to remove it; empty if it
-    does not exist.
+    """Returns a note on how to remove the container that a failed ``docker run`` left behind.
+
+    Returns an empty string if there is no such container.
     """
     id = next((str(id) for response in responses if (id := nested(response, "Id"))), "")
     try:

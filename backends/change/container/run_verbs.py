@@ -1,4 +1,4 @@
-"""Registers ``docker run`` and ``docker create`` with their check, compile, plan and undo functions."""
+"""Registers ``docker run`` and ``docker create``: their checks, API calls, previews and undo commands."""
 
 from __future__ import annotations
 

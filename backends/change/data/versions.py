@@ -1,4 +1,7 @@
-"""Rotates configs and secrets, which are immutable: picks the next version's name and builds the service updates."""
+"""Replaces a config or secret with a new version, since Docker cannot change its content.
+
+Picks the new version's name, and builds the updates that switch services over to it.
+"""
 
 from __future__ import annotations
 

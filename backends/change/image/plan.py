@@ -103,7 +103,7 @@ def _removal(request: ImageRemove, snapshot: Snapshot) -> ImageRemoval:
 
 
 def _losing_names(removal: ImageRemoval, snapshot: Snapshot) -> list[Image]:
-    """Returns the images that lose a name in ``removal`` but are not deleted."""
+    """Returns the images that ``removal`` untags but does not delete."""
     return [
         image
         for image in own_images(snapshot)
@@ -112,7 +112,10 @@ def _losing_names(removal: ImageRemoval, snapshot: Snapshot) -> list[Image]:
 
 
 def _freed(deleted: Sequence[Image], snapshot: Snapshot) -> str:
-    """Describes the disk space freed, as an upper bound: listings do not show which layers images share."""
+    """Returns a message about the disk space that deleting the images would free.
+
+    The amount is an upper bound, because the engine's image list does not show which layers are shared.
+    """
     images = {image.image_id: image for image in own_images(snapshot)}
     deleted_ids = {image.image_id for image in deleted}
     bases = {id for image in images.values() if image.image_id not in deleted_ids for id in image.ancestors}

@@ -1,4 +1,7 @@
-"""Selects the images that ``docker image prune`` removes, except those that a service or its rollback needs."""
+"""Selects the images to remove in ``docker image prune``.
+
+An image is kept if a service uses it, or would use it after a rollback.
+"""
 
 from __future__ import annotations
 
@@ -50,10 +53,10 @@ def service_images(snapshot: Snapshot) -> ServiceImages:
 
 
 def _keys(reference: str) -> set[str]:
-    """Returns the keys under which an image reference is indexed in ``ServiceImages``: its ``name:tag`` and its short
-    digest.
+    """Returns the keys for looking up an image reference in ``ServiceImages``.
 
-    The digest omits the repository; in the containerd image store it is also the image ID.
+    For ``nginx:1.28@sha256:…``, these are ``nginx:1.28`` and the digest's first 12 hex digits. The digest key omits the
+    repository. With the containerd image store, it therefore also matches the image ID.
     """
     name, _, digest = with_tag(reference).partition("@")
     hexadecimal = _ID.fullmatch(digest or reference)
@@ -61,8 +64,9 @@ def _keys(reference: str) -> set[str]:
 
 
 def reason_to_keep(image: Image, specs: ServiceImages) -> str:
-    """Returns why a prune must keep an image that no container uses: a service or its rollback needs it. Empty if the
-    image can be removed.
+    """Returns why a prune must keep an image although no container uses it; empty if it can be removed.
+
+    An image is kept if a service refers to it, or would need it for a rollback.
     """
     keys = {key for reference in (image.image_id, *image.tags, *image.digests) for key in _keys(reference)}
     users = sorted({user for key in keys for user in specs.get(key, ())})
@@ -72,9 +76,9 @@ def reason_to_keep(image: Image, specs: ServiceImages) -> str:
 
 
 def image_pruning(request: ImagePrune, snapshot: Snapshot) -> ImagePruning:
-    """Determines which images ``docker image prune`` removes and which it keeps.
+    """Determines which images dnet-tui's ``image prune`` removes and which it keeps.
 
-    Kept images retain all their tags, unlike in the engine's own prune.
+    An image that is kept retains all its tags. Docker's own prune may untag an image that it keeps.
     """
     store = ImageStore(snapshot, prune_parents=_prunes_parents(request, snapshot))
     specs, mounted = service_images(snapshot), _mounted(snapshot, store)
@@ -144,11 +148,11 @@ def needs_engine(request: ImagePrune, snapshot: Snapshot) -> bool:
 async def complete(
     request: ImagePrune, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment
 ) -> tuple[ImagePrune, Snapshot]:
-    """Fetches the data that an image prune needs, and returns the updated request and snapshot.
+    """Fetches the data needed to plan ``docker image prune``, and returns the updated request and snapshot.
 
-    The containerd image store applies ``until`` to the time when each tag was pulled or created, so the engine is asked
-    which tags match. If an image has a tag that does not match, the image's age is set to unknown, which excludes it
-    from the prune.
+    With the containerd image store, ``--filter until=…`` applies to the time at which each tag was pulled or created.
+    So the engine is asked which tags are old enough. An image with a newer tag must not be pruned. To exclude it, its
+    creation time is set to ``None`` in the snapshot.
     """
     request, snapshot = await pruning.complete(request, snapshot, lookup, env)
     if not needs_engine(request, snapshot):

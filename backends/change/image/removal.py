@@ -57,8 +57,9 @@ def registry_digests(image: Image, snapshot: Snapshot) -> list[str]:
 
 
 def pull_reference(image: Image, snapshot: Snapshot) -> str:
-    """Returns a reference to pull the image again, preferably one of its tags; empty if no registry is known to have
-    it.
+    """Returns a reference with which ``image`` can be pulled again: a tag if possible, otherwise a digest.
+
+    Returns an empty string if no registry is known to have the image.
     """
     proven = registry_digests(image, snapshot)
     repositories = set(map(repository, proven))
@@ -109,7 +110,7 @@ def _digest(reference: str) -> str:
 
 
 class ImageStore:
-    """A simulated image store of one engine, from which references can be removed."""
+    """A model of one engine's images and tags, used to predict what removing an image or tag will delete."""
 
     def __init__(self, snapshot: Snapshot, *, force: bool = False, prune_parents: bool = True) -> None:
         self._snapshot, self._force, self._prune_parents = snapshot, force, prune_parents

@@ -76,8 +76,9 @@ def _on(node_id: str, snapshot: Snapshot) -> str:
 
 
 def _pools(network: Network, version: int) -> Iterator[tuple[Subnet, Subnet]]:
-    """Yields each of the network's subnets of one IP version, with its ``--ip-range`` (the whole subnet if it has
-    none).
+    """Yields (subnet, ``--ip-range``) for each subnet of ``network`` with the IP ``version`` 4 or 6.
+
+    If a subnet has no ``--ip-range``, the range is the whole subnet.
     """
     for config in network.ipam.configs:
         subnet, pool = read(config.subnet), read(config.ip_range or config.subnet)
@@ -128,8 +129,10 @@ def far_address(network: Network, snapshot: Snapshot) -> str:
 def choices(
     network: Network, snapshot: Snapshot, typed: str, version: int = 4, limit: int = 5
 ) -> tuple[AddressChoice, ...]:
-    """Returns completions for an address: free addresses that start with the typed text, plus one used address with its
-    owner. If nothing is typed, the next free address comes first.
+    """Returns completions for a partly typed IP address on ``network``.
+
+    These are a few free addresses that start with ``typed``. One matching address that is in use is added, with the
+    name of its owner. If nothing is typed, the next free address comes first.
     """
     following = free_addresses(network, snapshot, version, 2 if not typed else 64)
     far = far_address(network, snapshot) if version == 4 else ""

@@ -1,4 +1,7 @@
-"""Checks ``docker network`` commands for settings that the engine rejects, or accepts although they cannot work."""
+"""Checks ``docker network`` commands before they are sent.
+
+Finds settings that the engine would reject, and settings that it would accept but that cannot work.
+"""
 
 from __future__ import annotations
 
@@ -227,8 +230,10 @@ def suggest_subnets(
 
 
 def _search_ranges(subnet: Subnet, snapshot: Snapshot, overlay: bool) -> tuple[tuple[str, int], ...]:
-    """Returns the address ranges to search for an alternative to ``subnet``, as (range, prefix length) pairs: a
-    supernet of ``subnet`` and, for IPv4, Docker's default address pools.
+    """Returns the IP ranges in which to look for a free subnet to suggest instead of ``subnet``.
+
+    Each item is (range, prefix length of the subnet to find). One range is a supernet of ``subnet``. For IPv4, Docker's
+    default address pools are included too.
     """
     if subnet.version == 6:
         return ((str(subnet.supernet(min(8, subnet.prefixlen))), subnet.prefixlen),)

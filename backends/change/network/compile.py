@@ -1,4 +1,7 @@
-"""Compiles ``docker network`` requests into the CLI's API calls (docker/cli ``cli/command/network``)."""
+"""Converts ``docker network`` commands into the API calls that the docker CLI would send.
+
+Follows docker/cli ``cli/command/network``.
+"""
 
 from __future__ import annotations
 
@@ -99,7 +102,10 @@ def _assign_to_subnets(
 
 
 def _within(inner: str, subnet: str) -> bool:
-    """Checks whether an address, or a network's first address, is in a subnet. Raises ``BadCommand``."""
+    """Returns whether the IP address ``inner`` is in ``subnet``. Raises ``BadCommand`` for invalid input.
+
+    ``inner`` may be in CIDR form; its prefix length is ignored.
+    """
     try:
         network = ipaddress.ip_network(subnet, strict=False)
     except ValueError:

@@ -16,9 +16,10 @@ from backends.state.wording import listing
 def gateway_network(container: Container, network: Network, priority: int, snapshot: Snapshot) -> tuple[str, bool]:
     """Predicts which network provides a container's default gateway after it connects to ``network``.
 
-    Returns (network name, whether the gateway is unchanged); the name is empty if there is no gateway. Follows
-    libnetwork: highest priority, then first by name; internal networks have no gateway, and an overlay's gateway is
-    docker_gwbridge.
+    Returns (network name, whether the gateway is unchanged). The name is empty if there is no gateway.
+
+    As in libnetwork, the network with the highest gateway priority wins, and ties go to the first name. Internal
+    networks provide no gateway. Overlay networks provide theirs through ``docker_gwbridge``.
     """
     index = relations(snapshot)
     attached_networks = [n for n in snapshot.networks.values() if index.attachment(container, n) is not None]
@@ -35,8 +36,9 @@ def gateway_network(container: Container, network: Network, priority: int, snaps
 
 
 def _default_gateway(networks: Sequence[Network]) -> str:
-    """Returns the name of the network that provides the default gateway of a container on all of ``networks``, assuming
-    equal ``--gw-priority``; empty if none does.
+    """Returns the name of the network that gives a container its default gateway; empty if none does.
+
+    ``networks`` are all the networks that the container is attached to. Their ``--gw-priority`` is assumed to be equal.
     """
     bridged = sorted(n.name for n in networks if not n.internal and n.driver not in ("overlay", "host", "null"))
     if bridged:
@@ -56,8 +58,9 @@ def peers(container: Container, network: Network, snapshot: Snapshot) -> list[st
 
 
 def referring_services(container: Container, network: Network, snapshot: Snapshot) -> list[str]:
-    """Returns the names of the services on the network whose settings mention the container's name or alias as a host
-    name.
+    """Returns the names of the services on ``network`` that appear to connect to ``container``.
+
+    A service counts if its settings use the container's name or alias as a host name.
     """
     attached = relations(snapshot).attachment(container, network)
     names = {container.name, *(attached.aliases if attached is not None else ())}
@@ -104,8 +107,10 @@ def _exposed_ports(container: Container) -> list[PortBinding]:
 
 
 def disconnect_facts(container: Container, network: Network, snapshot: Snapshot) -> list[tuple[str, str]]:
-    """Returns the (label, text) rows that the confirmation shows before a container is disconnected: its new gateway,
-    who uses it, and how to undo.
+    """Returns the (label, text) rows shown before a container is disconnected from a network.
+
+    They give the container's default gateway afterwards, the services whose environment refers to the container, and
+    how to reconnect it.
     """
     index = relations(snapshot)
     attached_networks = [n for n in snapshot.networks.values() if index.attachment(container, n) is not None]

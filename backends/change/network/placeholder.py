@@ -1,7 +1,7 @@
-"""Works around a check in Docker 28.1 and later: a manager rejects ``network create --config-from`` unless it has that
-config-only network itself.
+"""Creates a placeholder config-only network on a manager, so that ``--config-from`` is accepted.
 
-A manager that will not use the network is given a placeholder with the same name.
+Since Docker 28.1, a manager rejects ``network create --config-from NAME`` unless it has the config-only network
+``NAME`` itself. This applies even if the manager will never use the network.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ _OPTIONS = OptionSet.of(NetworkCreate.flags, {"config-only": ["true"], "opt": [f
 
 
 def with_placeholder(change: AtomicSequence, manager: EngineInfo | None) -> AtomicSequence:
-    """Returns ``change`` with an added step that creates a placeholder config-only network on the manager.
+    """Adds a step to ``change`` that creates a placeholder config-only network on the manager.
 
-    ``change`` is returned as it is if it already creates a config-only network on the manager, or if the manager's API
-    is older than 1.49.
+    Since Docker 28.1 (API 1.49), a manager rejects ``network create --config-from NAME`` unless it has the network NAME
+    itself. Returns ``change`` unchanged if the manager is older, or if ``change`` already creates NAME there.
     """
     *configurations, network = change.parts
     if (

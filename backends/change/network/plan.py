@@ -177,7 +177,7 @@ def pruned(request: NetworkPrune, snapshot: Snapshot) -> tuple[Network, ...]:
 
 
 def _own(snapshot: Snapshot) -> tuple[str, ...]:
-    """Returns both values that ``Network.node_id`` can have for a network on the engine that dnet-tui is using."""
+    """Returns the two ``Network.node_id`` values that mean "on the connected engine": empty, and its node ID."""
     return ("", snapshot.node_id)
 
 
@@ -196,8 +196,9 @@ def prune(request: NetworkPrune, snapshot: Snapshot, compiled: Compiled | None =
 
 
 def undo_remove(request: NetworkRemove, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Returns the ``network create`` command that recreates the removed network; only a note if there are several
-    networks or the network is unknown.
+    """Returns how to undo ``network rm``: a ``network create`` command with the network's settings.
+
+    If several networks are removed, or the network is unknown, the result has only a note for the user and no command.
     """
     network = find_network(snapshot, request.names[0]) if len(request.names) == 1 else None
     return Undo(recreate_request(network), "it gets a new ID") if network is not None else Undo(note=UNDO_RECREATE)

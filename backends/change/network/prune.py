@@ -1,7 +1,7 @@
 """Decides which networks a prune removes or keeps on each node, and why. Does no I/O.
 
-The engine's own prune ignores stopped containers and also removes networks that became unused after the preview. Here
-each network is listed, checked, and removed by name on its own node.
+Docker's own ``network prune`` is not used. It removes networks that stopped containers still need, and networks that
+became unused after the user saw the preview. Instead, each network is checked and then removed by name on its own node.
 """
 
 from __future__ import annotations
@@ -165,8 +165,9 @@ def _unused_row(network: Network, snapshot: Snapshot, now: float) -> UnusedNetwo
 def _summary_rows(
     swarm: Sequence[Network], filtered_out: Sequence[Network], snapshot: Snapshot, node_ids: Collection[str]
 ) -> list[KeptNetwork]:
-    """Returns rows for the prune preview that summarize kept networks by group: swarm networks in use, those excluded
-    by filters, and built-in ones.
+    """Returns the summary rows of the prune preview for networks that are kept.
+
+    There is one row per group: swarm networks in use, networks excluded by filters, and built-in networks.
     """
     rows = []
     if swarm:

@@ -34,7 +34,9 @@ class NodeAllocation:
 
 
 def upper_half(subnet: Subnet) -> Subnet:
-    """Returns the upper half of a subnet. This is the default range for containers, since hosts usually have the lower
+    """Returns the upper half of a subnet, such as ``10.0.0.128/25`` for ``10.0.0.0/24``.
+
+    This is the default IP range for containers on a subnet shared with physical hosts, which usually have the lower
     addresses.
     """
     halves: tuple[Subnet, ...] = tuple(subnet.subnets())
@@ -73,10 +75,10 @@ def shared_network(
     allocations: Sequence[NodeAllocation],
     machines: Sequence[NodeRoutes],
 ) -> AtomicSequence:
-    """Returns the sequence of requests that creates a swarm-scoped macvlan or ipvlan network: a config-only network on
-    each node, then the network itself.
+    """Returns the requests that create a swarm-scoped macvlan or ipvlan network.
 
-    ``request`` provides the name and the options common to all nodes.
+    They first create a config-only network on each node, and then the swarm network. ``request`` provides the name and
+    the options common to all nodes.
     """
     hosts = {
         text.partition("/")[0]: machine.node

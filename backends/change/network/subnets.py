@@ -74,7 +74,10 @@ def used_subnets(snapshot: Snapshot, routes: Iterable[SubnetRoute] = ()) -> tupl
 
 
 def _routed(routes: Iterable[SubnetRoute], snapshot: Snapshot) -> list[UsedSubnet]:
-    """Groups routes by subnet and interface, omitting those that the engine created for its own networks."""
+    """Returns the subnets in the nodes' routing tables, one entry per subnet and interface.
+
+    Omits default routes, and routes that Docker created for its own local networks.
+    """
     own = {(n.node_id, text) for n in snapshot.networks.values() if not n.is_swarm for text in n.subnets}
     groups: dict[tuple[str, str], list[SubnetRoute]] = {}
     for route in routes:

@@ -188,7 +188,10 @@ def _rest(network: Network, snapshot: Snapshot) -> Iterator[NetworkUser]:
 
 
 def _is_stale(container_id: str, node_id: str, snapshot: Snapshot) -> bool:
-    """Returns whether an endpoint's container no longer exists; false if the node's containers have not been listed."""
+    """Returns whether a network endpoint belongs to a container that no longer exists.
+
+    False if the node's containers have not been fetched, since the answer is then unknown.
+    """
     listed = (Kind.CONTAINER, node_id) in snapshot.listed_on
     return listed and container_id not in snapshot.containers and not container_id.startswith("lb-")
 

@@ -1,4 +1,7 @@
-"""Registers each ``docker network`` subcommand with its check, compile, plan and undo functions."""
+"""Registers the ``docker network`` subcommands that dnet-tui can run.
+
+Each has functions that validate it, translate it into API calls, describe it to the user, and undo it.
+"""
 
 from __future__ import annotations
 

@@ -47,8 +47,9 @@ def set_role(role: str) -> Callable[[MultiTargetRequest, Recorder, CommandEnviro
 
 
 async def _edit_nodes(names: Iterable[str], edit: Callable[[Spec, str], bool], recorder: Recorder) -> None:
-    """Fetches each node's spec, applies ``edit`` and records an API call that saves it. If ``edit`` returns false, a
-    warning that the node already has the role is recorded instead.
+    """Plans an update of each named node: fetches its spec, lets ``edit`` modify it, and records the API call.
+
+    ``edit`` returns false if the node already has the requested role. A warning is then recorded instead of the call.
     """
     for name in names:
         node = await recorder.get(f"/nodes/{name_segment('node', name)}")

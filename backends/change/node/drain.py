@@ -139,8 +139,10 @@ class Drain:
             yield "Tasks are not loaded yet: it is unknown which ones move."
 
     def facts(self) -> Iterator[tuple[str, str]]:
-        """Yields (label, text) rows for the drain's plan: whether other nodes have enough memory, whether the networks
-        have enough addresses, and which containers stay.
+        """Yields (label, text) rows for the confirmation of a node drain.
+
+        They say whether there is enough memory and enough IP addresses for the tasks that move, and which standalone
+        containers stay on the node.
         """
         if any(not moved.stop_only for moved in self.moved):
             if self.memory:
@@ -265,8 +267,10 @@ def _displaced_tasks(
 
 
 def _is_failing(tasks: Iterable[Task], live: Sequence[Task], now: float) -> bool:
-    """Returns whether a service appears to be failing: one of its failed tasks was created recently, or after all its
-    running tasks (``live``).
+    """Returns whether a service appears to be failing, judging by when its failed tasks were created.
+
+    A failed task counts if it was created within ``FAILURE_WINDOW``, or if it is newer than every running task in
+    ``live``.
     """
     since = min(now - FAILURE_WINDOW, max((task.created or 0.0 for task in live), default=now))
     return any(task.failed and (task.created or 0.0) > since for task in tasks)

@@ -1,5 +1,6 @@
-"""Describes what each ``docker node`` command will do, including the effects of a drain, and refuses changes that would
-lose the quorum.
+"""Describes what each ``docker node`` command will do, such as which tasks a drain moves.
+
+Also refuses changes that would make the swarm lose its quorum.
 """
 
 from __future__ import annotations
@@ -160,7 +161,7 @@ def _nodes(names: Sequence[str], snapshot: Snapshot) -> list[Node]:
 
 
 def _display_names(names: Sequence[str], snapshot: Snapshot) -> str:
-    """Lists the nodes by host name, resolving IDs and ``self``."""
+    """Returns the nodes' hostnames as text for a message. ``names`` may also hold node IDs and ``self``."""
     nodes = [find_node(snapshot, name) for name in names]
     return listing([node.name if node is not None else name for node, name in zip(nodes, names, strict=True)])
 

@@ -1,4 +1,4 @@
-"""Registers each ``docker node`` subcommand with its check, compile, plan and undo functions."""
+"""Defines the ``docker node`` subcommands: how each is validated, described, sent and undone."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tracks a node change until the node is drained, is a reachable manager, or is a worker."""
+"""Follows a node after a drain, promotion or demotion, until that change has taken effect."""
 
 from __future__ import annotations
 

@@ -1,5 +1,6 @@
-"""Predicts whether replacement tasks can be scheduled, given reservations, host ports and the limit on replicas per
-node. Does no I/O.
+"""Predicts whether Swarm will find a node for the new tasks that a change starts.
+
+Considers resource reservations, host ports and ``--replicas-max-per-node``. Does no I/O.
 """
 
 from __future__ import annotations
@@ -25,7 +26,8 @@ _RESOURCES = (
 def _without(task_ids: Collection[str], snapshot: Snapshot) -> Snapshot:
     """Returns the snapshot with the given tasks removed, for simulating the scheduler after they stop.
 
-    The result is marked as having a complete task list, because all tasks with reservations were fetched earlier.
+    The result claims to list all tasks, even if only some were fetched. That is safe here, because all tasks that
+    reserve resources were fetched.
     """
     tasks = {id: task for id, task in snapshot.tasks.items() if id not in task_ids}
     return replace(snapshot, tasks=tasks, listed={Kind.TASK: 0.0, **snapshot.listed})
@@ -64,9 +66,9 @@ def competitors(ended: Collection[str], snapshot: Snapshot) -> Iterator[tuple[Se
 
 
 def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot: Snapshot) -> list[PredictedEffect]:
-    """Corrects the predicted effects of a service update for replacement tasks that no node has capacity for.
+    """Adjusts the predicted effects of a service update if some new tasks would not fit on any node.
 
-    Such a task stays pending or, with ``start-first``, stalls the update. ``service`` must have the new spec.
+    Such a task stays pending. With ``start-first``, it stalls the update. ``service`` must already have the new spec.
     """
     start_first = any(map(_starts_first, effects))
     # With stop-first, nothing is lost where a pending task follows a pending one.
@@ -119,10 +121,10 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
 
 
 def may_stay_pending(effects: Iterable[PredictedEffect], reason: str) -> Iterator[PredictedEffect]:
-    """Yields a "may stay pending" warning effect (an uncertain ``EVICT``) for each task in ``effects`` that is stopped
-    before its replacement starts.
+    """Yields a "may stay pending" warning for each task in ``effects`` that stops before its successor starts.
 
-    Used when capacity is short but it is unknown which replacements the scheduler will leave pending.
+    Used when the nodes cannot fit all replacements, but it is unknown which ones will stay pending. Each warning is an
+    ``EVICT`` effect with ``certain=False``.
     """
     for effect in effects:
         if effect.action in (Action.REPLACE, Action.MOVE) and not _starts_first(effect):
@@ -145,10 +147,10 @@ def _makes_room(old: Task, service: Service, snapshot: Snapshot) -> bool:
 def contended(
     effects: Sequence[PredictedEffect], services: Mapping[str, Service], snapshot: Snapshot
 ) -> Iterator[PredictedEffect]:
-    """Yields effects for replacement tasks that may stay pending because other tasks started by the same change take
-    the capacity first.
+    """Yields warnings about new tasks that may stay pending because they compete for the same capacity.
 
-    ``services`` (by name) and the snapshot's nodes reflect the state after the change.
+    For example, draining a node moves the tasks of two services, but there is only enough memory for one of them.
+    ``services`` (keyed by name) and the snapshot's nodes must describe the state after the change.
     """
     new: dict[str, list[PredictedEffect]] = {}
     for effect in effects:
@@ -185,10 +187,10 @@ def contended(
 
 
 def _spare(free: Sequence[int], wanted: int, count: int, service: Service) -> float:
-    """Returns how much CPU or memory other services can reserve while still leaving room for ``count`` tasks that each
-    need ``wanted``.
+    """Returns how much CPU or memory other services can reserve before ``service``'s tasks no longer fit.
 
-    ``free`` has the unreserved amount on each eligible node.
+    The service needs room for ``count`` tasks, each of which reserves ``wanted``. ``free`` has the unreserved amount on
+    each eligible node.
     """
     if not wanted or not free:
         return float("inf")

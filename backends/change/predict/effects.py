@@ -1,4 +1,4 @@
-"""Predicted effects, and the rule that derives a plan's risk level from them."""
+"""Types that describe what a docker command is predicted to do, and how risky that makes the command."""
 
 from __future__ import annotations
 
@@ -132,7 +132,7 @@ class PredictedEffect:
 
     @property
     def starts_task(self) -> bool:
-        """Whether this effect may start a task of the service ``owner``."""
+        """Whether this effect may start a task. ``self.owner`` names the task's service."""
         return self.kind == "task" and self.action in (Action.START, Action.REPLACE, Action.MOVE, Action.RENEW)
 
     def as_missing(self) -> PredictedEffect:

@@ -21,10 +21,10 @@ from backends.state.wording import listing
 async def with_missed_data(
     service: Service, effects: list[PredictedEffect], snapshot: Snapshot, inspector: Inspector
 ) -> list[PredictedEffect]:
-    """Returns ``effects`` plus a warning for each named volume whose data a service's new tasks may miss by starting on
-    another node.
+    """Returns ``effects`` plus warnings that new tasks may start on a node that lacks their volume's data.
 
-    The warnings come from querying the nodes, so they replace any entry in ``effects`` about the same volume.
+    There is one warning per named volume at risk. The warnings are based on querying the nodes, so each replaces a less
+    informed entry in ``effects`` about the same volume.
     """
     if not service.mounts:
         return effects
@@ -44,10 +44,10 @@ async def with_missed_data(
 async def _missed_data(
     service: Service, in_use: Collection[str], snapshot: Snapshot, inspector: Inspector
 ) -> list[PredictedEffect]:
-    """Returns effects for the named volumes whose data a service's new tasks may miss by starting on another node.
+    """Warns about named volumes whose data is on one node while the service's new tasks may start on another.
 
-    The volumes in ``in_use``, which the service already mounts, are skipped. Other nodes are queried only if a volume
-    may be affected.
+    Skips the volumes in ``in_use``, which the service already mounts. Other nodes are queried only if a volume may be
+    affected.
     """
     eligible = {node.id for node in eligible_nodes(service, snapshot)}
     # Even if the mount requests a network share: an existing local volume of that name keeps its settings.
@@ -81,9 +81,9 @@ async def _missed_data(
 
 
 async def _task_nodes(name: str, snapshot: Snapshot, inspector: Inspector) -> tuple[set[str], set[str]]:
-    """Returns the IDs of the nodes where running tasks mount the volume ``name``, and of those where past tasks did.
+    """Returns two sets of node IDs: where running tasks mount the volume ``name``, and where past tasks did.
 
-    Only the manager is queried, so this also covers unreachable nodes.
+    Only the manager is queried, so unreachable nodes are included too.
     """
     running, past = set[str](), set[str]()
     for service in snapshot.services.values():

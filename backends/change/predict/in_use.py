@@ -1,4 +1,7 @@
-"""Detects networks, secrets and configs that are in use outside their stack, which the engine refuses to remove."""
+"""Finds the networks, secrets and configs of a stack that something outside the stack still uses.
+
+The engine refuses to remove them.
+"""
 
 from __future__ import annotations
 
@@ -15,10 +18,12 @@ from backends.state.wording import listing
 
 
 async def unless_in_use(effect: PredictedEffect, stacks: Collection[str], inspector: Inspector) -> PredictedEffect:
-    """Returns the predicted removal of a network, secret or config, changed to ``Action.KEEP`` if the engine will
-    refuse it.
+    """Corrects the predicted removal of a network, secret or config that is still in use.
 
-    The engine refuses if a service outside ``stacks``, or a container on any node, uses the object.
+    The engine refuses to remove such an object, so the returned effect has ``Action.KEEP``. Any other effect is
+    returned unchanged.
+
+    Containers on any node count as users. So do services, except those that belong to ``stacks``.
     """
     if effect.action is not Action.REMOVE or effect.kind not in (Kind.NETWORK, Kind.SECRET, Kind.CONFIG):
         return effect

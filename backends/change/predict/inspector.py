@@ -37,7 +37,7 @@ class Inspector:
         self._timed_out: set[str] = set()
 
     async def read_other_tasks(self) -> None:
-        """Adds to the snapshot the tasks of services that the change does not target but may affect."""
+        """Loads more tasks into ``self.snapshot``: those of services that the change may affect indirectly."""
         if self._other_tasks is not None:
             self.snapshot = await self._other_tasks(self.snapshot)
 

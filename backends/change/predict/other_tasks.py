@@ -1,11 +1,12 @@
 """Predicts the side effects of a change on tasks that it does not target. Does no I/O.
 
-Pending tasks start when reservations or host ports are freed.
+Pending tasks may start, because the change frees reservations or host ports.
 
-Also, whenever the swarm updates a node object, its constraint enforcer (swarmkit,
-``manager/orchestrator/constraintenforcer``) rejects the tasks on that node that violate their constraints or exceed the
-node's resources. Unlike the scheduler, the enforcer also counts the reservations of pending global tasks and, before
-Docker 29.6, of completed jobs. It checks tasks in ID order, so it may reject running tasks.
+Running tasks may be rejected. Whenever the swarm updates a node object, swarmkit's constraint enforcer
+(``manager/orchestrator/constraintenforcer``) checks the tasks on that node. It rejects those that violate their
+constraints or exceed the node's resources. Unlike the scheduler, it also counts the reservations of pending global
+tasks and, before Docker 29.6, of completed jobs. It goes through the tasks in ID order, so a pending task can displace
+a running one.
 """
 
 from __future__ import annotations
@@ -46,8 +47,10 @@ class _Claim:
 
     @property
     def may_run(self) -> bool:
-        """Whether the task may start before the swarm's constraint enforcer rejects it, or may run again after being
-        rejected.
+        """Whether the task might run at some point, even if it is not running now.
+
+        A new replica may start before Swarm rejects it for exceeding the node's resources. A job may run again after
+        such a rejection.
         """
         return self.service.is_job or (self.task is None and not self.service.mode.is_global)
 
@@ -58,11 +61,11 @@ class _Claim:
 
 
 def affected_services(snapshot: Snapshot) -> list[str]:
-    """Returns the IDs of the services whose tasks any change may affect indirectly, and which must therefore be
-    fetched.
+    """Returns the IDs of the services whose tasks a change to some other object could affect.
 
-    These are services that reserve resources or host ports, and those whose tasks may have an older spec: jobs and
-    unfinished updates.
+    Their tasks must be fetched before predicting any change. There are two groups. The first is services that reserve
+    resources or host ports. The second is jobs and services with an unfinished update, whose tasks may have an older
+    spec.
     """
     ids = {
         service.id
@@ -85,10 +88,10 @@ def affected(
     *,
     several_writes: bool,
 ) -> list[PredictedEffect]:
-    """Predicts what a change does to tasks that it does not target, such as pending tasks that can now start.
+    """Predicts a change's side effects on other tasks. For example, freed memory may let a pending task start.
 
-    ``effects`` are the change's direct effects, and ``written`` has the IDs of the node objects that it may update.
-    ``services`` (by name) and the snapshot's nodes reflect the state after the change.
+    ``effects`` are the change's direct effects. ``written`` has the IDs of the nodes that the change may update.
+    ``services`` (by name) and the nodes in ``snapshot`` must already include the change.
     """
 
     def effects_on(node_ids: Set[str]) -> list[PredictedEffect]:
@@ -122,10 +125,11 @@ def affected(
 def unsettled(
     effect: PredictedEffect, crowded: Sequence[Node], services: Mapping[str, Service]
 ) -> Iterator[PredictedEffect]:
-    """Yields a task's ``effect``, plus a warning that its replacement may stay pending if it could be scheduled on one
-    of the overcommitted nodes in ``crowded``.
+    """Yields ``effect``, followed by a warning if the affected task's replacement may stay pending.
 
-    Scheduling on such a node is unpredictable: the swarm rejects tasks there, which can both free and consume capacity.
+    The warning is added if the replacement could be scheduled on a node in ``crowded``. Reservations on those nodes
+    exceed their capacity. Scheduling there is unpredictable: the swarm rejects tasks, which can both free and consume
+    capacity.
     """
     service = services.get(effect.owner) if effect.kind == "task" and effect.certain else None
     if service is not None and _reserves(service.resources):
@@ -184,8 +188,9 @@ def _claims(node: Node, services: Mapping[str, Service], snapshot: Snapshot) -> 
 def _new_claims(
     effects: Sequence[PredictedEffect], services: Mapping[str, Service], snapshot: Snapshot
 ) -> dict[str, list[_Claim]]:
-    """Returns the reservations of the tasks that a change starts, by node ID. Assumes that the scheduler spreads
-    replicas evenly.
+    """Returns the resources, such as CPU and memory, that a change's new tasks will reserve, by node ID.
+
+    Assumes that the scheduler spreads replicas evenly.
     """
     starting: dict[str, list[PredictedEffect]] = {}
     for effect in effects:
@@ -223,8 +228,9 @@ def _excess(claims: Sequence[_Claim], node: Node) -> list[_Claim]:
 
 
 def _admitted(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields effects for the pending tasks that can be scheduled once the tasks stopped in ``effects`` have freed their
-    resources.
+    """Yields effects for the pending tasks that may start because ``effects`` stops other tasks.
+
+    The stopped tasks free the resources that the pending ones are waiting for.
     """
     ended = {effect.id for effect in effects if effect.kind == "task" and effect.action in _ENDING}
     for service, pending, _ in competitors(ended, snapshot):
@@ -232,8 +238,9 @@ def _admitted(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterato
 
 
 def _resumed(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[PredictedEffect]:
-    """Returns the effects of service updates that may continue because the pending task that blocked them can now
-    start.
+    """Predicts the effects of blocked rolling updates that may now continue.
+
+    An update is blocked while its new task is pending. It continues if ``effects`` let that task start.
     """
     starting = {e.owner for e in effects if (e.action, e.kind) == (Action.START, "task") and not e.certain}
     seen = {effect.id for effect in effects}
@@ -242,8 +249,10 @@ def _resumed(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[Pre
 
 
 def _jobs_reconciled(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[PredictedEffect]:
-    """Returns the side effects on global jobs that may lose a task: the swarm then re-evaluates which nodes they run
-    on. Jobs that the change itself updates are skipped.
+    """Predicts the extra tasks that Swarm may start or stop for global jobs as a side effect of ``effects``.
+
+    Whenever a task of a global job ends, Swarm re-evaluates which nodes should run the job. Jobs that the change
+    updates directly are skipped.
     """
     of_tasks = [effect for effect in effects if effect.kind == "task" and effect.action is not Action.REMOVE]
     names = {effect.owner for effect in of_tasks if effect.id} - {e.name for e in effects if e.kind == "service"}

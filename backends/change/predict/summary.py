@@ -45,12 +45,12 @@ def task_summary(counts: Counter[Action]) -> str:
 
 
 def lost_volumes(effects: Iterable[PredictedEffect]) -> list[PredictedEffect]:
-    """Returns the anonymous volumes that are removed with their containers."""
+    """Returns the entries of ``effects`` that remove an anonymous volume together with its container."""
     return [effect for effect in effects if (effect.action, effect.kind) == (Action.REMOVE, "volume") and effect.owner]
 
 
 def mounted_at(volume: PredictedEffect) -> str:
-    """Returns a volume's location, such as ``/data of db.1 on worker-1``."""
+    """Returns where a volume is mounted, such as ``/data of db.1 on worker-1``."""
     return f"{volume.path} of {volume.owner}{f' on {volume.node}' if volume.node else ''}"
 
 

@@ -37,15 +37,20 @@ def node_updated(before: Node, after: Node) -> Iterator[PredictedEffect]:
 
 
 def weakened(nodes: list[Node], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields an effect if promoting ``nodes`` leaves the swarm without quorum or fault tolerance."""
+    """Yields a warning effect if promoting ``nodes`` makes the managers' quorum fragile.
+
+    That is the case if the promotion lowers the number of manager failures that the swarm can survive to zero, or loses
+    the quorum.
+    """
     change: QuorumChange = promoting(nodes, snapshot)
     if nodes and change.after.spare <= 0 and change.after.spare < change.before.spare:
         yield PredictedEffect(Action.WEAKEN, "quorum", note=str(change.after))
 
 
 def node_removed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the effects of ``docker node rm``. Removing a worker that is down counts as recoverable, since only its
-    entry in the node list is deleted.
+    """Predicts the effects of ``docker node rm``.
+
+    Removing a worker that is down is marked as recoverable, because only its entry in the node list is lost.
     """
     idle = node.state == "down" and not is_manager(node)
     yield PredictedEffect(Action.REMOVE, "node", node.name, node.id, recoverable=idle)
@@ -58,7 +63,10 @@ def _vacated(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def left(task_containers: list[Spec], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the effects of this engine leaving its swarm. On a worker, tasks are inferred from their containers."""
+    """Predicts the effects of ``docker swarm leave`` on this engine.
+
+    ``task_containers`` are the containers of this node's tasks. They are needed because a worker cannot list tasks.
+    """
     name, node = snapshot.node_name(snapshot.node_id), snapshot.nodes.get(snapshot.node_id)
     yield PredictedEffect(Action.LEAVE, "swarm", node=name)
     if snapshot.is_manager and sum(map(is_manager, snapshot.nodes.values())) <= 1:

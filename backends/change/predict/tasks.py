@@ -40,14 +40,15 @@ class SpecUpdate:
 
     @property
     def ports_changed(self) -> bool:
-        """Whether the service's previous update changed its endpoint spec (published ports)."""
+        """Whether the update before this one changed the service's ``EndpointSpec`` (published ports)."""
         return bool(self.previous) and self.previous.get("EndpointSpec") != self.before.get("EndpointSpec")
 
     def is_dirty(self, task: Task, node_matches: bool) -> bool | None:
-        """Returns whether this update would replace a task, as swarmkit's ``IsTaskDirty`` decides.
+        """Returns whether this update would replace a task, following swarmkit's ``IsTaskDirty``.
 
-        ``node_matches`` says whether the task's node meets the new constraints. Returns ``None`` if the task was
-        created from a spec that is no longer stored, so that its published ports are unknown.
+        ``node_matches`` says whether the task's node meets the new constraints. Returns ``None`` if the answer is
+        unknown. That happens if the task is older than ``PreviousSpec``, because its published ports cannot then be
+        compared.
         """
         current, desired = (as_object(spec.get("TaskTemplate")) for spec in (self.before, self.after))
         template = self.templates.get(task.id, current)
@@ -77,16 +78,19 @@ class _ReplicaSlot:
 
     @property
     def holder(self) -> Task | None:
-        """The task that occupies this replica's slot: the active task, or else the newest one if it has ended and will
-        not be restarted.
+        """The task that occupies this replica's slot; ``None`` if the slot is free.
+
+        This is normally the active task. A task that has ended still occupies the slot if the swarm will not restart
+        it.
         """
         newest = self.tasks[-1]
         return self.active or (None if will_restart(self.service, completed=newest.state == "complete") else newest)
 
 
 def volumes_in_use(service: Service, effects: Sequence[PredictedEffect], snapshot: Snapshot) -> set[str]:
-    """Returns the names of the volumes and host paths that a service mounts; empty if none of its tasks remains on a
-    node after ``effects``.
+    """Returns the volume names and host paths that a service still mounts after ``effects``.
+
+    Empty if ``effects`` leave the service with no task on any node.
     """
     placed = any(task.node_id for task in _remaining(service, _stopped_ids(effects), snapshot))
     return {mount.source for mount in service.mounts if placed}
@@ -206,8 +210,9 @@ def _replaced(
 
 
 def data_of_pending(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields effects for local volumes and bind mounts that a pending replica may leave behind, because it may be
-    scheduled on a different node than it last ran on.
+    """Yields an effect for each local volume or bind mount whose data a pending replica may leave behind.
+
+    This happens if the replica is scheduled on a different node than the one it last ran on.
     """
     for slot in _slots(service, snapshot) if service.mounts and not service.is_job else ():
         last = next((task for task in reversed(slot.tasks) if task.container_id), None)
@@ -219,7 +224,11 @@ def data_of_pending(service: Service, snapshot: Snapshot) -> Iterator[PredictedE
 
 
 def local_data(service: Service, snapshot: Snapshot, node_ids: Collection[str] = ()) -> tuple[MountSpec, ...]:
-    """Returns the mounts whose data stays behind when a task leaves one of ``node_ids`` (any node if empty)."""
+    """Returns a service's mounts whose data does not follow a task to another node.
+
+    These are writable bind mounts, and volumes on a node's own disk. Volumes are checked on the nodes in ``node_ids``,
+    or on all nodes if it is empty.
+    """
     return tuple(
         mount
         for mount in service.mounts
@@ -248,7 +257,7 @@ def _abandoned(data: Sequence[MountSpec], owner: str, node: str, *, certain: boo
 
 
 def created(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields effects for the tasks of a new service, or of a new run of a job."""
+    """Predicts the tasks that start when a service is created or a job is run again."""
     if not service.mode.is_global:
         yield from _started(service, service.replicas or 0)
         return
@@ -257,7 +266,7 @@ def created(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def removed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields effects for the tasks of a removed service, including past tasks."""
+    """Predicts that removing ``service`` deletes all its tasks, including those in the task history."""
     for slot in _slots(service, snapshot):
         yield from _deleted(slot.tasks, service, snapshot)
 
@@ -265,9 +274,10 @@ def removed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 def _rolled(
     slot: _ReplicaSlot, holder: Task, service: Service, update: SpecUpdate, snapshot: Snapshot
 ) -> Iterator[PredictedEffect]:
-    """Yields the effects of updating a slot to the spec of ``service``.
+    """Yields the predicted effects of a rolling update on one replica slot.
 
-    An unfinished start-first update leaves two tasks in a slot; if one of them is up to date, it is kept.
+    ``service`` has the new spec, and ``holder`` is the task that occupies the slot. The slot can have two tasks after
+    an unfinished ``start-first`` update. If one of them already matches the new spec, that one is kept.
     """
     tasks = [task for task in slot.tasks if _is_active(task)] or [holder]
     fits = {task.id: matches(service, snapshot.nodes.get(task.node_id)) for task in tasks}
@@ -288,8 +298,9 @@ def _rolled(
 
 
 def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the effects of a service update on its tasks. Even an unchanged spec resumes a paused update and reruns a
-    job.
+    """Yields the effects of a service update on its tasks.
+
+    An update can have effects even if the spec is unchanged: it resumes a paused update, and it reruns a job.
     """
     slots = _slots(old, snapshot)
 
@@ -345,17 +356,19 @@ def scaled_down(service: Service, replicas: int, snapshot: Snapshot) -> list[Tas
 
 
 def _is_undecided(ranked: Sequence[tuple[float, _ReplicaSlot, Task]], replicas: int) -> bool:
-    """Returns true if there is no telling which tasks are removed by scaling down to ``replicas``. This happens when
-    the last task kept and the first one removed rank equally, because swarmkit's sort is unstable.
+    """Returns whether it is unpredictable which tasks a scale-down to ``replicas`` removes.
+
+    swarmkit ranks the tasks and removes the last ones. Its sort is unstable for long lists, so a tie at the cutoff can
+    go either way.
     """
     return len(ranked) > max(_STABLE_SORT, replicas) and replicas > 0 and ranked[replicas - 1][0] == ranked[replicas][0]
 
 
 def _scale_down_order(occupied: Sequence[tuple[_ReplicaSlot, Task]]) -> list[tuple[float, _ReplicaSlot, Task]]:
-    """Ranks a service's replicas as swarmkit does for a scale-down, which removes them from the end of the list.
+    """Orders a service's replicas as swarmkit does for a scale-down. The last ones are removed first.
 
-    The order keeps the remaining replicas spread evenly over the nodes and prefers to keep running tasks. Tasks without
-    a node come last.
+    The order keeps the remaining replicas spread evenly over the nodes, and prefers to keep running tasks. Tasks
+    without a node come last.
     """
     per_node = Counter[str]()
     ranked: list[tuple[float, _ReplicaSlot, Task]] = []
@@ -394,13 +407,15 @@ def displaced(service: Service, node_id: str, snapshot: Snapshot) -> list[Task]:
 
 
 def moves_away(service: Service) -> bool:
-    """Returns whether the swarm restarts a service's task on another node when its own node is no longer eligible."""
+    """Returns whether a task of ``service`` is rescheduled when it must leave its node, as in a drain."""
     return not service.mode.is_global and will_restart(service)
 
 
 def possibly_outdated(node: Node, snapshot: Snapshot) -> list[Service]:
-    """Returns the global services whose task on ``node`` may have an outdated spec, because the service was updated
-    after the task was created. Empty unless the node accepts tasks.
+    """Returns the global services whose task on ``node`` may have an outdated spec.
+
+    A task may be outdated if it was created before its service's last update. The result is empty if the node does not
+    accept tasks.
     """
     services = (service for service in snapshot.services.values() if service.mode is Mode.GLOBAL and node.takes_tasks)
     return [
@@ -414,10 +429,12 @@ def possibly_outdated(node: Node, snapshot: Snapshot) -> list[Service]:
 def node_changed(
     node: Node, snapshot: Snapshot, current: Mapping[str, SpecUpdate] = MappingProxyType({})
 ) -> Iterator[PredictedEffect]:
-    """Yields effects for the tasks that stop, move or start when a node's availability, role or labels change.
+    """Predicts the tasks that stop, move or start when a node's availability, role or labels change.
 
-    ``node`` is the new state. A paused node keeps its tasks regardless of their constraints. ``current`` maps the ID of
-    each ``possibly_outdated`` service to its stored spec.
+    ``node`` is the node after the change. A paused node keeps its tasks even if it no longer meets their constraints.
+
+    ``current`` holds, by service ID, the current specs of the global services whose task on this node may have an older
+    spec (see ``possibly_outdated``).
     """
     before, after = snapshot.nodes[node.id], replace(snapshot, nodes={**snapshot.nodes, node.id: node})
     for service in snapshot.services.values():
@@ -450,8 +467,9 @@ def node_changed(
 def _reconciled(
     slot: _ReplicaSlot, spec: SpecUpdate | None, snapshot: Snapshot, *, resumed: bool
 ) -> Iterator[PredictedEffect]:
-    """Yields the effects of replacing a global service's outdated task on a node. The swarm replaces such a task
-    whenever its node changes, even if the service's update is paused.
+    """Yields the effects of Swarm replacing a global service's outdated task on one node.
+
+    Swarm replaces such a task whenever the node is updated, even if the service's update is paused.
     """
     service, task = slot.service, slot.holder
     assert task is not None
@@ -463,7 +481,10 @@ def _reconciled(
 
 
 def update_resumed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the effects of a service update that continues because the pending task that blocked it has started."""
+    """Yields the effects of a stalled service update that resumes.
+
+    The update was waiting for a pending task, and continues once that task starts.
+    """
     if service.update is None or service.update.state not in ("updating", "rollback_started") or service.is_job:
         return
     started = service.update.started or float("inf")
@@ -478,10 +499,10 @@ def update_resumed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEf
 
 
 def job_reconciled(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the tasks that the swarm may stop or start for a global job each time one of its tasks ends.
+    """Predicts the tasks that Swarm may stop or start when it re-evaluates the global job ``service``.
 
-    At that point the swarm stops the job's tasks on drained or down nodes, and starts it on eligible nodes that have no
-    task yet.
+    Swarm does this whenever one of the job's tasks ends. It stops the job's tasks on nodes that are drained or down. It
+    starts a task on each eligible node that has none yet.
     """
     current = [
         task
@@ -499,8 +520,10 @@ def job_reconciled(service: Service, snapshot: Snapshot) -> Iterator[PredictedEf
 
 
 def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the effects of the swarm rejecting a task that is assigned to a node. If the task belongs to a job and has
-    completed, it runs again.
+    """Yields the predicted effects if the swarm rejects a task that is already assigned to a node.
+
+    This happens, for example, when the node no longer meets the task's constraints. Rejecting a completed task of a job
+    can make it run again.
     """
     service = snapshot.services[task.service_id]
     slot = next(slot for slot in _slots(service, snapshot) if task in slot.tasks)
@@ -517,7 +540,11 @@ def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def new_ones_rejected(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the effects of the swarm rejecting a service's tasks as soon as they are assigned."""
+    """Yields the predicted effects if each new task of ``service`` is rejected as soon as it gets a node.
+
+    Tasks that are still waiting for a node are rejected. Repeated rejections may also push older tasks out of the task
+    history.
+    """
     for slot in _slots(service, snapshot):
         if (task := slot.active) is not None and not task.node_id:
             yield from rejected(task, snapshot)
@@ -525,17 +552,20 @@ def new_ones_rejected(service: Service, snapshot: Snapshot) -> Iterator[Predicte
 
 
 def _history_lost(slot: _ReplicaSlot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields effects for past tasks that may be pushed out of the task history.
+    """Predicts which of a replica's old tasks Swarm may delete from its task history.
 
-    This happens when a rejected task's replacements are also rejected. Jobs are exempt because their history is
-    unlimited.
+    If the replica's new tasks are rejected again and again, they fill the history and push the old tasks out. Yields
+    nothing for jobs, whose history is unlimited.
     """
     if not slot.service.is_job and _history_limit(slot.service, snapshot) >= 0:
         yield from _maybe(_deleted([task for task in slot.tasks if not _is_active(task)], slot.service, snapshot))
 
 
 def forgotten(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields effects for the past tasks of a removed node. Their containers stay on that machine."""
+    """Predicts that removing ``node`` may delete its old tasks from the swarm's task history.
+
+    The containers of those tasks stay on the machine.
+    """
     for task in relations(snapshot).tasks_on(node.id):
         if not _is_active(task) and (service := snapshot.services.get(task.service_id)) is not None:
             yield replace(_effect(Action.REMOVE, task, service, snapshot, delayed=False), container="", certain=False)

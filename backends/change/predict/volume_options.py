@@ -1,4 +1,4 @@
-"""Detects volume options that have no effect: the engine applies them only when it creates the volume on a node."""
+"""Detects volume options that the engine will ignore because the volume already exists on the node."""
 
 from __future__ import annotations
 
@@ -31,9 +31,9 @@ class _VolumeMount:
 
 
 async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compiled:
-    """Adds a warning for each existing volume whose options differ from those its mount requests.
+    """Adds a warning for each mount that asks for different options than its existing volume has.
 
-    Read-only. Raises ``BackendError``.
+    Docker keeps the existing volume's options. Only sends read-only queries. Raises ``BackendError``.
     """
     mounts = await _mounts(compiled, inspector)
     node_ids = list(dict.fromkeys(node_id for mount in mounts for node_id in mount.node_ids))
@@ -62,8 +62,9 @@ async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compile
 
 
 async def _mounts(compiled: Compiled, inspector: Inspector) -> list[_VolumeMount]:
-    """Returns the named volume mounts that a command creates or changes. For ``stack deploy``, these include the mounts
-    of unchanged services.
+    """Returns the mounts of named volumes that a command creates or changes.
+
+    For ``stack deploy``, the mounts of services that stay unchanged are included too.
     """
     mounts: list[_VolumeMount] = []
     services: list[tuple[Spec, Sequence[Spec]]] = []

@@ -44,8 +44,10 @@ def _at(path: str) -> MountSpec:
 
 
 def anonymous_paths(mounts: Sequence[MountSpec], declared: Iterable[str]) -> list[str]:
-    """Returns the paths at which a new container gets anonymous volumes: mounts without a source, and ``VOLUME`` paths
-    without a mount.
+    """Returns the paths at which a new container gets anonymous volumes.
+
+    These are the targets of volume mounts that have no source, plus the image's ``VOLUME`` paths (``declared``) at
+    which nothing is mounted.
     """
     mounted = {posixpath.normpath(mount.target) for mount in mounts}
     own = [mount.target for mount in mounts if mount.type == "volume" and not mount.source]
@@ -53,7 +55,7 @@ def anonymous_paths(mounts: Sequence[MountSpec], declared: Iterable[str]) -> lis
 
 
 async def of_new_tasks(service: Service, inspector: Inspector) -> list[PredictedEffect]:
-    """Returns effects for the image and volumes that a new task may add to the node it is scheduled on."""
+    """Predicts the image pull and the new volumes that a new task of ``service`` may cause on its node."""
     paths = anonymous_paths(service.mounts, await inspector.image_volumes(service.image) or ())
     volumes = [(mount.source, mount.target) for mount in service.mounts if mount.type == "volume" and mount.source]
     return [
@@ -66,8 +68,9 @@ async def of_new_tasks(service: Service, inspector: Inspector) -> list[Predicted
 
 
 async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector) -> list[list[PredictedEffect]]:
-    """Returns a list parallel to ``effects``: for each effect that removes a container, the anonymous volumes that are
-    deleted with that container.
+    """Returns the anonymous volumes that are deleted when ``effects`` remove containers.
+
+    The result has one list per effect, in the same order. The list is empty if the effect deletes no volumes.
     """
     snapshot = inspector.snapshot
     effects = await _with_containers(effects, inspector)
@@ -114,8 +117,8 @@ async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector)
 async def _with_containers(effects: Sequence[PredictedEffect], inspector: Inspector) -> list[PredictedEffect]:
     """Returns ``effects`` with missing container IDs filled in by querying the tasks' nodes.
 
-    A task reports its container only after it has started, but a task that is ``ready``, or was stopped before
-    starting, may already have a container with volumes.
+    A task reports its container ID only once it has started. However, the container and its volumes can exist earlier:
+    in a task that is ``ready``, or one that was stopped before it started.
     """
     tasks = inspector.snapshot.tasks
     discarding = [e for e in effects if e.kind == "task" and e.action is not Action.START and e.id in tasks]
@@ -138,8 +141,9 @@ async def _with_containers(effects: Sequence[PredictedEffect], inspector: Inspec
 
 
 async def _containers(inspector: Inspector, node_id: str, values: Sequence[str], by: str) -> list[Spec] | None:
-    """Lists a node's containers whose ``by`` (``id``, ``name`` or ``volume``) matches any of ``values``; ``None`` if
-    the node cannot be queried. Sends 50 values per request.
+    """Lists the containers on a node that match any of ``values``; ``None`` if the node cannot be queried.
+
+    ``by`` is the Docker filter to use: ``id``, ``name`` or ``volume``. The values are sent in batches of 50.
     """
     containers: list[Spec] = []
     for start in range(0, len(values), 50):
@@ -168,10 +172,10 @@ async def _is_anonymous(mount: Spec, effect: PredictedEffect, inspector: Inspect
 
 
 async def _was_unnamed(mount: Spec, container: str, inspector: Inspector, heirs: tuple[str, ...]) -> bool | None:
-    """Returns whether a container's volume was created as an anonymous volume, following ``--volumes-from`` to the
-    container that created it.
+    """Returns whether the volume in a container's ``mount`` was created as an anonymous volume.
 
-    Returns ``None`` if that container was removed or renamed. ``heirs`` has the containers already visited.
+    A volume inherited through ``--volumes-from`` is traced back to the container that created it. Returns ``None`` if
+    that container was removed or renamed. ``heirs`` lists the containers already visited.
     """
     details = as_object(await inspector.read(f"/containers/{segment(container)}/json"))
     host, target = as_object(details.get("HostConfig")), mount.get("Destination")
@@ -189,8 +193,9 @@ async def _was_unnamed(mount: Spec, container: str, inspector: Inspector, heirs:
 
 
 async def _holds(container: Spec, volume: str, node_id: str, inspector: Inspector) -> bool:
-    """Returns whether a container that mounts ``volume`` is certain to prevent its deletion. A volume inherited with
-    ``--volumes-from`` may be protected only once the container has started.
+    """Returns whether a container that mounts ``volume`` is certain to prevent the volume's deletion.
+
+    This is uncertain if the container got the volume through ``--volumes-from`` and has never been started.
     """
     if container.get("State") != "created":
         return True
@@ -213,9 +218,10 @@ def _deleted(cause: PredictedEffect, name: str, path: str) -> PredictedEffect:
 
 
 async def _has_none(effect: PredictedEffect, inspector: Inspector) -> bool:
-    """Returns whether a task is known to have no anonymous volumes, so that its node need not be queried.
+    """Returns whether a task is known to have no anonymous volumes, without querying its node.
 
-    Requires an image digest, the only proof that the task's image is the same as the local copy.
+    This is judged from the service's mounts and the local copy of the image. The task's image must be pinned by digest,
+    because the same tag may be a different image on the task's node.
     """
     return "@" in inspector.snapshot.tasks[effect.id].image and not await _derived(effect, inspector)
 

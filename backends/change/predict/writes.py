@@ -1,5 +1,6 @@
-"""Predicts a plan's effects from the API calls that it will send, so that commands with the same calls get the same
-prediction.
+"""Predicts what a change will do from the API calls that it will send.
+
+Two commands that send the same calls therefore get the same prediction.
 """
 
 from __future__ import annotations
@@ -85,14 +86,16 @@ class _Predictor:
         return [[] if step.reads else await self._effects(step) for step in self._steps]
 
     def reaches_tasks(self, steps: list[list[PredictedEffect]]) -> bool:
-        """Returns whether the direct effects in ``steps`` involve a task or a node, and so may also affect other
-        services' tasks.
+        """Returns whether the change could indirectly affect the tasks of other services.
+
+        It could if it updates a node, or if any effect in ``steps`` involves a task.
         """
         return bool(self._written_nodes) or any(effect.kind == "task" for effects in steps for effect in effects)
 
     def nodes_with_volumes(self, steps: list[list[PredictedEffect]]) -> set[str]:
-        """Returns the IDs of the nodes where the change replaces a task that mounts a named volume, whose data may be
-        left behind.
+        """Returns the IDs of the nodes where the change replaces a task that mounts a named volume.
+
+        The volume's data stays behind if the new task starts on another node.
         """
         owners = {
             name
@@ -130,8 +133,9 @@ class _Predictor:
         return await self._with_volumes(effects, self._starting(effects))
 
     async def _with_volumes(self, effects: list[PredictedEffect], starting: list[Service]) -> list[PredictedEffect]:
-        """Adds effects for the volumes that new tasks of the ``starting`` services create, and for existing data that
-        those tasks cannot access.
+        """Returns ``effects`` plus predictions about the volumes of the new tasks of the ``starting`` services.
+
+        These are the volumes that get created, and warnings that a task may start on a node that lacks its data.
         """
         for service in starting:
             effects = [*effects, *await volumes.of_new_tasks(service, self._inspector)]
@@ -139,8 +143,10 @@ class _Predictor:
         return effects
 
     async def with_other_tasks(self, steps: list[list[PredictedEffect]]) -> list[list[PredictedEffect]]:
-        """Returns the direct effects in ``steps`` plus the plan's side effects on other tasks, which are attributed to
-        its last modifying API call.
+        """Adds the side effects on tasks that the change does not target, such as a pending task that starts.
+
+        ``steps`` holds the predicted effects of each API call. The side effects are added to those of the last call
+        that modifies something.
         """
         services, snapshot = self._services, self._snapshot
         writes = [index for index, step in enumerate(self._steps) if not step.reads]
@@ -194,8 +200,11 @@ class _Predictor:
     async def _spec_update(
         self, name: str, before: Spec | None = None, after: Spec | None = None, *, rollback: bool = False
     ) -> tasks.SpecUpdate:
-        """Builds a service's ``SpecUpdate``, fetching its previous spec and the specs of its tasks. ``before`` and
-        ``after`` default to the stored spec.
+        """Fetches the specs needed to predict how an update affects the tasks of the service ``name``.
+
+        These are the service's previous spec and the spec of each task. ``before`` and ``after`` are the service's
+        specs before and after the update. ``before`` defaults to the current spec, and ``after`` to ``before``. With
+        ``rollback``, the previous spec replaces ``after``.
         """
         stored = await self._inspector.read(f"/services/{segment(name)}{query(insertDefaults='false')}")
         previous = as_object(nested(stored, "PreviousSpec"))
@@ -238,8 +247,10 @@ class _Predictor:
         return effects
 
     def _attach(self, networks: Iterable[str]) -> None:
-        """Records that a container on the target node joins or leaves ``networks``. If one of them is swarm-scoped, the
-        node is marked as updated, since the swarm then re-checks its tasks.
+        """Records that a container on this engine's node joins or leaves ``networks``.
+
+        For a swarm-scoped network, that may update the swarm's node object, which makes Swarm re-check the tasks on the
+        node. The node is then added to ``_written_nodes``.
         """
         resolved = (find_network(self._snapshot, name) for name in networks)
         if any(network is not None and network.is_swarm for network in resolved):

@@ -34,16 +34,17 @@ _REMOVAL_TIMEOUT, _POLL_INTERVAL = 15.0, 0.25
 
 @dataclass(frozen=True, slots=True)
 class AtomicBatch(Batch):
-    """The plan for an ``AtomicSequence`` request: several commands that are either all applied or all undone."""
+    """The plan for an ``AtomicSequence``: several commands that are all undone if one of them fails."""
 
     changer: Changer
     """Plans and sends those commands of the sequence that cannot be planned until the earlier ones have been applied.
     """
 
     async def execute(self, on_progress: ProgressCallback, on_accepted: AcceptedCallback) -> ChangeResult:
-        """Applies all parts. On failure, undoes the applied parts and reports any that could not be undone.
+        """Applies all commands of the batch. If one fails, those already applied are undone.
 
-        Raises the same exceptions as ``Changer.apply``, but only if nothing has been sent yet.
+        The result reports any that could not be undone. Raises the same exceptions as ``Changer.apply``, but only if
+        nothing has been sent yet.
         """
         request = self.whole.plan.request
         assert isinstance(request, AtomicSequence)
@@ -109,7 +110,7 @@ class AtomicBatch(Batch):
     async def _undo(
         self, applied: Sequence[tuple[Prepared, Tracker]], on_progress: ProgressCallback, on_accepted: AcceptedCallback
     ) -> str:
-        """Undoes the applied parts in reverse order, and returns a report."""
+        """Undoes the docker commands in ``applied``, last first. Returns a message on what was and was not undone."""
         undone, left = [], []
         for prepared, tracker in reversed(applied):
             inverse = prepared.plan.undo.request
@@ -139,8 +140,9 @@ class AtomicBatch(Batch):
     async def _restore_ports(
         self, requests: Sequence[tuple[Request, Tracker]], on_progress: ProgressCallback, on_accepted: AcceptedCallback
     ) -> str:
-        """Runs ``requests`` concurrently to republish the service ports that a change unpublished temporarily. Returns
-        a message about any failures.
+        """Republishes the service ports that were unpublished for the duration of a change.
+
+        Runs ``requests`` concurrently. Returns a message about those that failed; empty if all succeeded.
         """
         planned = [(request, await self._planned(request, tracker)) for request, tracker in requests]
         bad = [(request, why) for request, why in planned if isinstance(why, str)]
@@ -169,7 +171,10 @@ class AtomicBatch(Batch):
 async def prepare_atomic(
     changer: Changer, request: AtomicSequence, *, expected: Collection[Key]
 ) -> AtomicBatch | tuple[FlagError, ...]:
-    """Plans all parts and describes them as one change. Read-only. Raises the same exceptions as ``prepare_all``."""
+    """Plans the commands of ``request`` and describes them as one change, without changing anything.
+
+    Raises the same exceptions as ``prepare_all``.
+    """
     batch = await prepare_all(changer, request.parts, expected=expected, in_order=True)
     if not isinstance(batch, Batch):
         return batch
@@ -197,10 +202,10 @@ async def prepare_atomic(
 async def apply_concurrently(
     parts: Sequence[Part], on_progress: ProgressCallback, on_accepted: AcceptedCallback, *, keep_going: bool
 ) -> Sequence[ChangeResult]:
-    """Sends the planned commands one after another, then waits for them to converge concurrently. Stops sending at a
-    rejection unless ``keep_going`` is set.
+    """Sends planned docker commands one by one, then waits for all of them to take effect.
 
-    Raises ``OSError`` if the journal cannot be written and nothing was sent.
+    If a command is rejected, the rest are not sent, unless ``keep_going`` is set. Raises ``OSError`` if the log of
+    changes (the journal) cannot be written and nothing was sent.
     """
     outcomes: list[Outcome] = []
     goals: list[tuple[Goal, ...]] = []
@@ -234,10 +239,10 @@ def refused(request: Request, message: str) -> ChangeResult:
 
 
 def _paused(prepared: Prepared, result: ChangeResult, now: Snapshot) -> bool:
-    """Returns whether all tasks that a service had before the ``prepared`` change have stopped.
+    """Returns whether the tasks that a service had before the change ``prepared`` have all stopped.
 
-    New tasks need not be running, since the service may already have been broken. Tasks on nodes that are down are
-    ignored.
+    Their replacements need not be running, because the service may have been broken already. Tasks on nodes that are
+    down are ignored.
     """
     if result.ending is ChangeStatus.DONE or result.outcome.state is not OutcomeState.DONE:
         return result.ok

@@ -30,7 +30,10 @@ ORDER = "Applied one by one; after a failure the rest are skipped."
 
 @dataclass(frozen=True, slots=True)
 class Batch:
-    """Several planned changes that are confirmed once and applied in order, each by the ``Changer`` for its node."""
+    """Several planned docker commands that the user confirms together and that are applied in order.
+
+    Each command is paired with the ``Changer`` that sends it to the right node's engine.
+    """
 
     parts: tuple[tuple[Changer, Prepared], ...]
     whole: Prepared
@@ -50,7 +53,10 @@ class Batch:
             return await self._apply(self.tracked(operation), on_progress, on_accepted)
 
     def tracked(self, operation: Operation) -> list[tuple[Changer, Prepared]]:
-        """Returns the (changer, change) pairs, with each changer set to record its progress in ``operation``."""
+        """Returns a copy of ``parts`` in which each ``Changer`` saves its progress to ``operation``.
+
+        The saved progress lets an interrupted batch be finished or undone later.
+        """
         return [(replace(at, tracker=operation.part(n)), prepared) for n, (at, prepared) in enumerate(self.parts)]
 
     @staticmethod
@@ -71,13 +77,14 @@ class Batch:
         return tuple(results)
 
     def record_unsent(self, ending: ChangeStatus) -> None:
-        """Records in the journal that the changes were not sent. Raises ``OSError``."""
+        """Records in the change log (the journal) that these changes were not sent. Raises ``OSError``."""
         for changer, prepared in self.parts:
             changer.record_unsent(prepared, ending)
 
     def summarize(self, results: Sequence[ChangeResult]) -> str:
-        """Returns a message with the result of each change, and the names of the objects left unchanged after a
-        failure.
+        """Returns one message with the results of all commands in the batch.
+
+        If a failure stopped the batch early, the message also names the objects that were not changed.
         """
         skipped = [name for _, prepared in self.parts[len(results) :] for name in prepared.plan.request.subjects]
         texts = [end.text if not end.ok else end.message for end in results]
@@ -94,9 +101,10 @@ async def apply_part(
     *,
     waits: bool = True,
 ) -> ChangeResult:
-    """Applies one change of a batch.
+    """Applies one of several docker commands that the user confirmed together.
 
-    If ``waits`` is set and the response is lost, waits for the engine to become reachable and rechecks the change.
+    If the engine's response is lost and ``waits`` is set, waits for a reconnect and checks whether the command was
+    applied.
     """
     result = await changer.apply(
         prepared, on_progress, override=prepared.plan.fatal, wait_forever=True, on_accepted=on_accepted
@@ -115,10 +123,13 @@ def with_step_prefix(on_progress: ProgressCallback, number: int, count: int) -> 
 async def prepare_all(
     changer: Changer, requests: Sequence[Request], *, expected: Collection[Key], in_order: bool = False
 ) -> Batch | tuple[FlagError, ...]:
-    """Plans several requests as a batch, or returns the errors of the first invalid one. Changes nothing.
+    """Plans several docker commands as one batch, without changing anything.
 
-    ``expected`` are the objects that the user selected; see ``Changer.prepare``. With ``in_order``, each request is
-    planned as if only the earlier ones had been applied. Raises ``BackendError`` if the engine cannot be queried.
+    If a command is invalid, returns that command's errors instead. ``expected`` are the objects that the user selected.
+    It is an error if a name no longer refers to one of them.
+
+    Each command is planned as if all the others had been applied. With ``in_order``, only the earlier ones count.
+    Raises ``BackendError`` if the engine cannot be queried.
     """
     parts: list[tuple[Changer, Prepared]] = []
     seen: Snapshot | None = None
@@ -147,8 +158,9 @@ async def prepare_all(
 
 
 async def _with_joint_effects(whole: Prepared, parts: Sequence[Prepared], changer: Changer) -> Prepared:
-    """Adds to a batch's plan the effects that no single change causes alone: new tasks competing for capacity, and
-    services losing all their tasks.
+    """Returns a batch's combined plan ``whole``, plus the effects that only its commands together cause.
+
+    For example, new tasks may compete for capacity, or a service may lose all of its tasks.
     """
     compiled = whole.compiled
     writes = tuple(step for step in compiled.writes if step.parsed.collection in ("services", "nodes"))
@@ -231,10 +243,10 @@ def _node_names(parts: Sequence[Prepared]) -> str:
 
 
 def _title(plans: Sequence[Plan], nodes: str = "") -> str:
-    """Returns the title of a batch.
+    """Returns one title for several changes that are applied together.
 
-    Examples: ``Restart 3 services``, ``Create config web_v2 and update 3 services``, ``Clean up worker-1``. Falls back
-    to the number of changes.
+    Examples: ``Restart 3 services``, ``Create config web_v2 and update 3 services``, ``Clean up worker-1``. Changes of
+    different kinds get a title such as ``4 changes``.
     """
     if len(plans) > 1 and [isinstance(plan.request, DataCreate) for plan in plans[:2]] == [True, False]:
         then = plans[1].title if len(plans) == 2 else _title(plans[1:], nodes)

@@ -1,8 +1,7 @@
-"""Binds a change to object IDs, so that it can only affect the objects that the user selected.
+"""Ensures that a change affects only the objects that the user selected, by sending IDs instead of names.
 
-Plans and displayed commands keep the names; IDs replace them when a request is sent. An object that was removed and
-recreated under the same name is a different object. Volumes and image tags have no ID to send, so they are looked up
-again just before removal.
+Otherwise it could hit an object that was recreated under the same name in the meantime. The commands shown to the user
+keep the names. Volumes and image tags can be removed only by name, so they are inspected again just before removal.
 """
 
 from __future__ import annotations
@@ -57,10 +56,10 @@ def keys_of(bound: Bound) -> tuple[Key, ...]:
 
 
 def stale_target_message(request: Request, snapshot: Snapshot, expected: Collection[Key]) -> str:
-    """Returns an error message if a request's names no longer resolve to the ``expected`` objects, else an empty
-    string.
+    """Returns an error message if an object that the user selected has since been removed or recreated.
 
-    Kinds that do not occur in ``expected`` are not checked.
+    Each name in ``request`` must still refer to one of the ``expected`` objects. A name is checked only if ``expected``
+    contains an object of its kind. Returns an empty string if all is well.
     """
     bound = bind(request, snapshot)
     for target in named_objects(request):
@@ -76,17 +75,18 @@ def removed_message(name: str, *, recreated: bool = False) -> str:
 
 
 class BoundEngine:
-    """Wraps an engine client and replaces object names in API calls with the IDs that they had when the change was
-    planned.
+    """Engine client wrapper that makes a change act on exactly the objects that it was planned for.
+
+    In each API call, it replaces object names with the IDs that those objects had at planning time.
     """
 
     def __init__(
         self, engine: Lookup, bound: Bound, now: Callable[[], Snapshot], planned: Snapshot | None = None
     ) -> None:
-        """Wraps ``engine``.
+        """Wraps ``engine`` so that requests use the object IDs in ``bound`` instead of names.
 
-        ``now`` returns the current snapshot, used to detect an object that was recreated under the same name.
-        ``planned`` is the snapshot that the plan was based on.
+        ``now`` returns the current snapshot, which is used to detect an object that was recreated under the same name.
+        ``planned`` is the snapshot from when the change was planned.
         """
         self._engine, self._bound, self._now = engine, bound, now
         self._identities = Identities(engine, planned) if planned is not None else None
@@ -96,8 +96,9 @@ class BoundEngine:
         return self._engine.api_version
 
     async def call(self, method: str, path: str, *, body: Json = None, **more: Any) -> Json:
-        """Sends an API call with names replaced by IDs. If the target object no longer exists, the error includes its
-        name.
+        """Sends an API call, replacing object names with the IDs that they had when the change was planned.
+
+        If the object has been removed since, the ``NotFound`` error gives its name rather than its ID.
         """
         path, body = self._with_ids(method, path, body)
         try:

@@ -1,6 +1,7 @@
-"""Takes a change from request to result: plans, journals, sends and watches it.
+"""Carries out a change to the cluster, such as ``docker service update``, from start to finish.
 
-The UI, the ``:`` command line and ``dnet-tui do`` all use this code path.
+It plans the change, records it in the journal, sends the API requests and waits for the result. The UI, the ``:``
+command line and ``dnet-tui do`` all use this code.
 """
 
 from __future__ import annotations
@@ -125,10 +126,10 @@ class Changer:
         return self.node_engine or self.cluster.engine
 
     async def for_request(self, request: Request, recent_snapshot: Snapshot | None = None) -> Changer:
-        """Returns a ``Changer`` for the node on which a request must run, connecting to that node if necessary.
+        """Returns a ``Changer`` for the node on which ``request`` must run, connecting to that node if necessary.
 
-        This is ``request.node``, or else the node that has the request's objects. Raises ``BackendError``, and
-        ``BadCommand`` if the node is unknown or ambiguous.
+        The node is ``request.node`` if set. Otherwise it is the node that has the named objects, such as the container
+        in ``docker stop web``. Raises ``BadCommand`` if the node is unknown or ambiguous, and ``BackendError``.
         """
         verb, snapshot = verb_of(request), self.cluster.snapshot
         node_id = ""
@@ -179,11 +180,11 @@ class Changer:
         return await _with_history_limit(snapshot, self.engine) if changes_tasks else snapshot
 
     async def _relist(self, request: Request) -> Snapshot:
-        """Returns a snapshot with fresh lists of the objects that a request needs, as far as the engine's swarm role
-        allows.
+        """Returns a snapshot in which the objects that ``request`` needs have been fetched again.
 
-        The cached role may be outdated after a lock, unlock, promotion or demotion. ``/info`` is slow, so it is fetched
-        only if the role is uncertain.
+        Swarm objects can be listed only if the engine is a manager. Its cached role may be out of date after a lock,
+        unlock, promotion or demotion. The role is read from ``/info``, which is slow, so that is done only when in
+        doubt.
         """
         snapshot = await self._seen_from_node(self.cluster.snapshot)
         if snapshot.engine is None or not (snapshot.is_manager or verb_of(request).needs_target_node_only):
@@ -213,9 +214,10 @@ class Changer:
         )
 
     async def _seen_from_node(self, snapshot: Snapshot) -> Snapshot:
-        """Returns the snapshot as seen from the target node, with that engine's ``/info`` (API version, image store).
+        """Returns the snapshot as seen from the node that this changer sends its requests to.
 
-        A manager's info is refetched, since it may have been demoted.
+        The result has that node's ``/info``, such as its API version and image store. If the cached info says that the
+        node is a manager, it is fetched again, because the node may have been demoted.
         """
         info = snapshot.engines.get(self.node_id)
         if self.node_engine is not None and (info is None or info.swarm.control_available):
@@ -223,8 +225,9 @@ class Changer:
         return seen_from(snapshot, self.node_id)
 
     async def _with_owners(self, request: Request, snapshot: Snapshot) -> Snapshot:
-        """Returns the snapshot plus the services and tasks that a request's containers belong to. Only a manager can
-        list them.
+        """Returns ``snapshot`` plus the services and tasks of the containers named in ``request``.
+
+        Only a manager can list services and tasks. Without one, ``snapshot`` is returned unchanged.
         """
         containers = (find_container(snapshot, name) for kind, name in named_objects(request) if kind is Kind.CONTAINER)
         ids = sorted({container.service_id for container in containers if container and container.service_id})
@@ -236,7 +239,10 @@ class Changer:
         return await _with_history_limit(await _with_tasks_of(ids, snapshot, manager), manager)
 
     async def _with_other_tasks(self, snapshot: Snapshot) -> Snapshot:
-        """Returns the snapshot plus the tasks of services that a change does not target but may affect."""
+        """Returns ``snapshot`` with the tasks that a change could affect indirectly, fetched from the manager.
+
+        For example, a pending task may start when the change frees memory. See ``affected_services``.
+        """
         own, manager = self.cluster.snapshot, self.cluster.engine
         if not own.is_manager or own.manager_problem:
             return snapshot
@@ -294,8 +300,9 @@ class Changer:
     ) -> Prepared | tuple[FlagError, ...]:
         """Builds the plan and API calls for a request, or returns its errors. Changes nothing.
 
-        ``expected`` are the objects the user selected: it is an error if a name no longer resolves to one of them.
-        ``alongside`` are the other requests of the same batch. Raises ``BackendError`` if the engine cannot be queried.
+        ``expected`` has the keys of the objects that the user selected. It is an error if a name in the request no
+        longer refers to one of them. ``alongside`` has the other requests of the same batch; the plan assumes that they
+        have been applied. Raises ``BackendError`` if the engine cannot be queried.
         """
         env = env or self.environment
         snapshot = await self.fetch_snapshot(request)
@@ -326,8 +333,9 @@ class Changer:
         return prepared if other is None else (FlagError(removed_message(other.name, recreated=True)),)
 
     async def prepare_merged(self, compiled: Compiled) -> Prepared:
-        """Plans the retry of an update that conflicted with a concurrent one. ``compiled`` is ``Outcome.retry``, which
-        merges both updates.
+        """Plans the retry of an update that failed because someone else changed the object first.
+
+        ``compiled`` is the failed update's ``Outcome.retry``, which combines both changes.
         """
         snapshot = await self.fetch_snapshot(compiled.request)
         return self._prepared(await plan_of(compiled, self.inspector(snapshot)), snapshot)
@@ -365,9 +373,13 @@ class Changer:
     async def submit(
         self, prepared: Prepared, *, override: bool = False, on_progress: ProgressCallback = lambda _: None
     ) -> Outcome:
-        """Sends a change once, addressing the plan's objects by ID. ``on_progress`` receives the progress of pulls.
+        """Sends a planned change to the engine, without waiting for it to converge.
 
-        Raises ``ReadOnly``, and ``OSError`` if the journal cannot be written; in both cases nothing was sent.
+        Objects are addressed by ID, in case their names have been reused. ``on_progress`` receives the progress of
+        image pulls.
+
+        Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the journal (the log of changes) cannot be
+        written. In both cases nothing was sent.
         """
         self.require_writable()
         plan = prepared.plan
@@ -402,9 +414,7 @@ class Changer:
 
     @property
     def environment(self) -> CommandEnvironment:
-        """The local inputs, such as environment variables and files, that docker commands may read while they are
-        planned.
-        """
+        """The local inputs for planning a docker command, such as environment variables and files."""
         state = str(self.journal.path.parent) if self.journal.path is not None else ""
         return CommandEnvironment(api_version=self.engine.api_version, state=state)
 
@@ -423,10 +433,10 @@ class Changer:
         *,
         wait_forever: bool = False,
     ) -> ChangeResult:
-        """Waits until a change has converged or failed, and records the result in the journal.
+        """Waits until a sent change has taken full effect or failed, and records the result in the journal.
 
-        With ``wait_forever``, there is no timeout for an unresponsive engine. The caller must keep the snapshot up to
-        date for the objects in ``goals`` (see ``interest_for``).
+        With ``wait_forever``, keeps waiting even if the engine stops responding. The caller must keep the snapshot up
+        to date for the services and nodes in ``goals``; ``interest_for`` returns the data to subscribe to.
         """
         statuses: tuple[Convergence, ...] = ()
         last_text = ""
@@ -476,10 +486,10 @@ class Changer:
         *,
         on_accepted: AcceptedCallback | None = None,
     ) -> ChangeResult | None:
-        """Waits until the engine is reachable and has quorum, then checks whether a change with an unknown outcome was
-        applied.
+        """Checks again whether a change was applied, after an earlier attempt to send it had no clear result.
 
-        Changes nothing. Returns ``None`` if the outcome is still unknown.
+        First waits until the engine is reachable and has quorum. Changes nothing. Returns ``None`` if the outcome is
+        still unknown.
         """
         await self.wait_until_available()
         engine = BoundEngine(self.engine, prepared.bound, lambda: self.cluster.snapshot)
@@ -521,7 +531,10 @@ class Changer:
 
 
 async def _with_tasks_of(service_ids: Sequence[str], snapshot: Snapshot, manager: Engine) -> Snapshot:
-    """Reloads the tasks of these services. Falls back to listing all tasks if the filter fails on a removed service."""
+    """Returns a copy of ``snapshot`` with freshly fetched tasks for the given services.
+
+    If one of the services has been removed, the engine rejects the filter. All tasks are then listed and filtered here.
+    """
     wanted = set(service_ids)
     try:
         tasks = await manager.list(Kind.TASK, {"service": list(service_ids)})
@@ -532,8 +545,9 @@ async def _with_tasks_of(service_ids: Sequence[str], snapshot: Snapshot, manager
 
 
 async def _with_history_limit(snapshot: Snapshot, manager: Engine) -> Snapshot:
-    """Returns the snapshot with fresh swarm settings. Their task history limit determines which past tasks are deleted
-    when a new task is created.
+    """Returns the snapshot with freshly fetched swarm settings, to get the current ``--task-history-limit``.
+
+    The limit is needed to predict which old tasks Swarm deletes when it creates a new one.
     """
     return replace(snapshot, swarm=await manager.swarm())
 

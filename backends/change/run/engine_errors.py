@@ -1,4 +1,7 @@
-"""Translates engine errors into diagnostics with a field and a suggested fix. The error keeps the original text."""
+"""Translates an engine's error message into a ``Diagnostic`` with the flag at fault and a suggested fix.
+
+The engine's original text remains available on the exception.
+"""
 
 from __future__ import annotations
 
@@ -159,10 +162,10 @@ _TABLE: tuple[tuple[str, str, str, str], ...] = (
 
 
 def explain_error(engine_error: BackendError, known_flags: frozenset[str] = frozenset()) -> Diagnostic:
-    """Converts an engine error to a diagnostic for the flag that caused it.
+    """Converts an engine error to a message that points at the command-line flag that caused it.
 
-    ``known_flags`` are the flags of the docker subcommand. If it has ``--NAME-add`` but not ``--NAME``, the diagnostic
-    refers to ``--NAME-add``.
+    ``known_flags`` are the flags of the docker subcommand. They select the right spelling: a port error points at
+    ``--publish`` for ``service create``, but at ``--publish-add`` for ``service update``.
     """
     if isinstance(engine_error, Unreachable):
         # Raised by the client; the engine did not reject anything.

@@ -1,6 +1,7 @@
-"""Computes substitute IDs for volumes, image names and the specs sent to the engine, which have no ID of their own.
+"""Recognizes objects that cannot be addressed by ID: volumes, image names, and specs sent to the engine.
 
-A volume or image is removed only if its name still refers to the object in the plan.
+Each gets a substitute ID, such as a hash of a volume's creation time and settings. This ensures that a volume or image
+is removed only if its name still refers to the object that the user saw.
 """
 
 from __future__ import annotations
@@ -47,8 +48,10 @@ def fingerprint(collection: str, value: Json, api_version: str = "") -> str:
 
 
 def _comparable(value: Any, key: str = "") -> Any:
-    """Returns a spec without the parts that the engine does not store as sent: zero values, list order, and network
-    targets (whose names the engine replaces with IDs).
+    """Normalizes a spec, so that the one we sent can be compared with the one the engine stored.
+
+    Drops zero values and sorts lists. Also drops each network's ``Target``, because the engine replaces names there
+    with IDs.
     """
     if isinstance(value, list):
         return sorted(json.dumps(_comparable(item, key), sort_keys=True) for item in value)
@@ -60,7 +63,11 @@ def _comparable(value: Any, key: str = "") -> Any:
 
 
 def planned_identity(snapshot: Snapshot, collection: str, name: str) -> str:
-    """Returns a substitute ID for a volume or image name in a snapshot; empty for other collections."""
+    """Returns a value that identifies the volume or image called ``name`` in ``snapshot``.
+
+    It is used to detect that the name later refers to a different object. Returns an empty string unless ``collection``
+    is ``volumes`` or ``images``.
+    """
     if collection == "images":
         return ImageStore(snapshot).resolve(name)[0]
     volume = _own_volume(snapshot, name) if collection == "volumes" else None
@@ -68,8 +75,10 @@ def planned_identity(snapshot: Snapshot, collection: str, name: str) -> str:
 
 
 def inspected_identity(collection: str, inspected: Json) -> str:
-    """Returns a substitute ID for a volume or image from its inspect response, for comparison with
-    ``planned_identity``.
+    """Returns a value that identifies a volume or image, given its inspect response.
+
+    For an image, this is its ID. A volume has no ID, so a hash of its creation time and settings is used. Comparing the
+    value with ``planned_identity`` shows whether a name still refers to the same object.
     """
     body = as_object(inspected)
     if collection != "volumes" or not body:
@@ -84,8 +93,10 @@ def _own_volume(snapshot: Snapshot, name: str) -> Volume | None:
 
 
 class Identities:
-    """Sends the ``DELETE`` requests of one change, first checking that a volume or image name still refers to the
-    planned object.
+    """Sends the ``DELETE`` requests of one change, and guards against deleting the wrong volume or image.
+
+    These are deleted by name, and the name may refer to a different object than when the user confirmed the change. So
+    each one is inspected again first.
     """
 
     def __init__(self, engine: Lookup, planned: Snapshot) -> None:
@@ -95,9 +106,10 @@ class Identities:
         """Tags that earlier calls of this change removed."""
 
     async def delete(self, path: str, **more: Any) -> Json:
-        """Sends a ``DELETE`` after verifying the identity of a volume or image.
+        """Sends a ``DELETE`` request, first checking that a volume or image is still the one the user confirmed.
 
-        Raises ``ApiError`` without deleting if the object is not the one in the plan or cannot be inspected.
+        Its name may refer to a different object by now. If it does, or if the check fails, raises ``ApiError`` and
+        deletes nothing.
         """
         parsed = ApiCall("DELETE", path).parsed
         collection, name = parsed.collection, parsed.name

@@ -1,7 +1,9 @@
-"""The journal: an append-only, owner-only file that records every change as its docker command.
+"""The journal: an append-only file that records every change as its docker command.
 
-A change is appended before it is sent and again with its outcome, so it is recorded even if the process dies. A full
-file is rotated to ``journal-1.jsonl`` and so on; the highest number is the newest.
+Only the file's owner can access it. Each change is written twice: before it is sent, and again with its outcome. It is
+therefore recorded even if the process dies.
+
+A full file is renamed to ``journal-1.jsonl``, ``journal-2.jsonl`` and so on; the highest number is the newest.
 """
 
 from __future__ import annotations
@@ -66,7 +68,7 @@ class ChangeStatus(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class JournalEntry:
-    """A change in the journal, without its secrets."""
+    """One entry of the journal, the log of changes made with dnet-tui. Secrets are redacted."""
 
     time: float
     """Seconds since the epoch."""
@@ -138,7 +140,7 @@ def cluster_ids(snapshot: Snapshot) -> tuple[str, str]:
 
 
 class JournalWriteError(OSError):
-    """A change was not sent because it could not be written to the journal."""
+    """A change was not sent because it could not be recorded in the journal, the log file of all changes."""
 
     def __str__(self) -> str:
         return folders.write_error_message(self.filename, self)
@@ -150,8 +152,10 @@ class Journal:
     """
 
     def __init__(self, path: Path | None, on_unwritable: UnwritableHandler | None = None) -> None:
-        """``on_unwritable`` decides whether to send a change that cannot be written to the journal; by default such a
-        change is not sent.
+        """Creates a journal, the log of changes made with dnet-tui, that is stored at ``path``.
+
+        If a change cannot be written to the journal, ``on_unwritable`` decides whether to send it to the engine anyway.
+        By default it is not sent.
         """
         self._path, self._on_unwritable = path, on_unwritable
         self._entries: list[JournalEntry] = []

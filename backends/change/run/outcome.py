@@ -30,7 +30,10 @@ class OutcomeState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """The engine's response to a change, for the form, the journal and the exit code."""
+    """The result of sending a change to the engine: accepted, rejected or unknown, with a message.
+
+    Forms display it, the log of changes records it, and the command-line exit code is derived from it.
+    """
 
     request: Request
     state: OutcomeState

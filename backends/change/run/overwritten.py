@@ -1,4 +1,4 @@
-"""Detects when a later change overwrites the values of a change during its rollout."""
+"""Detects when another update overwrites our change to a service or node while it is still rolling out."""
 
 from __future__ import annotations
 
@@ -15,8 +15,9 @@ from backends.state.wording import listing
 
 
 class OverwriteCheck:
-    """Detects that a change has been overwritten, by inspecting each changed service or node whenever its
-    version increases.
+    """Detects when a later update overwrites the values that our change wrote to a service or node.
+
+    It inspects each changed object again whenever the object's version increases.
     """
 
     def __init__(self, compiled: Compiled, outcome: Outcome, engine: Lookup, snapshot: Callable[[], Snapshot]) -> None:
@@ -33,9 +34,10 @@ class OverwriteCheck:
         self._versions = {target.id: target.version for target in self._targets}
 
     async def message(self, *, final: bool) -> str:
-        """Returns a message that names the overwritten values; empty if there are none.
+        """Returns a message that lists the values of our change that a later change overwrote; empty if none.
 
-        With ``final``, inspects the objects even if the snapshot shows no newer version.
+        Normally a service or node is inspected only if its version has increased. With ``final``, it is always
+        inspected.
         """
         snapshot = self._snapshot()
         for target in self._targets:
@@ -56,8 +58,9 @@ _TIMEOUT = 5.0
 
 
 def overwritten(target: SpecChange, inspected: dict[str, object]) -> list[str]:
-    """Returns the labels of the spec fields that the update ``target`` set and that have a different value in the
-    ``inspected`` object.
+    """Returns the display names of the spec fields that an update set but that have since been overwritten.
+
+    ``target`` describes the update. ``inspected`` is the object's current ``docker inspect`` output.
     """
     if target.kind == "service" and inspected.get("PreviousSpec") in (None, target.before):
         return []  # ours was the last write, or Swarm itself rolled it back
@@ -67,8 +70,10 @@ def overwritten(target: SpecChange, inspected: dict[str, object]) -> list[str]:
 
 
 def _is_lost(change: FieldChange, current: object) -> bool:
-    """Whether a spec field no longer has the value that ``change`` set. Zero values dropped by the engine and image
-    digests added by it do not count.
+    """Returns whether the value that ``change`` set in a spec field has since been overwritten.
+
+    ``current`` is the field's value now. The engine's own adjustments do not count: it drops zero values and appends
+    digests to image names.
     """
     if (current or None) == (change.after or None):
         return False

@@ -1,4 +1,7 @@
-"""Converts planned changes to a ``ChangeRecord``, with the docker commands that apply and undo each API request."""
+"""Builds the ``ChangeRecord`` from which an interrupted change can later be finished or undone.
+
+For each API request, the record holds a docker command that applies it and one that undoes it.
+"""
 
 from __future__ import annotations
 
@@ -26,10 +29,11 @@ if TYPE_CHECKING:
 
 
 def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> ChangeRecord:
-    """Returns the recovery record for a multi-step change that is about to be sent.
+    """Returns the record from which a multi-step change can be finished or undone after an interruption.
 
-    ``restores[n]`` is a command that reverts the temporary change ``parts[n]``, such as republishing a port. These
-    commands are recorded after all parts.
+    ``parts`` are the docker commands about to be sent. The first ones may be temporary, such as unpublishing a port.
+    ``restores[n]`` is the command that reverts the temporary ``parts[n]``. The record lists ``restores`` after
+    ``parts``.
     """
     steps: list[Step] = []
     for number, prepared in enumerate(parts):
@@ -73,8 +77,9 @@ def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:
 
 
 def step_of(write: ApiCall, prepared: Prepared) -> Step:
-    """Returns a ``Step`` with the API request's action and target object, but without the docker commands that apply
-    and undo it.
+    """Converts an API request to a ``Step``, the record used to finish or undo an interrupted change.
+
+    Fills in the action and the target object. The docker commands that apply and undo the step are left empty.
     """
     path = write.parsed
     collection, name, action, params = path.collection, path.name, path.action, path.params
@@ -99,7 +104,7 @@ def step_of(write: ApiCall, prepared: Prepared) -> Step:
 
 
 class WriteRecorder:
-    """Notes the progress of each API request of one command, so that a change can be resumed or undone after a crash.
+    """Records the progress of a command's API requests, so that it can be finished or undone after a crash.
 
     Implements ``WriteObserver``.
     """
@@ -121,8 +126,10 @@ class WriteRecorder:
         return [at for at in positions if (steps[at].action, steps[at].target) == (new.action, new.target)]
 
     def sending(self, number: int, write: ApiCall, target: SpecChange | None) -> None:
-        """Marks a request's steps as sent, and stores the spec hashes needed to check later whether the request was
-        applied.
+        """Notes in the crash recovery record that an API request is being sent.
+
+        Also stores hashes of the object's spec before and after the request. After a crash, they show whether the
+        request was applied.
         """
         self._previous = {at: self._operation.record.steps[at] for at in self._positions(number)}
         path = write.parsed
@@ -140,8 +147,9 @@ class WriteRecorder:
         self._operation.update(changed)
 
     def accepted(self, write: ApiCall, response: Json) -> None:
-        """Records that an API request succeeded. For a create request, stores the new ID in every step that targets the
-        new object.
+        """Records that an API request succeeded.
+
+        If it created an object, the new ID is saved in every recorded step that refers to that object.
         """
         path, steps = write.parsed, self._operation.record.steps
         state = StepState.PENDING if self._tracker.undoes else StepState.DONE
@@ -156,7 +164,7 @@ class WriteRecorder:
         self._operation.update(changed, store=False)
 
     def rejected(self) -> None:
-        """Records that the API request in flight was not applied."""
+        """Notes in the crash recovery record that the API request just sent was not applied."""
         self._operation.update(self._previous, store=False)
 
 
@@ -176,8 +184,9 @@ def _line(*words: str) -> str:
 
 
 def _stored(request: Request | None) -> str:
-    """Returns the docker command line to save in the recovery record; empty if it contains a secret or reads standard
-    input.
+    """Returns the docker command to save on disk, so that an interrupted change can be finished or undone.
+
+    Returns an empty string if the command contains a secret or reads standard input.
     """
     if request is None:
         return ""

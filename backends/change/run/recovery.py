@@ -1,4 +1,7 @@
-"""Finishes or undoes an interrupted change: queries the engine for the completed steps, and plans the rest."""
+"""Finishes or undoes a multi-step change that was interrupted.
+
+It asks the engine which steps took effect, and then works out the commands that are still needed.
+"""
 
 from __future__ import annotations
 
@@ -60,8 +63,9 @@ _INSPECTED = ("services", "nodes", "networks", "secrets", "configs", "containers
 
 @dataclass(frozen=True, slots=True)
 class RecoveryCommand:
-    """A docker command that finishes or undoes part of an interrupted change, with the indexes of the steps that it
-    covers.
+    """A docker command that finishes or undoes part of an interrupted change.
+
+    ``positions`` are the indexes of the change's steps (API requests) that the command finishes or undoes.
     """
 
     line: str
@@ -87,7 +91,10 @@ class Unfinished:
         return f"{count}{f', {unknown} unknown' if unknown else ''}; remaining: {left}."
 
     def commands(self, *, undo: bool) -> tuple[list[RecoveryCommand], list[str]]:
-        """Returns (the commands that finish or undo the change, in order; the steps that have no command)."""
+        """Returns the commands that finish the interrupted change or, with ``undo``, revert it.
+
+        The result is (commands in the order to run them, descriptions of the steps for which no command exists).
+        """
         steps = list(enumerate(self.record.steps))
         if undo:
             started = ((at, step) for at, step in reversed(steps) if step.state is not StepState.PENDING)
@@ -99,7 +106,10 @@ class Unfinished:
         return [c for c in commands if c.line], [c.step.what for c in commands if not c.line]
 
     def request(self, *, undo: bool) -> Recovery | str:
-        """Returns the request that finishes or undoes the change, or the reason why that is impossible."""
+        """Returns the request that finishes this interrupted change or, with ``undo``, reverts it.
+
+        If that is impossible, returns the reason as text.
+        """
         commands, impossible = self.commands(undo=undo)
         if impossible and not undo:
             return (
@@ -133,7 +143,7 @@ class Unfinished:
 
 
 def _replaced(step: Step) -> bool:
-    """Whether the volume or image that a step removes has been replaced by another with the same name."""
+    """Whether the volume or image that ``step`` should remove is now a different object with the same name."""
     return step.foreign and step.action == "remove" and step.collection in ("volumes", "images")
 
 
@@ -146,9 +156,10 @@ class Recovery(AtomicSequence):
 
 
 async def find_unfinished(changer: Changer) -> tuple[list[Unfinished], list[Path]]:
-    """Returns (the interrupted changes in this cluster, the record files that cannot be read).
+    """Finds the changes to this cluster that were interrupted halfway, from their saved recovery files.
 
-    Deletes the records of changes that turn out to be complete or never started.
+    Returns (those changes, the paths of unreadable files). Deletes the file of a change that completed or never
+    started.
     """
     records, unreadable = abandoned(folder_of(changer.journal))
     changes = []
@@ -172,7 +183,10 @@ def discard(changer: Changer, change: Unfinished) -> None:
 
 
 async def _inspect(changer: Changer, step: Step, reference: str) -> Spec | None:
-    """Inspects a step's object by ID or name; ``None`` if it does not exist. Raises ``BackendError``."""
+    """Inspects the Docker object that one step of an interrupted change acts on.
+
+    ``reference`` is the object's ID or name. Returns ``None`` if it does not exist. Raises ``BackendError``.
+    """
     own = step.node in ("", changer.cluster.snapshot.node_id)
     engine = changer.engine if own else await changer.cluster.engine_at(step.node)
     try:
@@ -182,8 +196,10 @@ async def _inspect(changer: Changer, step: Step, reference: str) -> Spec | None:
 
 
 async def _probed(changer: Changer, step: Step) -> Step:
-    """Asks the engine whether a step was applied, and returns the step with that state; unchanged if the state cannot
-    be determined.
+    """Asks the engine whether a step of an interrupted change took effect.
+
+    Returns the step with its state set to ``DONE`` or ``PENDING``. If someone else has changed or replaced the object,
+    sets ``foreign`` instead. If the answer is unknown, the state stays as it was.
     """
     in_flight = step.state in (StepState.SENT, StepState.UNDOING)
     # The response with the ID was lost, or the name may belong to another volume or image by now.
@@ -232,7 +248,10 @@ def _is_our_creation(step: Step, current: Spec) -> bool:
 
 
 async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryCommand, prepared: Prepared) -> str:
-    """Describes how a planned command would overwrite or remove another client's changes; empty if it would not."""
+    """Returns why a command that finishes or undoes an interrupted change is unsafe; empty if it is safe.
+
+    For example, it could overwrite or remove something that another client has changed since.
+    """
     step, steps = command.step, recovery.unfinished.record.steps
     ours = {steps[at].target for at in command.positions}
     for write in prepared.compiled.writes:
@@ -262,7 +281,8 @@ async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryComma
 def _changed_since(record: ChangeRecord, parts: Sequence[Part]) -> list[str]:
     """Returns the names of the objects that someone else has modified since a change was interrupted.
 
-    ``record`` is the interrupted change. Only objects that the recovery commands in ``parts`` would update are checked.
+    ``record`` describes the interrupted change, and ``parts`` are the commands that would finish or undo it. Only the
+    objects that these commands update are checked.
     """
     names = []
     to_create = {step.target for step in record.steps if step.action == "create" and step.state is not StepState.DONE}
@@ -277,8 +297,10 @@ def _changed_since(record: ChangeRecord, parts: Sequence[Part]) -> list[str]:
 
 
 async def _plan(changer: Changer, recovery: Recovery, command: RecoveryCommand, request: Request) -> Part | str:
-    """Plans one recovery command against the same objects as the interrupted change, or returns the reason why it
-    cannot be planned.
+    """Plans one command that helps to finish or undo an interrupted change.
+
+    The command must act on the same objects as the interrupted change did. Returns an error message if it cannot be
+    planned.
     """
     step, noun = command.step, command.step.collection.removesuffix("s")
     creates = step.action == ("remove" if recovery.undo else "create")

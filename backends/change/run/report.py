@@ -1,4 +1,4 @@
-"""Formats the result of a change."""
+"""Formats the outcome of a docker command for the user."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class ChangeResult:
 
     @property
     def ok(self) -> bool:
-        """True if the change has converged or continues in the background."""
+        """True if the change has taken full effect, or was accepted by the engine and continues in the background."""
         return self.ending in (ChangeStatus.DONE, ChangeStatus.ACCEPTED)
 
 
@@ -52,7 +52,7 @@ _BAD = (
 
 
 def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Convergence] = ()) -> ChangeResult:
-    """Combines the engine's response and the observed convergence into a result."""
+    """Builds the final result of a change, from the engine's response and from how its objects converged."""
     name = listing(compiled.request.subjects) or verb_of(compiled.request).words[0]
     if outcome.state is not OutcomeState.DONE:
         message = outcome.message if name in outcome.message else f"{name}: {outcome.message}"

@@ -1,4 +1,7 @@
-"""Sends the API requests of a compiled command. Every change that this program makes goes through this module."""
+"""Sends the API requests that carry out a docker command.
+
+Every change that dnet-tui makes goes through this module.
+"""
 
 from __future__ import annotations
 
@@ -46,8 +49,9 @@ Pull = Callable[[ApiCall], Awaitable[Json]]
 
 
 class WriteObserver(Protocol):
-    """Receives a callback before and after each API request of a command. If a request's result is unknown, neither
-    ``accepted`` nor ``rejected`` is called.
+    """Is notified before and after each API request that a docker command sends.
+
+    If the outcome of a request is unknown, neither ``accepted`` nor ``rejected`` is called.
     """
 
     def sending(self, number: int, write: ApiCall, target: SpecChange | None) -> None:
@@ -76,13 +80,14 @@ async def send(
     pull: Pull | None = None,
     observer: WriteObserver | None = None,
 ) -> Outcome:
-    """Sends the API requests of a compiled command in order.
+    """Sends the API requests of a docker command in order. Failures are reported in the returned outcome.
 
-    ``reconnect`` is the engine's ``connect`` method, used to verify requests whose response was lost. ``entry`` is
-    written to the journal before anything is sent and again with the outcome, even on cancellation. Failures are
-    reported in the outcome.
+    If a response is lost, calls ``reconnect`` (the engine's ``connect`` method) and checks whether the request was
+    applied. ``entry`` is written to ``journal`` twice: before anything is sent, and afterwards with the outcome, even
+    on cancellation.
 
-    Raises ``ReadOnly``, and ``OSError`` if the journal cannot be written; in both cases nothing was sent.
+    Raises ``ReadOnly`` in read-only mode, or ``OSError`` if the journal cannot be written. In both cases nothing was
+    sent.
     """
     sender = _Sender(compiled, engine, reconnect, clock or SystemClock(), pull, observer)
     if not compiled.writes:
@@ -107,8 +112,10 @@ async def send(
 
 
 def with_outcome(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
-    """Returns a copy of a journal entry with the outcome's warnings added. ``partial`` is true in the copy if some API
-    requests were applied before a refusal or a conflict.
+    """Returns a copy of a journal entry with the warnings from ``outcome`` added.
+
+    The copy is marked ``partial`` if a refusal or conflict stopped the change after some of its API requests had been
+    applied.
     """
     warnings = tuple(dict.fromkeys((*entry.warnings, *map(redacted_text, outcome.warnings))))
     stopped = outcome.state in (OutcomeState.REFUSED, OutcomeState.CONFLICT)
@@ -116,8 +123,10 @@ def with_outcome(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
 
 
 def _with_new_objects(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
-    """Adds the created objects to a journal entry, as ``service/ID``. If the engine generated the object's name, also
-    adds the ``docker … rm ID`` command that undoes the change.
+    """Returns the change log entry ``entry`` plus the objects that the change created, such as ``service/ID``.
+
+    If the engine chose the object's name, the undo command could not be known earlier. It is added now, as ``docker …
+    rm ID``.
     """
     steps = [step for step in outcome.done if step.parsed.action == "create" and step.body]
     created = [(step.parsed.collection.removesuffix("s"), id) for step, id in zip(steps, outcome.ids, strict=False)]
@@ -136,7 +145,10 @@ def _ending(outcome: Outcome) -> ChangeStatus:
 
 
 async def recheck(outcome: Outcome, compiled: Compiled, engine: Lookup, reconnect: Reconnect, clock: Clock) -> Outcome:
-    """Checks whether a request whose response was lost has been applied, after a reconnect. Read-only."""
+    """Checks whether the engine applied a request whose response was lost, and returns the updated ``outcome``.
+
+    Sends only read-only requests.
+    """
     if outcome.unanswered_call is None:
         return outcome
     step, target = outcome.unanswered_call
@@ -223,8 +235,9 @@ class _Sender:
             self._warnings.append(f"The ID {id} was not written to {path}: {error.strerror}.")
 
     def _with_new_ids(self, step: ApiCall) -> ApiCall:
-        """Returns the request with its ID placeholders replaced by the IDs of the objects that earlier requests
-        created.
+        """Returns the API request ``step`` with its ID placeholders filled in.
+
+        Each placeholder stands for an object that an earlier request created, such as a new network.
         """
         text, path = json.dumps(step.body), step.path
         for before, response in zip(self._done, self._responses, strict=True):
@@ -234,7 +247,10 @@ class _Sender:
         return replace(step, body=json.loads(text), path=path)
 
     async def _send_one(self, step: ApiCall, target: SpecChange | None) -> Outcome | None:
-        """Sends one API request. Returns ``None`` to continue with the next request, or the final outcome to stop."""
+        """Sends one of a change's API requests.
+
+        Returns ``None`` if the next request should follow. Returns the change's outcome if sending must stop here.
+        """
         if step.effects and all(effect.missing for effect in step.effects):
             self._mark_done(step, None, self._done_message)  # any object with that name was not in the plan
             return None
@@ -277,8 +293,9 @@ class _Sender:
         return await self._engine.call(step.method, step.path, body=step.body, headers=headers, timeout=limit)
 
     def _on_error(self, step: ApiCall, error: BackendError) -> Outcome | None:
-        """Handles a rejected API request. Returns ``None`` if the remaining requests should still be sent, as when
-        removing or updating several objects.
+        """Handles an API request that the engine rejected. Returns the change's outcome, or ``None`` to continue.
+
+        For example, if one of several objects cannot be removed, the requests for the others are still sent.
         """
         # Someone else's removal may hang, so it does not count as success for an object that the user named.
         being_removed = _REMOVAL_IN_PROGRESS in error.original and step.parsed.name not in self._request.subjects
@@ -295,8 +312,10 @@ class _Sender:
         return None if independent else self._refusal(error, independent=False)
 
     def _refusal(self, error: BackendError, *, independent: bool = True) -> Outcome:
-        """Returns the outcome for a rejected request. With ``independent=False``, the change stopped there, and the
-        message lists the requests that were already applied.
+        """Returns the outcome of a change in which the engine rejected an API request.
+
+        Pass ``independent=False`` if the rejection stopped the change, because later requests depended on this one. The
+        message then lists the requests that were already applied.
         """
         flags = frozenset(verb_of(self._request).table)
         finding = explain_error(error, flags)
@@ -324,13 +343,14 @@ class _Sender:
     async def _on_version_conflict(
         self, step: ApiCall, target: SpecChange
     ) -> tuple[ApiCall, SpecChange] | Outcome | None:
-        """Handles an update that was rejected because its object has a newer version.
+        """Handles an update that the engine rejected because the object's version is out of date.
 
-        If the spec is unchanged (a rollout also bumps the version), returns the request to retry. Otherwise returns a
-        conflict outcome with both changes merged.
+        If only the version changed, as happens during a rollout, returns the request to retry. If someone else changed
+        the spec, returns a conflict outcome. For a single update, that outcome includes a request that merges both
+        changes.
 
-        Returns ``None`` if the spec is already the desired one. That happens during a leader change: the manager
-        resends the update to the new leader, which rejects it because the old leader already applied it.
+        Returns ``None`` if the update was already applied. This happens during a leader change: the old leader applies
+        the update, the manager resends it, and the new leader rejects it.
         """
         try:
             response = await self._engine.call("GET", target.path)

@@ -1,4 +1,4 @@
-"""Handles lost API responses by checking whether the request took effect instead of sending it twice."""
+"""Finds out whether an API request took effect when its response was lost, so that it is not sent twice."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ async def service_exists(step: ApiCall, engine: Lookup) -> bool:
 
 
 async def recover_response(step: ApiCall, engine: Lookup) -> Json:
-    """Rebuilds the response of a create request after it was lost, for example to a timeout.
+    """Rebuilds the lost response to a create request, for example after a timeout.
 
     Finds the new service, secret or config by its name and returns ``{"ID": ...}``. Returns ``None`` for other
     requests, or if the lookup fails.

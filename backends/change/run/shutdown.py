@@ -29,7 +29,7 @@ running: set[RunningChange] = set()
 
 
 def has_records(state: Path) -> bool:
-    """Whether a state directory contains the record of an unfinished change."""
+    """Whether dnet-tui's state directory ``state`` contains the record of an unfinished multi-step change."""
     try:
         return any(path.suffix == ".json" for path in (state / FOLDER).iterdir())
     except OSError:
@@ -42,7 +42,10 @@ def unfinished_titles() -> list[str]:
 
 
 async def finish_changes() -> None:
-    """Waits until every running change is finished or undone, for at most ``LIMIT`` seconds."""
+    """Waits at shutdown until each running multi-step change has finished or been undone.
+
+    Gives up after ``LIMIT`` seconds.
+    """
     changes = tuple(running)
     for change in changes:
         change.signalled = True

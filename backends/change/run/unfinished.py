@@ -1,7 +1,9 @@
-"""Records of multi-step changes, so that an interrupted one can be finished or undone later.
+"""Saves the progress of multi-step changes, so that an interrupted one can be finished or undone later.
 
-A record is an owner-only file. Like the journal, it contains commands without secrets and never a request body. The
-process that applies the change holds a lock file next to the record, which the kernel releases if the process dies.
+Each change has a record file that only its owner can read. The file holds docker commands without secrets, and never a
+request body.
+
+The process that applies the change locks a file next to the record. If the process dies, the kernel releases the lock.
 """
 
 from __future__ import annotations
@@ -37,7 +39,7 @@ class StepState(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Step:
-    """One API request of a multi-step change, as saved in the recovery record."""
+    """One API request of a change that needs several. Steps are saved so that an interrupted change can resume."""
 
     part: int
     """Index of the docker command that sends this request."""
@@ -81,8 +83,9 @@ class Step:
 
     @property
     def target(self) -> tuple[str, str]:
-        """The target object as (collection, identifier), where the identifier is the substitute ID, the ID or the name,
-        whichever is known.
+        """The object that this step acts on, as (API collection, identifier), such as ``("services", ID)``.
+
+        The identifier is the first of ``identity``, ``id`` and ``name`` that is set.
         """
         return self.collection, self.identity or self.id or self.name
 
@@ -121,7 +124,10 @@ def folder_of(journal: Journal) -> Path | None:
 
 
 def abandoned(folder: Path | None) -> tuple[list[ChangeRecord], list[Path]]:
-    """Returns (records that no running process owns, oldest first; files that this version cannot read)."""
+    """Finds the records of interrupted changes in ``folder``: those that no running dnet-tui has locked.
+
+    Returns (the records, oldest first; the paths of files that could not be read).
+    """
     records, unreadable = [], []
     for path in sorted(folder.glob("*.json")) if folder is not None else ():
         try:
@@ -138,7 +144,10 @@ def abandoned(folder: Path | None) -> tuple[list[ChangeRecord], list[Path]]:
 
 
 def read(path: Path) -> ChangeRecord:
-    """Loads a record from a file. Raises ``OSError``, ``ValueError`` or ``MsgspecError``."""
+    """Loads the saved steps of a multi-step change from a file.
+
+    Raises ``OSError``, ``ValueError`` or ``MsgspecError``.
+    """
     with path.open("rb") as file:
         record = msgspec.json.decode(file.read(), type=ChangeRecord)
         if os.fstat(file.fileno()).st_uid != os.geteuid():
@@ -169,15 +178,20 @@ class InUse(Exception):
 
 
 class Operation:
-    """Context manager that keeps the recovery record of a change up to date while this process applies the change.
+    """Context manager that saves the progress of a multi-step change to a file, for recovery after a crash.
 
-    The record is kept if the change is left incomplete and the user was not notified. A failure to write the record
-    does not stop the change: the journal is in the same directory and already prompts on write failures.
+    On exit, the file is normally deleted. It is kept if the change is half done and an exception or signal interrupted
+    it, or if ``keep`` is set.
+
+    A failure to write the file does not stop the change. The journal is in the same directory, and it already asks the
+    user what to do if writing fails.
     """
 
     def __init__(self, record: ChangeRecord, folder: Path | None, *, resumes: ChangeRecord | None = None) -> None:
-        """``resumes`` is the saved record of an interrupted change that this process continues; ``__enter__`` raises
-        ``InUse`` if another process is using that record or has modified it.
+        """Prepares to keep ``record`` in ``folder``.
+
+        To continue an interrupted change, pass its saved record as ``resumes``. ``__enter__`` then raises ``InUse`` if
+        another process is using that record or has modified it.
         """
         self.record, self._resumes = record, resumes
         self.resumed = resumes is not None
@@ -210,7 +224,7 @@ class Operation:
         running.discard(self.running)
 
     def discard(self) -> None:
-        """Deletes the record file, if this process holds its lock."""
+        """Deletes the recovery file of this change, if this process holds the lock on it."""
         if self._path is not None and self._descriptor is not None:
             _remove(self._path)
             self._path = None
@@ -221,14 +235,17 @@ class Operation:
             self._descriptor = None
 
     def part(self, number: int, *, undoes: bool = False) -> Tracker:
-        """Returns a tracker for the steps of the change's command with index ``number``; ``undoes`` means that the
-        command is being reverted.
+        """Returns a ``Tracker`` that records the progress of one docker command of this change.
+
+        ``number`` is the command's index in the change. Set ``undoes`` if the command is being reverted.
         """
         return Tracker(self, [at for at, step in enumerate(self.record.steps) if step.part == number], undoes)
 
     def update(self, changed: dict[int, Step], *, store: bool = True) -> None:
-        """Replaces the steps at the given indexes and saves the record file. If ``store`` is false, saving is deferred
-        to the next update.
+        """Replaces steps of this multi-step change, and saves its progress to disk.
+
+        ``changed`` maps step indexes to the new steps. If ``store`` is false, saving is left to the next update. Once
+        all steps are done, the file is deleted instead.
         """
         steps = tuple(changed.get(at, step) for at, step in enumerate(self.record.steps))
         self.record = replace(self.record, steps=steps)
@@ -244,15 +261,17 @@ class Operation:
 
 @dataclass(frozen=True, slots=True)
 class Tracker:
-    """Records the progress of one docker command in the recovery record of a multi-step change."""
+    """Saves the progress of one docker command in a multi-step change, for recovery after a crash."""
 
     operation: Operation
     positions: Sequence[int]
     undoes: bool = False
 
     def sent(self, outcome: Outcome) -> None:
-        """Marks the command's steps as done (or undone) if it succeeded. If the outcome is unknown, the record is kept
-        for a later check against the engine.
+        """Updates the recovery record with the ``outcome`` of sending the docker command.
+
+        On success, the command's steps are marked as done, or as pending again if the command was an undo. If the
+        outcome is unknown, the record is kept so that it can be checked against the engine later.
         """
         self.operation.keep |= outcome.state is OutcomeState.UNKNOWN
         done = self.positions if outcome.state is OutcomeState.DONE else ()

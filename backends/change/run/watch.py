@@ -27,14 +27,14 @@ Goal = Watch | NodeWatch
 
 
 def is_watched(request: Request) -> bool:
-    """Whether a change is watched after the engine accepts it. ``-d`` turns that off."""
+    """Returns whether to wait for a change to converge after the engine accepts it. False with ``--detach``."""
     return verb_of(request).is_watched(request)
 
 
 def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goal, ...]:
-    """Returns the service and node states to wait for after a change was sent.
+    """Returns the states that services and nodes must reach before a sent change counts as finished.
 
-    ``before`` is a snapshot from before the change that lists the tasks of the affected services.
+    ``before`` is a snapshot taken before the change. It must include the tasks of the affected services.
     """
     if outcome.state is not OutcomeState.DONE:
         return ()
@@ -64,8 +64,9 @@ def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goa
 
 
 def _unchanged(service: Service, before: Snapshot) -> Watch:
-    """Returns the ``Watch`` for a service that a deploy left unchanged. If an earlier rollout is still in progress, the
-    watch waits for it too.
+    """Returns what to wait for (a ``Watch``) when a stack deploy has left ``service`` unchanged.
+
+    If an earlier update of the service is still in progress, the wait includes that update.
     """
     state, started = (service.update.state, service.update.started) if service.update is not None else ("", None)
     finished = state in ("completed", "rollback_completed")
@@ -109,8 +110,8 @@ _DISCONNECTED = frozenset({LinkState.STALE, LinkState.UNREACHABLE, LinkState.DEN
 class _Freshness:
     """Checks whether a snapshot is recent enough to tell if a change has converged.
 
-    Services, nodes and tasks are listed separately, and any of these lists may predate the change. Only timestamps from
-    the snapshots are compared.
+    Services, nodes and tasks are fetched separately, so any of these lists may be from before the change. The check
+    compares the lists' fetch times with each other, never with the local clock.
     """
 
     def __init__(self, goal: Goal) -> None:
@@ -124,8 +125,10 @@ class _Freshness:
         """Timestamps of the service or node listings from which the watched object was missing."""
 
     def awaited(self, snapshot: Snapshot) -> str:
-        """Returns a "Waiting for …" message if the snapshot is too old to check the change; otherwise empty. Must be
-        called with every snapshot.
+        """Returns a "Waiting for …" message if the snapshot lacks the data to tell whether a change took effect.
+
+        Returns an empty string once the data is there. Must be called with every new snapshot, because it compares each
+        with the earlier ones.
         """
         key, goal = self._key, self._goal
         current = snapshot.services.get(key.id) or snapshot.nodes.get(key.id)
@@ -150,7 +153,10 @@ class _Freshness:
 
 
 class ChangeWatcher:
-    """Evaluates one change against successive snapshots, tracking how long all its tasks have been running."""
+    """Checks each new snapshot to see whether one change has converged or failed.
+
+    Between snapshots, it remembers how long conditions such as "all tasks are running" have been true.
+    """
 
     def __init__(self, target: Goal, clock: Clock, *, wait_forever: bool = False) -> None:
         """``wait_forever`` disables the timeouts for an unresponsive engine and for unschedulable tasks."""
@@ -171,7 +177,10 @@ class ChangeWatcher:
         return self._clock.monotonic() - self._started
 
     def evaluate(self, snapshot: Snapshot) -> Convergence:
-        """Returns the change's status according to a snapshot. Once the status is final, it never changes."""
+        """Returns how far the change has converged in ``snapshot``.
+
+        After a final status, such as converged or failed, all later calls return that same status.
+        """
         if self._ended is not None:
             return self._ended
         now = self._clock.monotonic()
@@ -202,7 +211,10 @@ class ChangeWatcher:
         return self._if_connected(self._if_fresh(status, snapshot), snapshot, now)
 
     def _if_fresh(self, status: Convergence, snapshot: Snapshot) -> Convergence:
-        """Replaces a final status with ``WORKING`` while the snapshot may still predate the change."""
+        """Returns ``status``, but holds back a final result while ``snapshot`` may be older than the change.
+
+        In that case, the returned status is ``WORKING``.
+        """
         awaited = self._freshness.awaited(snapshot)
         # A manager that demoted itself gets no further listings.
         blind = (
@@ -213,8 +225,9 @@ class ChangeWatcher:
         return replace(status, progress=ConvergenceState.WORKING, message=awaited, wait=_RECHECK_INTERVAL)
 
     def _duration(self, condition: str, holds: bool, now: float) -> float:
-        """Returns for how many seconds the named condition has been continuously true; resets its timer if ``holds`` is
-        false.
+        """Returns for how many seconds ``condition`` has been true without a break.
+
+        ``holds`` is whether it is true now. If not, its timer is reset and the result is 0.
         """
         if not holds:
             self._since.pop(condition, None)
@@ -222,9 +235,10 @@ class ChangeWatcher:
         return now - self._since.setdefault(condition, now)
 
     def _with_reason(self, status: Convergence, now: float) -> Convergence:
-        """Delays reporting a stopped rollout until the failed task's error is known.
+        """Reports a paused or rolled-back update as still in progress until the failed task's error is known.
 
-        The error arrives after the service's state, because services send events whereas tasks are polled.
+        The error arrives later than the service's new state, because tasks emit no events and must be polled. The wait
+        is limited to ``_REASON_TIMEOUT`` seconds.
         """
         if status.failures or status.progress not in (ConvergenceState.PAUSED, ConvergenceState.ROLLED_BACK):
             return status
@@ -232,7 +246,10 @@ class ChangeWatcher:
         return replace(status, progress=ConvergenceState.WORKING, wait=left) if left > 0 else status
 
     def _without_node(self, status: Convergence, now: float) -> Convergence:
-        """Reports a task that stays unschedulable as a failure; the swarm itself would wait forever."""
+        """Returns ``status``, changed to a failure if a task has waited too long for a suitable node.
+
+        Swarm itself would leave the task pending forever.
+        """
         waits = status.progress is ConvergenceState.WORKING and bool(status.waiting)
         left = _PENDING_TIMEOUT - self._duration("waits", waits, now)
         if not waits or self._wait_forever:
@@ -242,8 +259,10 @@ class ChangeWatcher:
         return replace(status, progress=ConvergenceState.FAILED, message=status.waiting)
 
     def _if_connected(self, status: Convergence, snapshot: Snapshot, now: float) -> Convergence:
-        """Keeps the status at ``WORKING`` while the engine is unreachable, and changes it to ``LOST`` after
-        ``_DISCONNECT_TIMEOUT``.
+        """Returns ``status``, or a substitute while the engine is unreachable.
+
+        The substitute is ``WORKING`` at first, so that watching continues. It becomes ``LOST`` after
+        ``_DISCONNECT_TIMEOUT`` seconds, unless the watch has no time limit.
         """
         lost = snapshot.link.state in _DISCONNECTED
         left = _DISCONNECT_TIMEOUT - self._duration("disconnected", lost, now)
@@ -257,7 +276,10 @@ class ChangeWatcher:
 
 
 def _retry_hint(name: str, progress: ConvergenceState) -> str:
-    """Returns the hint for a failing service that a deploy left unchanged."""
+    """Returns a hint on how to retry or roll back a service that is still failing after ``stack deploy``.
+
+    It applies when the deploy did not update the service, because the service already matched the compose file.
+    """
     retry = f"It matches the file, so it was not updated: {command_line('docker service update --force', name)} retries"
     if progress is ConvergenceState.PAUSED:
         return f"{retry}, {command_line('docker service rollback', name)} rolls back."
@@ -273,10 +295,11 @@ async def watch_all(
     wait_forever: bool = False,
     until: asyncio.Event | None = None,
 ) -> AsyncGenerator[tuple[Convergence, ...], None]:
-    """Yields the status of all targets whenever it changes.
+    """Follows changed services or nodes as they converge. Yields all their statuses whenever one changes.
 
-    Ends when all targets have ended, after ``limit`` seconds, or when ``until`` is set. Closing the iterator does not
-    stop the change. The caller must register ``interest_for(targets)`` with ``Cluster.watch``.
+    Stops when every status is final, after ``limit`` seconds, or when ``until`` is set. Closing the iterator does not
+    stop the change in the swarm. The caller must call ``cluster.watch(interest_for(targets))``, so that the necessary
+    data keeps being fetched.
     """
     clock = clock or SystemClock()
     updated, until = asyncio.Event(), until or asyncio.Event()
@@ -304,9 +327,10 @@ async def watch_all(
 
 
 def progress_text(targets: Sequence[Goal], statuses: Sequence[Convergence]) -> str:
-    """Returns a one-line progress summary; empty once all targets have ended.
+    """Returns one line on the progress of a change, such as ``2 of 5 services running``.
 
-    For several services, the summary contains counts and the last error.
+    ``targets`` are the services or nodes being waited for, and ``statuses`` has one entry for each. The line is empty
+    once there is nothing left to wait for.
     """
     working = [(target, status) for target, status in zip(targets, statuses, strict=True) if not status.progress.ended]
     unknown = any(status.message.startswith(_UNKNOWN) for _, status in working)
@@ -322,7 +346,7 @@ def progress_text(targets: Sequence[Goal], statuses: Sequence[Convergence]) -> s
 
 
 def interest_for(targets: Sequence[Goal]) -> Interest:
-    """Returns the ``Interest`` (the object kinds and services to keep refreshing) needed to watch ``targets``."""
+    """Returns which object kinds and services must be kept up to date to follow the progress of ``targets``."""
     services = frozenset(target.service_id for target in targets if isinstance(target, Watch))
     nodes = any(isinstance(target, NodeWatch) for target in targets)
     drained = any(isinstance(target, NodeWatch) and target.drained for target in targets)

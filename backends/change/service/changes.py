@@ -1,7 +1,7 @@
-"""Diffs two specs of a service, describing each change and its effect on running tasks.
+"""Compares two specs of a service, and describes each change and its effect on running tasks.
 
-Effects follow swarmkit (``manager/orchestrator/task.go``, ``IsTaskDirty``): a task is replaced if its task template or
-endpoint spec differs. If only the placement differs, tasks whose node still qualifies keep running.
+As in swarmkit, a task is replaced if the task template or endpoint spec changed. If only the placement changed, a task
+keeps running as long as its node still qualifies. See ``IsTaskDirty`` in ``manager/orchestrator/task.go``.
 """
 
 from __future__ import annotations
@@ -56,10 +56,10 @@ _KEYED: Mapping[Path, Callable[[Any], str]] = {
 
 
 def keyed(path: Path, values: Any) -> dict[str, Any] | None:
-    """Converts a spec list whose entries have a unique key, such as the variable name in ``Env``, to a dict by that
-    key.
+    """Converts a list in a service spec to a dict. For example, ``Env`` is keyed by variable name.
 
-    Returns ``None`` if the list at ``path`` is not of that kind, or if keys are repeated or missing.
+    ``path`` is the list's location in the spec. Returns ``None`` if no key is defined for that list, or if a key is
+    repeated or missing.
     """
     key = _KEYED.get(path)
     if key is None or not isinstance(values, list):
@@ -72,10 +72,10 @@ def keyed(path: Path, values: Any) -> dict[str, Any] | None:
 
 
 def fields(spec: Spec) -> dict[Path, Any]:
-    """Flattens a service spec into a dict from field path to value.
+    """Flattens a service spec into a dict from field path (a tuple of keys) to value.
 
-    List entries with a unique key, such as the variable name in ``Env``, have that key as the last part of their path.
-    Empty objects and lists are omitted.
+    A list entry that has a unique name is keyed by that name. For example, the path of ``DEBUG=1`` ends in ``("Env",
+    "DEBUG")``. Empty objects and lists are omitted.
     """
     return dict(_fields(spec, ()))
 
@@ -143,7 +143,7 @@ def changes(before: Spec, after: Spec) -> tuple[FieldChange, ...]:
 
 
 def strongest_effect(field_changes: Iterable[FieldChange]) -> Effect:
-    """Returns the most disruptive effect of the changes on running tasks; a restart outranks a placement change."""
+    """Returns the most disruptive effect that the changes have on tasks: ``RESTARTS``, ``MOVES`` or ``NONE``."""
     effects = {change.effect for change in field_changes}
     return next((e for e in (Effect.RESTARTS, Effect.MOVES) if e in effects), Effect.NONE)
 
@@ -200,7 +200,10 @@ _LABELS: Mapping[Path, str] = {
 
 
 def path_label(path: Path, networks: Mapping[str, str] | None = None) -> str:
-    """Formats a path for display: ``env LOG_LEVEL``, ``port 8080/tcp``. ``networks`` maps IDs to network names."""
+    """Returns a readable label for the path of a service spec field, such as ``env LOG_LEVEL``.
+
+    ``networks`` maps network IDs to names.
+    """
     for length in range(len(path), 0, -1):
         noun = _LABELS.get(path[:length])
         if noun is not None:
@@ -235,8 +238,9 @@ def changed_values(field_changes: Iterable[FieldChange], networks: Mapping[str, 
 
 
 def reordered_values(before: Spec, after: Spec) -> tuple[ChangedValue, ...]:
-    """Returns a row for each list in the container spec, such as ``Env``, whose entries were only reordered. Reordering
-    also restarts tasks.
+    """Reports the lists in the container spec, such as ``Env``, in which only the order of entries changed.
+
+    Such a change is shown to the user because it restarts the service's tasks.
     """
     rows = []
     for path in _KEYED:
@@ -293,7 +297,10 @@ def _attached(value: Any) -> str:
 
 
 def _format_file(value: Any) -> str:
-    """Formats the mode and owner of a secret or config file; its name and target are part of the field path."""
+    """Formats the mode and owner of a mounted secret or config, such as ``mode 444, owner 0:0``.
+
+    The name and target path are left out, because they are already part of the changed field's path.
+    """
     file = value.get("File") if isinstance(value, dict) else None
     return f"mode {int(file.get('Mode') or 0):o}, owner {file.get('UID')}:{file.get('GID')}" if file else ""
 

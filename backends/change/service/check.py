@@ -49,12 +49,18 @@ class CheckedService:
     updating: bool
 
     def flag(self, name: str) -> str:
-        """Returns a repeatable flag's name: ``network`` in a create, ``network-add`` in an update."""
+        """Returns the docker flag that adds an item to the list setting ``name``.
+
+        For ``network``, this is ``network`` in ``service create`` and ``network-add`` in ``service update``.
+        """
         return f"{name}-add" if self.updating else name
 
 
 def checked_service(spec: Spec, id: str = "", updating: bool = False) -> CheckedService:
-    """Builds the ``CheckedService`` for a service spec; ``id`` is the service's ID if it already exists."""
+    """Wraps a service spec for validation, together with the ``Service`` that it would produce.
+
+    ``id`` is the service's ID if the service already exists.
+    """
     body = msgspec.json.encode([{"ID": id or _NEW, "Spec": spec}])
     return CheckedService(spec, decode.services(body)[0], updating)
 

@@ -1,4 +1,4 @@
-"""Compiles ``docker service`` requests into the API calls that the CLI makes."""
+"""Translates ``docker service`` commands into the API calls that the docker CLI would make."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def _apply(build: Build, table: FlagTable, options: OptionSet) -> None:
 
 
 async def create(request: ServiceCreate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Compiles ``service create``. Raises ``BadCommand`` and ``backends.errors``."""
+    """Records the API calls for ``docker service create``. Raises ``BadCommand`` or ``BackendError``."""
     build = new_spec(request, env)
     attached = await _attachments(build, recorder, "network")
     if attached:
@@ -93,7 +93,7 @@ async def create(request: ServiceCreate, recorder: Recorder, env: CommandEnviron
 
 
 async def update(request: ServiceUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Compiles ``service update``. Raises ``BadCommand`` and ``backends.errors``."""
+    """Records the API calls for ``docker service update``. Raises ``BadCommand`` or ``BackendError``."""
     service = await _service(request.name, recorder)
     options = request.options
     params = {}
@@ -116,7 +116,10 @@ async def update(request: ServiceUpdate, recorder: Recorder, env: CommandEnviron
 
 
 async def rollback(request: ServiceRollback, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Compiles ``service rollback``. The engine ignores the spec that is sent and restores the previous one."""
+    """Records the API calls for ``service rollback``.
+
+    The call includes the current spec, but the engine ignores it and restores the previous one.
+    """
     service = await _service(request.name, recorder)
     _replace(service, copy.deepcopy(service.get("Spec") or {}), recorder, {"rollback": "previous"})
 
@@ -188,8 +191,9 @@ async def _change_networks(build: Build, recorder: Recorder) -> None:
 
 
 async def _add_references(build: Build, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Looks up the IDs of the requested secrets and configs, including a credential spec's config, and adds them to the
-    container spec.
+    """Adds the requested secrets and configs to the container spec, looking up their IDs.
+
+    If the credential spec names a config, that name is also replaced by the config's ID.
     """
     for kind, pending in build.references.items():
         resolved = await _references(pending, kind, recorder, env)
@@ -261,9 +265,10 @@ async def _resolve_image(build: Build, options: OptionSet, recorder: Recorder, a
 
 
 def _platform(platform: Spec) -> Spec:
-    """Converts a registry platform to a placement platform, without the variant.
+    """Converts an image's platform, as the registry reports it, to an entry of ``Placement.Platforms``.
 
-    The architecture ``arm`` is dropped too, because nodes report it under other names.
+    The variant, such as ``v7``, is dropped. So is the architecture ``arm``, because nodes report it under other names,
+    such as ``armv7l``.
     """
     result: Spec = {}
     architecture = str(platform.get("architecture", ""))

@@ -90,7 +90,10 @@ class HealthPart:
     }
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
-        """Writes ``Healthcheck`` if any field is set; an empty command and zero retries inherit from the image."""
+        """Sets the spec's ``Healthcheck`` from the ``--health-*`` flags, if any is given.
+
+        An empty ``--health-cmd`` and ``--health-retries 0`` are ignored, so the image's own values apply.
+        """
         inherited = [flag for flag in ("health-cmd", "health-retries") if not last(flag_values, flag)]
         self._write(
             build, flag_values, [flag for flag in self._fields if flag in flag_values and flag not in inherited]
@@ -119,7 +122,11 @@ class HealthPart:
                 assign(check, self._fields[flag], ["CMD-SHELL", value] if value and flag == "health-cmd" else value)
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Returns the health check flags. An exec-form test, which no flag can express, is shell-quoted."""
+        """Returns the flags that reproduce the health check in ``spec``.
+
+        ``--health-cmd`` accepts only a shell command, so an exec-form test (``["CMD", …]``) is converted to one by
+        quoting.
+        """
         check = nested(spec, *CONTAINER, "Healthcheck")
         if not isinstance(check, dict):
             return {}
@@ -199,7 +206,10 @@ class HostPart:
         assign(build.container, "Hosts", list(dict.fromkeys(entries + _entries(flag_values.get("host-add", ())))))
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Returns the ``--host`` values. An entry with aliases becomes several values."""
+        """Returns the ``--host`` values that reproduce the spec's ``Hosts``.
+
+        For example, the entry ``10.0.0.5 db cache`` becomes ``db:10.0.0.5`` and ``cache:10.0.0.5``.
+        """
         lines = [line.split() for line in nested(spec, *CONTAINER, "Hosts") or ()]
         return {"host": [f"{host}:{line[0]}" for line in lines for host in line[1:]]}
 

@@ -1,7 +1,8 @@
 """Determines whether a service change has converged, from its update status and running tasks.
 
-The docker CLI reports a rollback as "converged", and a rollout that continues past failures as "completed". This module
-treats the rollback as a failure, and rates the continued rollout by its running tasks.
+This is stricter than the docker CLI in two cases. The CLI reports a rolled-back update as "converged"; here it is a
+failure. The CLI reports an update that continued despite failed tasks as "completed"; here the result depends on
+whether the tasks are running.
 """
 
 from __future__ import annotations
@@ -227,7 +228,10 @@ def _evaluate_rollout(state: str, service: Service, watch: Watch, facts: _Facts)
 
 
 def _without_tasks(service: Service, facts: _Facts, elapsed: float) -> Convergence:
-    """Returns the status of a global service or job that no node can run: converged, after a short grace period."""
+    """Returns the convergence status of a global service or job that no node can run.
+
+    There are no tasks to wait for, so it counts as converged after ``_ROLLOUT_GRACE`` seconds.
+    """
     note = f"no node can run {service.name}"
     if elapsed < _ROLLOUT_GRACE:  # a very recent node change may not be visible yet
         return Convergence(
@@ -239,10 +243,10 @@ def _without_tasks(service: Service, facts: _Facts, elapsed: float) -> Convergen
 def _one_shot(
     service: Service, rollout: str | None, tasks: Sequence[Task], facts: _Facts, done: int, elapsed: float
 ) -> Convergence | None:
-    """Returns the status of a service in which ``done`` replicas exited with 0 and are not restarted; ``None`` if the
-    usual rules apply.
+    """Returns the progress of a service whose tasks run once and exit, or ``None`` if it needs no special case.
 
-    Swarm treats any task that exits during a rollout as a failure, and pauses.
+    ``done`` is the number of replicas that exited with code 0 and will not be restarted. Swarm counts even such an exit
+    as a failure and pauses the update. So a paused update may in fact have succeeded.
     """
     count, desired, failures, _ = facts
     if done == desired and rollout in (None, "updating", "paused", "completed"):
@@ -275,7 +279,10 @@ def _tasks_known(service: Service, snapshot: Snapshot) -> bool:
 
 
 def _rollout(service: Service, watch: Watch) -> str | None:
-    """Returns the state of the rollout that this change started, or ``None``."""
+    """Returns the ``UpdateStatus`` state of the rolling update that the watched change started.
+
+    Returns ``None`` if the change has not started one.
+    """
     update = service.update
     if update is None or watch.started_before is None or update.started in (None, watch.started_before):
         return None
@@ -318,7 +325,7 @@ def _job(service: Service, tasks: Sequence[Task], facts: _Facts) -> Convergence:
 def _has_stopping_tasks(tasks: Sequence[Task], snapshot: Snapshot) -> bool:
     """Returns whether old tasks are still stopping.
 
-    Ignores tasks on down nodes, which appear to be stopping for a day.
+    Tasks on nodes that are down are ignored, because Swarm keeps reporting them as stopping for a day.
     """
     up = {id for id, node in snapshot.nodes.items() if node.state == "ready"}
     return any(t.desired_state != "running" and not t.is_over and t.node_id in up for t in tasks)

@@ -1,7 +1,8 @@
 """Normalizes a service spec to the form in which the engine stores it.
 
-The engine converts a spec to swarmkit's types and back (moby, ``daemon/cluster/convert``). This fills in enum defaults
-and drops the fields that swarmkit or the API version (``adjustForAPIVersion``) does not support.
+The engine converts each spec to swarmkit's types and back (see ``daemon/cluster/convert`` in moby). That fills in the
+defaults of enum fields and drops the fields that swarmkit does not support. The engine also drops fields that are too
+new for the request's API version (``adjustForAPIVersion``).
 """
 
 from __future__ import annotations
@@ -77,11 +78,13 @@ _DEFAULTS: Mapping[Path, Spec] = {
 
 
 def normalized(spec: Spec, api_version: str = "") -> Spec:
-    """Returns a canonical copy of a spec: two specs compare equal if the engine stores them identically.
+    """Returns a canonical copy of a service spec, for comparing specs.
 
-    Most zero values are omitted. Empty objects and list order are kept, since swarmkit replaces tasks when either
-    changes. Unknown fields are kept. Networks are not resolved: the engine stores their IDs. Without ``api_version``,
-    the engine is assumed to support every field.
+    Two copies are equal if the engine would store the specs identically. Most zero values are dropped. Empty objects
+    and the order of lists are kept, since swarmkit replaces tasks when either changes. Unknown fields are kept too.
+
+    Network names are not converted to the IDs that the engine stores. Without ``api_version``, the engine is assumed to
+    support every field.
     """
     result: Spec = _normalized((), {**spec, "Mode": spec.get("Mode") or {"Replicated": {}}}, api_version)
     return result

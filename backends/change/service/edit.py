@@ -1,4 +1,7 @@
-"""Converts a service spec to a request, for duplicating or editing it. Edits become ``service update`` flags."""
+"""Converts a service spec to ``service create`` flags, so that the service can be duplicated or edited.
+
+Also converts edits of those flags to ``service update`` flags.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +52,8 @@ def network_names(snapshot: Snapshot) -> dict[str, str]:
 def as_create(spec: Mapping[str, Any], networks: Mapping[str, str] | None = None) -> ServiceCreate:
     """Returns the ``service create`` request that reproduces a service spec.
 
-    The image is given by tag, so its digest is resolved again. ``networks`` maps IDs to network names.
+    The request names the image by its tag only, so running it looks up the digest again. ``networks`` maps network IDs
+    to names.
     """
     source = dict(spec)
     flag_values: dict[str, list[str]] = {}
@@ -69,9 +73,9 @@ def as_create(spec: Mapping[str, Any], networks: Mapping[str, str] | None = None
 
 
 def unreproduced_fields(spec: Mapping[str, Any], networks: Mapping[str, str] | None = None) -> tuple[Path, ...]:
-    """Returns the spec fields that no ``service create`` flag can set, which a duplicate would lose.
+    """Returns the fields of a service spec that no ``service create`` flag can set.
 
-    Zero values count as unset.
+    A copy of the service would lack these fields. Fields with a zero value, such as 0 or ``""``, count as unset.
     """
     request = as_create(spec, networks)
     try:
@@ -133,8 +137,9 @@ def update_of(
 
 
 def _unset(flag: Flag) -> str:
-    """Returns the value that resets a flag: its documented default up to the first comma (the rest is an explanation),
-    or else the empty value of its type.
+    """Returns the value that resets a flag to its default, such as ``0`` for the default ``0, unlimited``.
+
+    A flag with no documented default gets the empty value of its type.
     """
     return flag.default.partition(",")[0] or _EMPTY.get(flag.type.name, "")
 
@@ -205,10 +210,11 @@ _PAIRS = ("cap-add", "cap-drop", "log-driver", "log-opt")
 
 
 def _health(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, list[str]]) -> None:
-    """Makes the health check flags of a ``service update`` consistent, modifying ``flag_values`` in place.
+    """Adjusts the health check flags of a ``service update`` so that they do not conflict.
 
-    If the edited service has ``--no-healthcheck``, the ``--health-*`` flags are dropped. If the edit removed ``--no-
-    healthcheck``, ``--health-cmd`` is sent even when empty, which restores the image's health check.
+    If the edited service has its health check disabled, the ``--health-*`` flags are dropped. If the edit enables it
+    again, ``--health-cmd`` is sent even when empty, which restores the image's health check. ``flag_values`` is
+    modified in place.
     """
     if edited.options.flag("no-healthcheck"):
         for name in [n for n in flag_values if n.startswith("health-")]:

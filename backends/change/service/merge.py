@@ -1,4 +1,7 @@
-"""Three-way merge of service specs by key: environment by name, ports by published port, mounts by target."""
+"""Three-way merge of service specs, for when two people have edited the same service.
+
+List entries are matched by key: environment variables by name, ports by published port, mounts by target.
+"""
 
 from __future__ import annotations
 

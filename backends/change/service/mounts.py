@@ -174,10 +174,10 @@ class MountPart:
         assign(build.container, "Mounts", _absolute(flag_values["mount"], build))
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Applies ``--mount-add`` (replacing a mount with the same target) and ``--mount-rm``, then sorts by source
-        like the docker CLI.
+        """Applies ``--mount-add`` and ``--mount-rm``. An added mount replaces any mount with the same target.
 
-        If nothing is added or removed, the order is kept, because reordering restarts every task.
+        The mounts are then sorted by source, as in the docker CLI. If no mount changed, the order is kept, because
+        reordering would restart every task.
         """
         added = _absolute(flag_values.get("mount-add", ()), build)
         targets = [mount["Target"] for mount in added]

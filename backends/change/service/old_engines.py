@@ -32,7 +32,10 @@ _FLAGS = {
 
 
 def ignored_settings(spec: Spec, service: Service, snapshot: Snapshot) -> Iterator[str]:
-    """Yields a warning for each service setting that is too new for the engine of a node that could run the service."""
+    """Yields a warning for each setting in ``spec`` that some nodes' Docker version is too old to support.
+
+    Only nodes that could run the service are checked.
+    """
     used = [path for path in SINCE if "Placement" not in path and _is_set(spec, path)]  # the managers place tasks
     nodes = placement(service, snapshot).fitting if used else ()
     for path in used:

@@ -1,4 +1,7 @@
-"""The ``SpecPart`` protocol and its generic implementations. Each maps one or a few flags to part of a service spec."""
+"""``SpecPart``, the interface for applying flags to a service spec, and its generic implementations.
+
+Each ``SpecPart`` handles one flag or a few related ones.
+"""
 
 from __future__ import annotations
 
@@ -63,9 +66,9 @@ class SpecPart(Protocol):
     """Converts between a group of related ``service create`` or ``update`` flags and their fields in a service spec."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
-        """Sets the fields of a new service spec from ``service create`` flags.
+        """Sets fields of a new service's spec from ``service create`` flags. May raise ``BadCommand``.
 
-        ``flag_values`` contains only the flags that this object handles and is never empty. May raise ``BadCommand``.
+        ``flag_values`` holds only the flags that this ``SpecPart`` handles, and always at least one.
         """
         ...
 
@@ -88,7 +91,10 @@ def last(flag_values: FlagValues, flag: str, default: Any = None) -> Any:
 
 
 def same_members(left: Sequence[Any], right: Sequence[Any]) -> bool:
-    """Compares two lists regardless of order, since reordering alone would restart every task."""
+    """Returns whether two lists have the same items, in any order.
+
+    Callers use it to avoid merely reordering a list in a service spec, which would restart every task.
+    """
     rest = list(right)
     for value in left:
         if value not in rest:
@@ -128,7 +134,10 @@ class Scalar:
 
 
 class Resource(Scalar):
-    """A resource limit or reservation. Setting one always creates both the ``Limits`` and ``Reservations`` objects."""
+    """Handles a flag for a resource limit or reservation, such as ``--limit-cpu``.
+
+    Setting such a flag always creates both ``Limits`` and ``Reservations`` in the spec.
+    """
 
     def _put(self, build: Build, value: Any) -> None:
         for key in ("Limits", "Reservations"):
@@ -163,9 +172,10 @@ class Policy:
     update = create
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Returns flags for the fields that differ from the defaults.
+        """Returns the CLI flags that reproduce a policy in ``spec``, such as ``UpdateConfig``.
 
-        If none differs, returns the first field's flag, so that the object is still created.
+        Fields with default values are omitted. If all have default values, the first flag is returned anyway: without
+        any flag, the recreated spec would lack the policy altogether.
         """
         policy = nested(spec, *self.path)
         if not isinstance(policy, dict):

@@ -1,4 +1,4 @@
-"""Plans and undo commands for ``docker service``."""
+"""Describes what each ``docker service`` command will do, and builds the command that undoes it."""
 
 from __future__ import annotations
 
@@ -318,7 +318,10 @@ def _freed(services: Sequence[Service]) -> str:
 
 
 def undo_create(request: ServiceCreate, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Returns the ``service rm`` that undoes a create; only a note if the service has no ``--name``."""
+    """Returns the ``service rm`` command that undoes a ``service create``.
+
+    Without ``--name``, the service's name is not known in advance, so only a note for the user is returned.
+    """
     name = request.options.text("name")
     return Undo(ServiceRemove(names=(name,))) if name else Undo(note="docker service rm, by its ID")
 
@@ -335,8 +338,10 @@ def undo_rollback(request: ServiceUpdate | ServiceRollback, compiled: Compiled, 
 
 
 def undo_update(request: ServiceUpdate, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Returns the ``service update`` that restores the previous values, or a ``service rollback`` if flags cannot
-    express them.
+    """Returns the command that undoes a ``service update``.
+
+    This is normally another ``service update`` with the previous values. If flags cannot express those values, it is a
+    ``service rollback``.
     """
     if request.options.flag("rollback"):
         return undo_rollback(request, compiled, snapshot)

@@ -154,7 +154,11 @@ class PortPart:
         ]
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Removes ports that match by target port, protocol and mode, and adds ports that are not yet published."""
+        """Applies ``--publish-rm`` and ``--publish-add`` to the service spec.
+
+        ``--publish-rm`` matches ports by target port, protocol and mode. ``--publish-add`` skips ports that the service
+        already published.
+        """
         endpoint = ensure_dict(build.spec, "EndpointSpec")
         before = {_port_key(port): port for port in reversed(endpoint.get("Ports") or [])}
         removed = [_removal_key(port) for ports in flag_values.get("publish-rm", ()) for port in ports]

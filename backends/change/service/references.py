@@ -1,6 +1,7 @@
-"""A service's networks, secrets and configs, which flags refer to by name and the spec by ID.
+"""Handles the flags for a service's networks, secrets and configs.
 
-IDs are resolved when the command is compiled. Follows docker/cli ``opts/network.go`` and ``opts/swarmopts``.
+The flags use names, but the spec needs IDs. The IDs are looked up when the API calls are built. Follows docker/cli
+``opts/network.go`` and ``opts/swarmopts``.
 """
 
 from __future__ import annotations
@@ -95,7 +96,10 @@ class NetworkPart:
         build.networks += map(dict, flag_values.get("network-add", ()))
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Returns the ``--network`` values by name. Legacy specs store networks outside the task template."""
+        """Returns the ``--network`` values that describe a service spec, with network names instead of IDs.
+
+        Older specs have ``Networks`` at the top level instead of in ``TaskTemplate``.
+        """
         attachments = nested(spec, "TaskTemplate", "Networks") or spec.get("Networks") or ()
         return {
             "network": [show_attachment({**n, "Target": networks.get(n["Target"], n["Target"])}) for n in attachments]
@@ -170,7 +174,10 @@ class ReferencePart:
         self._add(build, flag_values[self.flag])
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Removes secrets or configs by name, then adds the new ones. Keeps a config that a credential spec needs."""
+        """Applies ``--secret-rm`` and then ``--secret-add``, or the same flags for configs.
+
+        A config that ``--credential-spec`` refers to is never removed.
+        """
         removed = flag_values.get(f"{self.flag}-rm", ())
         before = build.container.get(self._field) or ()
         kept = [ref for ref in before if ref.get(self.name) not in removed or ref.get("Runtime") is not None]
@@ -190,7 +197,10 @@ class ReferencePart:
         pending[at:at] = [{**reference, "File": dict(reference["File"])} for reference in references]
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Returns the flag's values, omitting the credential spec's config, which ``--credential-spec`` adds itself."""
+        """Returns the ``--secret`` or ``--config`` values that reproduce ``spec``.
+
+        A config that only holds a credential spec is left out, because ``--credential-spec`` adds that config itself.
+        """
         references = nested(spec, *CONTAINER, self._field) or ()
         return {self.flag: [self.show(reference) for reference in references if reference.get("File") is not None]}
 

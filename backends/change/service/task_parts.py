@@ -75,7 +75,7 @@ MODE = ModePart()
 
 
 class LogPart:
-    """Handles ``--log-driver`` and ``--log-opt``; the latter has no effect without the former."""
+    """Handles ``--log-driver`` and ``--log-opt``. ``--log-opt`` has no effect without ``--log-driver``."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
         name = last(flag_values, "log-driver")

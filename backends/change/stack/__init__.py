@@ -1,1 +1,4 @@
-"""``docker stack``: the docker CLI parses the compose file, and the requests that it would send become the plan."""
+"""Implements ``docker stack``. The real docker CLI is run to parse the compose file.
+
+The API requests that the CLI would send are captured, and become the planned change.
+"""

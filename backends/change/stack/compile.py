@@ -47,8 +47,9 @@ _NO_CLI = (
 
 
 class _CliResponder:
-    """Stands in for the engine during one ``docker stack deploy`` run: forwards the CLI's GET requests, and records the
-    others without applying them.
+    """A stand-in engine that finds out what ``docker stack deploy`` would change.
+
+    The docker CLI sends its requests here. GET requests are forwarded to the real engine. All others are only recorded.
     """
 
     def __init__(self, recorder: Recorder) -> None:
@@ -146,8 +147,9 @@ async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironme
 
 
 def is_digest_warning(text: str) -> bool:
-    """Recognizes the docker CLI's warning that it could not pin an image to a digest, which only matters if a service
-    is created or updated.
+    """Returns whether ``text`` is the docker CLI's warning that it could not pin an image to a digest.
+
+    The warning is irrelevant if the deploy creates or updates no service.
     """
     return "could not be accessed on a registry" in text
 
@@ -159,8 +161,9 @@ async def _record_writes(
     env: CommandEnvironment,
     files: Sequence[ComposeFile],
 ) -> None:
-    """Adds the docker CLI's create, update and delete requests to ``recorder`` in dependency order, skipping updates
-    that change nothing.
+    """Records the create, update and delete requests that the docker CLI made for ``stack deploy``.
+
+    They are added to ``recorder`` in dependency order. Updates that change nothing are skipped.
     """
     swarm = await swarm_id(recorder)
     last = load_deploy(env.state, swarm, request.name)
@@ -297,7 +300,7 @@ def _check_ports(request: StackDeploy, body: Spec, services: Mapping[str, Spec],
 
 
 def _same_data(before: Spec, body: Spec) -> Spec:
-    """Returns the updated spec of an existing secret or config, of which only the labels can change."""
+    """Returns the spec with which to update an existing secret or config. Only its labels can be changed."""
     return before if (before.get("Labels") or {}) == (body.get("Labels") or {}) else {**body, "Data": None}
 
 

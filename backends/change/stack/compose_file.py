@@ -1,4 +1,7 @@
-"""Maps docker CLI errors to lines of a compose file, and finds values that the CLI fills in silently."""
+"""Finds the line of a compose file that a docker CLI error refers to.
+
+Also warns about values that the CLI substitutes silently, such as an unset ``${VAR}`` that becomes empty.
+"""
 
 from __future__ import annotations
 
@@ -87,8 +90,9 @@ class ComposeFile:
 
 
 def _without_secret_blocks(lines: Sequence[str]) -> Iterator[str]:
-    """Redacts multi-line YAML values such as ``PASSWORD: |``, whose lines would not be recognized as secret on their
-    own.
+    """Yields the lines of a YAML file with multi-line secret values, such as ``PASSWORD: |``, redacted.
+
+    Line-by-line redaction would miss these values, because the key is on an earlier line.
     """
     block_indent: int | None = None
     for line in lines:
@@ -141,8 +145,9 @@ def locate_cli_error(message: str, files: Sequence[ComposeFile], environ: Mappin
 
 
 def _bad_volume(message: str, root: yaml.Node | None, environ: Mapping[str, str]) -> yaml.Node | None:
-    """Returns the ``volumes`` entry that an "invalid volume spec" error from the docker CLI refers to; ``None`` for
-    other errors.
+    """Finds the ``volumes`` entry of a compose file that caused the docker CLI's error ``message``.
+
+    Returns ``None`` unless the message is an "invalid volume spec" error.
     """
     bad = _BAD_VOLUME.search(message)
     if bad is None:
@@ -159,8 +164,10 @@ def _bad_volume(message: str, root: yaml.Node | None, environ: Mapping[str, str]
 
 
 def _unquoted_secret(position: FilePosition) -> tuple[str, str] | None:
-    """If a YAML syntax error is inside a secret value, returns a (message, suggested fix) to show instead of the docker
-    CLI's message, which may leak part of the secret.
+    """Returns a safe (message, suggested fix) for a YAML syntax error inside a secret value.
+
+    It replaces the docker CLI's message, which may quote part of the secret. Returns ``None`` if the error is not
+    inside a secret.
     """
     line = position.text[position.line - 1] if position.text else ""
     before = line[: position.column]
@@ -174,8 +181,9 @@ def _unquoted_secret(position: FilePosition) -> tuple[str, str] | None:
 
 
 def _dollar_in_secret(message: str, root: yaml.Node | None, file: ComposeFile) -> FlagError | None:
-    """If the docker CLI's message is about a stray ``$`` in a secret value, returns an equivalent error that does not
-    quote the secret.
+    """Rewrites the docker CLI's error about a stray ``$`` in a secret value, so as not to reveal the secret.
+
+    Returns ``None`` if ``message`` is about anything else.
     """
     quoted = _BAD_DOLLAR.search(message)
     if quoted is None or root is None or _REQUIRED.search(message):
@@ -229,8 +237,10 @@ def blame_missing_variables(error: FlagError, environ: Mapping[str, str]) -> Fla
 
 
 def _clean_message(text: str) -> str:
-    """Removes prefixes such as ``yaml: line 3:`` and ``rpc error: …``, and quoted values, from a docker CLI error
-    message.
+    """Shortens a docker CLI error message for display.
+
+    Removes prefixes such as ``yaml: line 3:`` and ``rpc error: …``. Also removes values that the message quotes from
+    the file.
     """
     text = re.sub(r"^(?:failed to parse \S+: |yaml: |line \d+: |decoding failed due to .*?: )+", "", text)
     text = re.sub(r"rpc error: code = \w+ desc = ", "", text)
@@ -264,8 +274,10 @@ def _hint(named: Mapping[str, str], text: str) -> str:
 
 
 def _node(root: yaml.Node, named: Mapping[str, str], file: ComposeFile) -> yaml.Node | None:
-    """Returns the YAML node that a docker CLI error refers to, given the named groups of the matching ``_MESSAGES``
-    pattern.
+    """Returns the YAML node of the Compose file that a docker CLI error is about, or ``None``.
+
+    ``named`` holds the parts of the error message, such as the service name. They are the named groups of a regex in
+    ``_MESSAGES``.
     """
     field = named.get("field") or named.get("field2")
     if field:
@@ -296,9 +308,9 @@ def _pairs(node: yaml.Node | None) -> Iterator[tuple[yaml.ScalarNode, yaml.Node]
 
 
 def _follow(node: yaml.Node, path: str) -> tuple[yaml.Node, yaml.Node]:
-    """Returns (node, key node) for the longest prefix of a dotted path that exists in the file.
+    """Looks up a dotted path, such as ``services.web.image``, and returns the YAML nodes (value, key).
 
-    Keys may themselves contain dots.
+    If only the start of the path exists, returns the deepest entry found. Keys may themselves contain dots.
     """
     key = node
     while path:
@@ -317,8 +329,10 @@ def _follow(node: yaml.Node, path: str) -> tuple[yaml.Node, yaml.Node]:
 
 
 def _each(node: yaml.Node, path: Sequence[str]) -> Iterator[yaml.Node]:
-    """Yields the YAML key nodes that match a path of Go field names, ignoring case and underscores; ``*`` matches any
-    key.
+    """Yields the YAML keys below ``node`` that match ``path``, in which ``*`` matches any key.
+
+    Case and underscores are ignored, because docker CLI errors use Go field names: ``StopSignal`` matches
+    ``stop_signal``.
     """
     for key, value in _pairs(node):
         if path[0] == "*" or key.value.replace("_", "").lower() == path[0].replace("_", "").lower():
@@ -338,7 +352,10 @@ def _scalars(node: yaml.Node | None) -> Iterator[yaml.ScalarNode]:
 
 
 def variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
-    """Yields warnings about unset variables, and about empty values that the CLI fills from the environment."""
+    """Yields warnings about a compose file's use of environment variables.
+
+    They cover variables that are not set, and entries without a value, which the docker CLI fills in from ``environ``.
+    """
     warnings = list(islice(_variable_warnings(file, environ), _MAX_WARNINGS + 1))
     yield from warnings[:_MAX_WARNINGS]
     if len(warnings) > _MAX_WARNINGS:

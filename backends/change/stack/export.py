@@ -1,7 +1,7 @@
-"""Exports a running stack as a compose file that can be redeployed without changing anything.
+"""Exports a running stack as a compose file. Deploying that file should leave the stack unchanged.
 
-Each exported field is removed from a copy of the spec. The remaining fields, including any from newer engines, cannot
-be expressed in a compose file and are reported.
+To detect settings that a compose file cannot express, each exported field is deleted from a copy of the spec. Whatever
+remains is reported to the user. This also catches fields added by newer engines.
 """
 
 from __future__ import annotations
@@ -62,9 +62,10 @@ class ExportedStack:
     """Settings that a compose file cannot express: ``Groups of web``."""
 
     def write(self, path: Path) -> None:
-        """Writes the compose file to ``path`` and the config files next to it, readable only by this user.
+        """Writes the compose file to ``path``, and the stack's configs as files next to it.
 
-        Raises ``OSError``, such as ``FileExistsError``, and then leaves no new file behind.
+        Only the current user can read the files. Raises ``OSError`` on failure, including if a file already exists. A
+        failure leaves no new files behind.
         """
         files = {path: self.text.encode()} | {path.parent / name: data for name, data in self.files.items()}
         for target in files:
@@ -122,8 +123,9 @@ def export_stack(
 
 
 class _Dumper(yaml.SafeDumper):
-    """YAML dumper that quotes every string that Go's parser could read as another type, such as ``1234e56``, ``08``,
-    ``0o17`` or ``y``.
+    """YAML dumper that quotes strings that the docker CLI could mistake for numbers or booleans.
+
+    Examples are ``1234e56``, ``08``, ``0o17`` and ``y``.
     """
 
     def represent_str(self, data: str) -> yaml.ScalarNode:
@@ -170,7 +172,11 @@ def _labels(labels: Mapping[str, str] | None) -> dict[str, str]:
 
 
 def _remaining(value: Any, path: str = "") -> Iterator[str]:
-    """Yields the paths of the spec fields left over after the export, as named by ``docker service inspect``."""
+    """Yields the path of each field that is set in ``value``, using the names of ``docker service inspect``.
+
+    The compose export removes each field that it handles from the service spec. This lists the rest, which the compose
+    file will lack.
+    """
     if isinstance(value, dict):
         for key, member in value.items():
             yield from _remaining(member, f"{path}.{key}" if path else key)
@@ -182,7 +188,7 @@ def _remaining(value: Any, path: str = "") -> Iterator[str]:
 
 
 class _Writer:
-    """Converts services to compose format and collects the top-level sections that they need."""
+    """Converts services to Compose format, and collects the networks, volumes, configs and secrets they use."""
 
     def __init__(self, stack: str, networks: Mapping[str, Spec], objects: Mapping[str, Spec], swarm: Spec) -> None:
         self._stack, self._networks, self._objects, self._swarm = stack, networks, objects, swarm
@@ -209,8 +215,9 @@ class _Writer:
         return next(key for key in keys if key not in self.sections[section])
 
     def _declare(self, section: str, name: str, definition: Spec | None) -> str:
-        """Adds a network, volume, config or secret to its top-level section of the compose file, as ``external`` if
-        ``definition`` is ``None``. Returns its compose key.
+        """Declares a network, volume, config or secret in a top-level ``section`` of the compose file.
+
+        Returns the key under which it is declared. If ``definition`` is ``None``, it is declared as ``external``.
         """
         identity = (section, repr((name, definition)))
         if identity not in self._keys:
@@ -221,13 +228,19 @@ class _Writer:
         return self._keys[identity]
 
     def _unique(self, values: Sequence[Any] | None, what: str) -> list[Any]:
-        """Removes duplicate values, which the compose schema forbids, and notes any removal in ``lost``."""
+        """Returns ``values`` without duplicates, which the compose schema forbids.
+
+        If there were duplicates, adds a note to ``self.lost``, the list of what the export leaves out.
+        """
         unique = [value for index, value in enumerate(values or ()) if value not in (values or ())[:index]]
         self.lost += [f"duplicate {what}"] if len(unique) != len(values or ()) else []
         return unique
 
     def add_service(self, spec: Spec) -> None:
-        """Adds a service to the compose file, removing each exported field from ``spec``."""
+        """Adds a service to the compose file.
+
+        Each exported field is removed from ``spec``, so that only the fields that were not exported remain.
+        """
         name = spec.pop("Name")
         key = self._new_key("services", name.removeprefix(f"{self._stack}_"))
         if name != f"{self._stack}_{key}":
@@ -366,7 +379,10 @@ class _Writer:
         return in_pool and subnet.prefixlen == (self._swarm.get("SubnetSize") or 24)
 
     def _source(self, noun: str, reference: Spec) -> str:
-        """Adds the config or secret that a service uses to the compose file's top level. Returns its compose key."""
+        """Declares a config or secret under the compose file's top-level ``configs:`` or ``secrets:``.
+
+        ``reference`` is the service spec's entry for that config or secret. Returns the key under which it is declared.
+        """
         name, spec = reference.pop(f"{noun}Name"), self._objects.get(reference.pop(f"{noun}ID", ""), {})
         definition = None
         if self._is_own(spec) and noun == "Secret":

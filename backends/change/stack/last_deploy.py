@@ -1,4 +1,7 @@
-"""Stores the last deploy of each stack from this machine: its command and a hash of each service spec value."""
+"""Remembers each stack's last ``docker stack deploy`` from this machine, to detect later manual changes.
+
+Stores the command, and a hash of each value in the service specs.
+"""
 
 from __future__ import annotations
 
@@ -34,8 +37,10 @@ class LastDeploy:
     """Short digests of the spec values, keyed by service and then by path."""
 
     def manual_changes(self, name: str, before: Spec, after: Spec) -> frozenset[tuple[str, ...]]:
-        """Returns the paths of the spec fields that were changed by hand since this deploy and that the update from
-        ``before`` to ``after`` would overwrite.
+        """Returns the paths of the manually changed fields that an update of the service ``name`` would overwrite.
+
+        A field counts as manually changed if its value differs from the one that this deploy set. ``before`` is the
+        service's current spec, and ``after`` is its spec after the update.
         """
         digests = self.values.get(name)
         if digests is None:
@@ -45,7 +50,10 @@ class LastDeploy:
 
 
 def digest(salt: str, value: Any) -> str:
-    """Returns a digest too short to reveal the value but long enough to detect a change. Empty for ``None``."""
+    """Returns a short salted hash of ``value``; empty for ``None``.
+
+    The hash is long enough to detect a change, but too short to reveal the value.
+    """
     text = json.dumps(value, sort_keys=True).encode()
     return "" if value is None else blake2b(text, key=salt.encode(), digest_size=4).hexdigest()
 
@@ -55,7 +63,10 @@ def _key(path: tuple[str, ...]) -> str:
 
 
 def deploy_record(line: str, specs: Mapping[str, Spec]) -> LastDeploy:
-    """Builds the record of a deploy from its command and the stored specs of its services."""
+    """Builds the record of a ``stack deploy``: its command ``line``, and a salted hash of each service setting.
+
+    ``specs`` holds the service specs as the swarm stores them, by service name.
+    """
     salt = uuid4().hex
     values = {name: {_key(path): digest(salt, v) for path, v in fields(spec).items()} for name, spec in specs.items()}
     return LastDeploy(line, salt, values)

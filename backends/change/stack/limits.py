@@ -70,8 +70,10 @@ def check_referenced_files(file: ComposeFile, folder: str) -> None:
 
 
 def _measure(file: ComposeFile, environ: Mapping[str, str]) -> None:
-    """Raises ``BadCommand`` if a compose file exceeds a limit on nesting depth, value length or size with aliases
-    expanded. Parses without recursion.
+    """Raises ``BadCommand`` if a compose file is nested too deeply, has an overlong value or is too large.
+
+    The size is measured with YAML aliases expanded. Parsing uses no recursion, so deep nesting cannot overflow the
+    stack.
     """
     total = _Extent(0)
     parents: list[tuple[str | None, _Extent]] = []

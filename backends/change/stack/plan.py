@@ -1,4 +1,4 @@
-"""Plans and undo commands for ``docker stack``."""
+"""Describes what each ``docker stack`` command will do, and builds the commands that undo it."""
 
 from __future__ import annotations
 

@@ -1,5 +1,7 @@
-"""Computes the service spec that a stack deploy sends, changing the stored spec only where the compose file requires
-it.
+"""Computes the service spec that ``docker stack deploy`` sends.
+
+Parts of the current spec that already agree with the compose file are kept exactly as they are. This avoids needless
+task restarts.
 """
 
 from __future__ import annotations
@@ -25,11 +27,11 @@ _UNORDERED = frozenset(
 
 
 def reconciled_spec(before: Spec, posted: Spec, networks: Mapping[str, str], api_version: str = "") -> Spec:
-    """Returns the service spec that a stack deploy should send, given the current spec ``before`` and the spec
-    ``posted`` by the docker CLI.
+    """Returns the service spec that a stack deploy should send, adjusted to avoid needless task restarts.
 
-    Equivalent parts are copied from ``before`` to avoid needless task restarts; if all are equivalent, the result is
-    ``before`` itself. ``networks`` maps names to IDs.
+    ``before`` is the current spec, and ``posted`` is the one that the docker CLI built. Where both mean the same but
+    are written differently, the version in ``before`` is kept. If nothing really differs, ``before`` itself is
+    returned. ``networks`` maps network names to IDs.
     """
     after = normalized(posted, api_version)
     task = ensure_dict(after, "TaskTemplate")
@@ -62,8 +64,9 @@ def _comparable(path: Path, value: Any) -> Any:
 
 
 def _merged(path: Path, before: Any, stored: Any, after: Any) -> Any:
-    """Returns the new spec value ``after``, with every part that is equivalent to the old value copied from ``before``.
-    ``stored`` is ``before`` normalized to the form in which the engine stores it.
+    """Returns the new spec value ``after``, but keeps each equivalent part of the old value ``before``.
+
+    ``stored`` is ``before`` normalized to the form in which the engine stores it. It is used for the comparison.
     """
     if _comparable(path, stored) == _comparable(path, after):
         return before

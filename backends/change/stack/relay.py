@@ -1,4 +1,7 @@
-"""A private Docker socket for one run of the docker CLI; a caller-supplied handler responds to each request."""
+"""Runs the docker CLI against a temporary socket of our own, to intercept its API requests.
+
+A handler supplied by the caller answers each request in place of the engine.
+"""
 
 from __future__ import annotations
 
@@ -131,7 +134,10 @@ async def _body(reader: asyncio.StreamReader, headers: Mapping[str, str]) -> byt
 
 
 def _http(status: int, value: Json = None, api_version: str = "") -> bytes:
-    """Builds an HTTP response. Without ``Connection: close``, the CLI would reuse the closed connection."""
+    """Builds an HTTP response for the docker CLI.
+
+    It includes ``Connection: close``. Otherwise the CLI would try to reuse the connection after it has been closed.
+    """
     body = b"" if value is None else json.dumps(value).encode()
     size = "" if status == 204 else f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n"
     version = f"Api-Version: {api_version}\r\nOstype: linux\r\n" if api_version else ""

@@ -1,4 +1,4 @@
-"""Defines the ``docker stack`` subcommands: how each is checked, compiled, planned and undone."""
+"""Defines the ``docker stack`` subcommands: how each is validated, described, sent and undone."""
 
 from __future__ import annotations
 

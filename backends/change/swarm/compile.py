@@ -39,7 +39,7 @@ def _availability(options: OptionSet) -> str:
 
 
 async def init(request: SwarmInit, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Compiles ``swarm init``."""
+    """Records the API calls for ``docker swarm init``."""
     options, table = request.options, SwarmInit.flags
     spec: Spec = {
         "Labels": None,
@@ -111,12 +111,12 @@ async def join(request: SwarmJoin, recorder: Recorder, env: CommandEnvironment) 
 
 
 async def leave(request: SwarmLeave, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Compiles ``swarm leave``."""
+    """Records the API call for ``docker swarm leave``."""
     recorder.write("POST", "/swarm/leave" + ("?force=1" if request.options.flag("force") else ""))
 
 
 async def update(request: SwarmUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Compiles ``swarm update``."""
+    """Records the API calls for ``docker swarm update``."""
     if not request.options.items:
         raise refuse("docker swarm update changes nothing without a flag.", "", "such as --task-history-limit 3")
     swarm = await recorder.get("/swarm")
@@ -131,7 +131,7 @@ def _update(swarm: Spec, spec: Spec, recorder: Recorder, rotate: str = "") -> No
 
 
 async def join_token(request: SwarmJoinToken, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Compiles ``swarm join-token``, which is read-only without ``--rotate``."""
+    """Records the API calls for ``docker swarm join-token``. Only ``--rotate`` changes anything."""
     swarm = await recorder.get("/swarm")
     if not request.options.flag("rotate"):
         return
@@ -140,7 +140,7 @@ async def join_token(request: SwarmJoinToken, recorder: Recorder, env: CommandEn
 
 
 async def unlock(request: SwarmUnlock, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Compiles ``swarm unlock``, with the key from standard input."""
+    """Records the API calls for ``docker swarm unlock``. The unlock key is read from standard input."""
     info = await recorder.get("/info")
     state = nested(info, "Swarm", "LocalNodeState")
     if state in ("inactive", None, ""):
@@ -152,7 +152,7 @@ async def unlock(request: SwarmUnlock, recorder: Recorder, env: CommandEnvironme
 
 
 async def unlock_key(request: SwarmUnlockKey, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Compiles ``swarm unlock-key``, which is read-only without ``--rotate``."""
+    """Records the API calls for ``docker swarm unlock-key``. Only ``--rotate`` changes anything."""
     if not request.options.flag("rotate"):
         await recorder.get("/swarm/unlockkey")
         return
@@ -196,8 +196,9 @@ async def ca(request: SwarmCa, recorder: Recorder, env: CommandEnvironment) -> N
 
 
 async def probe(step: ApiCall, engine: Lookup) -> WriteResult:
-    """Checks whether a ``swarm init``, ``join``, ``leave`` or ``unlock`` request whose response was lost took effect,
-    from the node's state in ``/info``.
+    """Checks whether a ``swarm init``, ``join``, ``leave`` or ``unlock`` with a lost response took effect.
+
+    The answer comes from the node's swarm state in ``/info``.
     """
     state = nested(await engine.call("GET", "/info"), "Swarm", "LocalNodeState")
     if step.path.startswith("/swarm/leave"):

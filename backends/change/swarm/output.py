@@ -1,4 +1,4 @@
-"""Fetches the output of ``docker swarm``: join commands, unlock keys and the root certificate."""
+"""Fetches what ``docker swarm`` commands print: join commands, unlock keys and the root certificate."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Defines the ``docker swarm`` subcommands: how each is checked, compiled, planned and undone."""
+"""Defines the ``docker swarm`` subcommands: their checks, API calls, previews and undo commands."""
 
 from __future__ import annotations
 

@@ -167,8 +167,9 @@ def _prunes_named(snapshot: Snapshot) -> bool:
 
 
 def prune_exemption(volume: Volume) -> str:
-    """Returns the reason why docker never prunes a volume even if it is unused, as a sentence fragment; empty if it can
-    be pruned.
+    """Returns why ``docker volume prune`` always skips this volume, such as ``it has driver options``.
+
+    Returns an empty string if the volume can be pruned.
     """
     if volume.driver != "local":
         return f"its driver is {volume.driver}"

@@ -1,4 +1,4 @@
-"""Read-only handlers of one engine: system information, containers, networks, volumes and images."""
+"""The simulated engine's GET handlers for system information, containers, networks, volumes and images."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Read-only handlers for swarm objects; they require a manager."""
+"""The simulated engine's GET handlers for swarm objects. They work only on a manager."""
 
 from __future__ import annotations
 

@@ -15,7 +15,7 @@ from backends.fake.stats import sample
 
 @route("GET", "/events")
 def events(api: Api, request: HttpRequest) -> Stream:
-    """Streams events, replaying buffered ones after ``since`` first."""
+    """Streams Docker events. With ``since``, first replays the buffered events from that time on."""
     now = api.world.now()
     filters = request.filters()
     event_matches(filters, {"Type": "", "Action": "", "scope": "", "Actor": {"ID": "", "Attributes": {}}})

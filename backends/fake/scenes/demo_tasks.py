@@ -239,10 +239,10 @@ def _worker(world: World) -> None:
 
 
 def _standalone_containers(world: World) -> None:
-    """Adds the demo's standalone containers. Seven are exporters that fill ``observe_metrics`` to 27 of 29 addresses.
+    """Adds the demo's standalone containers.
 
-    The exporters run on the engine that the demo connects to, because an engine does not list the standalone containers
-    of other nodes.
+    Seven of them are Prometheus exporters that nearly fill the network ``observe_metrics`` (27 of 29 addresses). They
+    run on the node that the demo connects to, because an engine does not list other nodes' standalone containers.
     """
     metrics = next(n for n in world.networks.values() if n["Name"] == "observe_metrics")
     node = "manager-1"

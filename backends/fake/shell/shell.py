@@ -261,7 +261,10 @@ def _protected(line: str) -> str:
 
 
 def _redirection(words: list[str]) -> tuple[list[str], str | None, bool]:
-    """Parses ``> FILE`` and ``2> FILE`` redirections; returns (remaining words, output file, whether to append)."""
+    """Removes the redirections from a command; returns (remaining words, stdout file, whether to append).
+
+    Only ``> FILE`` and ``>> FILE`` set the file. Others, such as ``2> FILE``, are discarded.
+    """
     remaining: list[str] = []
     target, append = None, False
     rest = iter(words)

@@ -59,7 +59,7 @@ def evacuate(world: World, orchestrator: Orchestrator, node: Obj) -> None:
 
 
 def remove_node(world: World, node: Obj, *, force: bool) -> None:
-    """Removes a node. Unless forced, raises ``HttpError`` if the node is ready or is a manager."""
+    """Removes a node. Without ``force``, raises ``HttpError`` if the node is a manager or is not down."""
     if not force and node["Spec"]["Role"] == "manager":
         raise HttpError(
             400,

@@ -213,7 +213,7 @@ class Orchestrator:
             self._wake(task)
 
     def restart(self, task: Obj) -> None:
-        """Applies the restart policy to a task that the scenario created in the ``failed`` state."""
+        """Applies the restart policy to a task that a demo or test scenario created as already ``failed``."""
         self._replace(task)
 
     def _wake(self, task: Obj) -> None:

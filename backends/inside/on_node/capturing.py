@@ -118,7 +118,7 @@ def _listen(namespace: str, program: "list[tuple[int, int, int, int]]") -> socke
 def capture(request: "dict[str, Any]", write: "Callable[[dict[str, Any]], None]") -> "dict[str, Any]":
     """Captures packets and passes them to ``write`` in chunks (see ``responses.CaptureChunk``).
 
-    Runs until the deadline set by ``hold``, which the client calls repeatedly to keep the capture alive.
+    The capture stops at a deadline. dnet-tui keeps extending that deadline by sending ``hold`` requests.
     """
     name, program = request["name"], build_filter(request["port"], request["protocol"], request["snaplen"])
     sockets, problems = {}, {}  # type: dict[socket.socket, int], dict[str, str]

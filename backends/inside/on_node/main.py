@@ -1,4 +1,7 @@
-"""Main loop of the probe. Reads JSON requests line by line and runs each on a thread in the requested namespace."""
+"""Main loop of the network probe, the script that dnet-tui runs on a node to inspect its networking.
+
+Reads one JSON request per line. Each request runs on a thread, in the network namespace that it names.
+"""
 
 import json
 import os

@@ -73,9 +73,10 @@ def read_in_container(root: str, path: str, limit: int) -> "tuple[str, str]":
 
 
 def _locate(root: str, path: str) -> int:
-    """Resolves a path within the container's root and returns an ``O_PATH`` descriptor.
+    """Opens ``path`` inside a container's ``root`` directory, and returns an ``O_PATH`` descriptor.
 
-    The kernel would resolve absolute symlinks against this process's root, which would expose the node's files.
+    Symlinks are resolved here, one component at a time. The kernel would resolve an absolute symlink against the node's
+    root, which would expose the node's files.
     """
     opened, parts, links = [os.open(root, os.O_PATH)], path.split("/"), 0
     try:

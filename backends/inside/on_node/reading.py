@@ -177,7 +177,10 @@ def overlay(network: str) -> "dict[str, Any]":
 
 
 def balancer(namespace: str) -> "dict[str, Any]":
-    """Returns a load balancer's state as a ``responses.Balancer`` dict. Must be called in its namespace."""
+    """Reads the state of one of the swarm's IPVS load balancers, as the fields of ``responses.Balancer``.
+
+    The calling thread must already be in the load balancer's network namespace.
+    """
     marks, backends = {}, {}  # type: dict[str, str], dict[str, list[str]]
     for rule in rules("mangle"):
         mark = re.search(r"--set-x?mark (0x[0-9a-f]+)", rule)
@@ -217,10 +220,12 @@ def _ipvs_connections() -> "list[list[str]]":
 
 
 def rules(table: str = "") -> "list[str]":
-    """Returns the iptables chain policies, and the rules that drop or rewrite packets or jump to Docker's chains.
+    """Returns the iptables chain policies, and the rules that matter for Docker's traffic.
 
-    Each is a line of ``iptables-save -c``, prefixed with its table. Reads both the nft and legacy backends, because
-    rules apply even in the backend that Docker does not use.
+    These rules drop packets, rewrite them, or jump to one of Docker's chains.
+
+    Each item is the table's name followed by a line of ``iptables-save -c``. Both iptables-nft and iptables-legacy are
+    read: the kernel applies the rules of both, whichever one Docker uses.
     """
     lines = []  # type: list[str]
     for program in ("iptables-nft-save", "iptables-legacy-save", "iptables-save"):

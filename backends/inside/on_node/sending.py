@@ -1,4 +1,7 @@
-"""Tests DNS names, ports and packet sizes from the thread's network namespace."""
+"""Network tests that run on a node: DNS lookups, port connections and pings of different sizes.
+
+Each test runs in the network namespace of the calling thread.
+"""
 
 import errno
 import os
@@ -63,10 +66,10 @@ def send(host: str, port: int, limit: float) -> "dict[str, Any]":
 
 
 def mark(host: str, port: int, text: str) -> str:
-    """Sends one test packet to ``host``, for the probe on that node to detect with ``sniffing.sniff``.
+    """Sends one test packet to ``host``, where ``sniffing.sniff`` checks whether it arrives.
 
-    ``text`` is the payload and must start with ``dnet``. Uses UDP, or ESP if ``port`` is 0. Returns an error message,
-    or an empty string on success.
+    ``text`` is the payload and must start with ``dnet``. Uses UDP, or ESP (IPsec) if ``port`` is 0. Returns an error
+    message, or an empty string on success.
     """
     kind = (socket.SOCK_DGRAM, 0) if port else (socket.SOCK_RAW, socket.IPPROTO_ESP)
     sock = socket.socket(socket.AF_INET, *kind)

@@ -1,4 +1,4 @@
-"""Sniffs packets in the thread's network namespace, before and after the firewall."""
+"""Captures packets in the current thread's network namespace, both before and after they pass the firewall."""
 
 import ctypes
 import select
@@ -100,11 +100,12 @@ def connect_attempts(seconds: float) -> "dict[str, Any]":
 
 
 def sniff(port: int, seconds: float, ready: "Callable[[], None]", marks: int = 0) -> "dict[str, Any]":
-    """Counts overlay packets for ``seconds``, both before and after the firewall. Returns a ``responses.SniffResult``
-    dict.
+    """Counts the overlay packets that reach this node, and those that also pass its firewall.
 
-    ``ready`` is called once sniffing has started. ``marks`` is the number of dnet-tui's own test packets to expect. If
-    it is not 0, only those are counted, and sniffing stops early once all have passed the firewall.
+    Listens for ``seconds``, and calls ``ready`` once it has started. Returns the fields of ``responses.SniffResult``.
+
+    If ``marks`` is not 0, only dnet-tui's own test packets are counted. Listening then stops as soon as ``marks`` of
+    them have passed the firewall.
     """
     packet_socket = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ALL))
     attach(packet_socket, _MARKED if marks else overlay_filter(port))
@@ -137,7 +138,11 @@ def _mark(data: bytes, stage: str) -> "tuple[str, ...]":
 
 
 def _key(data: bytes, port: int, stage: str) -> "tuple[str, ...]":
-    """Parses an overlay packet into (``stage``, source IP, destination IP, summary of the inner packet)."""
+    """Returns the key by which captured overlay packets are counted.
+
+    The key is (``stage``, source IP, destination IP, content), where the content is ``encrypted``, ``arp`` or text such
+    as ``tcp 10.0.1.2 10.0.1.3``. It is empty for a packet that is not overlay traffic.
+    """
     outer = data[(data[0] & 15) * 4 :]
     ends = (stage, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]))
     if data[9] == _ESP:

@@ -47,10 +47,10 @@ class SystemClock:
 
 @contextlib.asynccontextmanager
 async def clock_timeout(clock: Clock, seconds: float, excluded_time: Callable[[], float]) -> AsyncIterator[None]:
-    """Like ``asyncio.timeout``, but measured on ``clock`` and not counting excluded time.
+    """Like ``asyncio.timeout``, but measured on ``clock``, and with a deadline that can be extended.
 
-    ``excluded_time`` returns a running total of seconds, such as the time spent receiving data. Any increase extends
-    the deadline.
+    ``excluded_time`` returns a running total of seconds that do not count, such as the time spent receiving data. When
+    that total grows, the deadline moves by the same amount.
     """
     deadline = clock.monotonic() + seconds - excluded_time()
     cancel: Callable[[], object]

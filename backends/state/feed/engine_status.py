@@ -29,7 +29,10 @@ _STATES_WITHOUT_NODE_ID = {
 
 
 class EngineStatus:
-    """Tracks an engine's clock offset, node ID and swarm role, and adapts its ``QuerySchedule`` to them."""
+    """Tracks what one Docker engine reports about itself: its clock offset, node ID and swarm role.
+
+    Also updates the engine's polling schedule. For example, only a manager is asked for services.
+    """
 
     def __init__(
         self, store: Store, schedule: QuerySchedule, clock: Clock, *, primary: bool, expected_node_id: str = ""
@@ -76,9 +79,9 @@ class EngineStatus:
     # -- its role in the swarm --------------------------------------------------------------------------
 
     def start_session(self, info: EngineInfo, *, first: bool) -> list[Input]:
-        """Processes the first ``docker info`` of a new connection, and returns the updates to apply to the store.
+        """Handles the first ``docker info`` response after connecting, and returns the updates for the snapshot.
 
-        Raises ``WrongEngine`` if the info came from another node's engine.
+        Raises ``WrongEngine`` if the response came from a different node than expected.
         """
         self.mark_alive()
         inputs = self.on_info(info)
@@ -86,9 +89,9 @@ class EngineStatus:
         return inputs
 
     def on_info(self, info: EngineInfo) -> list[Input]:
-        """Processes a ``docker info`` response, and returns the updates to apply to the store.
+        """Processes a ``docker info`` response, and returns the resulting updates to the cached cluster state.
 
-        Raises ``WrongEngine`` if the info came from another node's engine.
+        Raises ``WrongEngine`` if the response is not from the expected node.
         """
         if self._expected_node_id and info.swarm.node_id != self._expected_node_id:
             raise self._wrong_engine_error(info)
@@ -110,10 +113,10 @@ class EngineStatus:
         return inputs
 
     def _wrong_engine_error(self, info: EngineInfo) -> WrongEngine:
-        """Returns the error for a connection that reached a different node's engine.
+        """Returns the error for a connection that was meant for one node but reached another node's engine.
 
-        Host names may clash, the user's SSH settings for a node may be wrong, or a machine may run two engines. One
-        node's objects must never appear under another node's name.
+        This can happen if two nodes share a host name, the user's SSH settings are wrong, or a machine runs two
+        engines. Using the connection would show one node's objects under the other node's name.
         """
         nodes = self._store.snapshot.nodes
         expected = nodes.get(self._expected_node_id)

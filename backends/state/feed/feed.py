@@ -1,4 +1,7 @@
-"""Keeps the store up to date with one engine: connects, follows events, runs queries, and reconnects after a loss."""
+"""Keeps the cached cluster state up to date with one Docker engine.
+
+Connects, follows the event stream, polls for objects, and reconnects if the connection is lost.
+"""
 
 from __future__ import annotations
 
@@ -34,9 +37,10 @@ CLOSE_TIMEOUT = 2.0
 
 
 class Feed:
-    """Keeps the store up to date with one engine's objects and events.
+    """Keeps the cluster state in ``store`` up to date with one engine's objects and events.
 
-    The ``primary`` engine is the one the program was started on, and the only one queried about the whole swarm.
+    ``primary`` is true for the engine that dnet-tui was pointed at. Only that engine is asked for swarm objects, such
+    as services.
     """
 
     def __init__(
@@ -50,8 +54,10 @@ class Feed:
         rand: Callable[[], float] = random.random,
         engine_count: Callable[[], int] = lambda: 1,
     ) -> None:
-        """``node_id`` identifies the node of a non-primary engine. ``rand`` returns a number in [0, 1), and
-        ``engine_count`` returns the number of monitored engines.
+        """``primary`` is true for the engine that dnet-tui was started on. Other engines need a ``node_id``.
+
+        ``rand`` returns a number in [0, 1) that randomizes reconnect delays. ``engine_count`` returns the number of
+        monitored engines; more engines mean slower polling.
         """
         self.engine = engine
         self._store, self._clock, self._rand = store, clock, rand
@@ -106,7 +112,10 @@ class Feed:
         return self.engine.budget
 
     async def aclose(self) -> None:
-        """Closes the engine and its tasks within a few seconds, even if they hang."""
+        """Cancels the background asyncio tasks and closes the engine connection.
+
+        Takes at most a few seconds, even if they hang.
+        """
         tasks = {t for t in (self._main, *self._tasks) if t is not None}
         for task in tasks:
             task.cancel()
@@ -147,7 +156,7 @@ class Feed:
             await self._retry.wait(wait)
 
     async def _session(self) -> None:
-        """Runs one connection until it is lost, then raises the error that ended it."""
+        """Connects to the engine and follows its state until the connection is lost. Then raises the error."""
         self._up_since = None
         await self.engine.connect()
         info = await self.engine.info()

@@ -81,10 +81,10 @@ class Fetcher:
         return self._clock.monotonic() - min(self._in_flight) if self._in_flight else 0.0
 
     async def fetch(self, fetch: EngineQuery) -> BackendError | None:
-        """Runs a query and applies its response. Raises ``WrongEngine``.
+        """Runs a query and stores its response. Raises ``WrongEngine``.
 
-        Returns the error if it suggests that the engine is unreachable. If the engine turns out to be reachable, the
-        caller passes the error to :meth:`on_unanswered`. All other errors are handled here.
+        Most errors are handled here. An error that may mean a lost connection, such as a timeout, is returned instead.
+        If the caller then finds that the engine is still reachable, it passes that error to :meth:`on_unanswered`.
         """
         try:
             await self._send_limited(fetch)
@@ -125,9 +125,10 @@ class Fetcher:
         self._engine.report_slow(since)
 
     def on_unanswered(self, query: EngineQuery, error: BackendError) -> None:
-        """Handles a query that timed out or was disconnected although the engine still answers pings.
+        """Handles a query that timed out or lost its connection while the engine still answers pings.
 
-        A swarm query that times out marks the swarm as unavailable. On a slow connection, the query is only retried.
+        If the connection is known to be slow, the query is just retried. Otherwise, a timeout of a query for swarm
+        data, such as services, marks the swarm as unavailable.
         """
         if self._clock.monotonic() < self._schedule.slow_until:
             self._schedule.on_failure(query, self._clock.monotonic())
@@ -240,7 +241,10 @@ class Fetcher:
         return had and not any(isinstance(n, Network) and n.is_swarm for n in items)
 
     def _with_node_id(self, items: Sequence[Value]) -> Sequence[Value]:
-        """Sets the node ID on node-local objects, since an engine that has just joined may not report its ID yet."""
+        """Returns ``items`` with this engine's node ID set on containers, volumes and images.
+
+        An engine that has just joined the swarm may not have reported its node ID when the objects were fetched.
+        """
         node_id = self.status.node_id
         first = next(iter(items), None)
         if not isinstance(first, (Container, Volume, Image)) or first.node_id == node_id:

@@ -1,4 +1,4 @@
-"""Reads one engine's event stream without losing events, and applies them to the store in small batches."""
+"""Reads one engine's event stream without losing events, and updates the cluster state in small batches."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ _ENGINE_EVENT_LIMIT, _REMEMBERED = 256, 512
 
 
 class EventListener:
-    """Reads one engine's event stream into the store."""
+    """Reads one engine's event stream, and applies the events to the cluster state in ``store``."""
 
     def __init__(
         self,
@@ -54,7 +54,10 @@ class EventListener:
         on_dirty: Callable[[], None],
         on_problem: Callable[[], None],
     ) -> None:
-        """``on_dirty`` is called when events make data stale, and ``on_problem`` when ``problem`` changes."""
+        """``on_dirty`` is called when an event shows that some data must be fetched again.
+
+        ``on_problem`` is called whenever ``self.problem`` changes.
+        """
         self._engine, self._store, self._schedule, self._clock = engine, store, schedule, clock
         self._status, self._on_dirty, self._on_problem = status, on_dirty, on_problem
         self.problem = ""
@@ -185,7 +188,10 @@ class EventListener:
             self._on_dirty()
 
     def _remember(self, events: Sequence[Event]) -> float | None:
-        """Remembers events so that they are recognised if replayed; returns the time of the newest local event."""
+        """Remembers ``events``, to recognise duplicates if the engine sends them again after a reconnect.
+
+        Returns the time of the newest one that is not swarm-scoped, or ``None``.
+        """
         engine = EventSource.ENGINE
         engine_events = [e for e in events if e.source is engine]
         self._unindexed += engine_events
@@ -195,7 +201,10 @@ class EventListener:
         return newest
 
     def _seen_events(self) -> dict[object, bool]:
-        """Returns the keys of the recently received events, updating the index first."""
+        """Returns the identities of recently received events, used to recognize events that are sent again.
+
+        Each identity maps to ``True`` for a node-local event, and to ``False`` for a swarm event.
+        """
         self._seen.update({identity(e): e.scope != "swarm" for e in self._unindexed})
         self._unindexed.clear()
         if len(self._seen) > 2 * _REMEMBERED:
@@ -210,15 +219,20 @@ class EventListener:
         )
 
     def went_down(self) -> None:
-        """Records that the engine stopped listening on its socket, so the next connection reaches a new process."""
+        """Records that the engine stopped listening on its socket, as it does during a restart.
+
+        The next connection reaches a new engine process, which cannot replay earlier events.
+        """
         self._was_down = True
 
     def _check_continuity(self, replayed: Sequence[Event]) -> None:
-        """Checks whether the events replayed after a reconnect overlap with those already seen, so that none were
-        missed.
+        """Checks for events missed during a reconnect, and marks a possible gap in the event log.
 
-        One previously seen event is proof, since an engine replays all later events that it has buffered. The event
-        must be local: swarm events keep the swarm's timestamp, and a restarted manager reports them again.
+        ``replayed`` are the past events that the engine sent after the reconnect. If one of them was seen before,
+        nothing was missed, because the engine also replays all later ones.
+
+        Swarm-scoped events do not count as such proof. Even a restarted manager, which has lost its other events,
+        reports them again with the same timestamp.
         """
         seen = self._seen_events()
         known = [e for e in replayed if identity(e) in seen]
@@ -229,17 +243,21 @@ class EventListener:
             self._resolve_gap(continuous=self._swarm_events_suffice(new), before=replayed)
 
     def _swarm_events_suffice(self, new: int) -> bool:
-        """Returns whether the swarm-scoped events replayed after a reconnect prove that no events were missed.
+        """Returns whether no events were missed during a reconnect, judging only by swarm-scoped events.
 
-        ``new`` is the number of replayed events that were not seen before. The proof holds if other replayed events
-        were seen before, the engine was never down, and the new events have pushed all known local events out of its
-        replay buffer.
+        After a reconnect, the engine replays its last 256 events. ``new`` is how many of them we had not seen. Normally
+        an already seen local event in the replay proves that there is no gap. An already seen swarm event is accepted
+        instead if two conditions hold. First, the engine was never down. Second, the new events explain why no known
+        local event was replayed: they pushed all of those out of the last 256.
         """
         retained = islice(reversed(self._seen_events().values()), max(0, _ENGINE_EVENT_LIMIT - new))
         return self._seen_again and not self._was_down and not any(retained)
 
     def _resolve_gap(self, *, continuous: bool, before: Sequence[Event] = ()) -> None:
-        """Adds an "events may be missing" marker to the event log after a reconnect, unless ``continuous`` is true."""
+        """After a reconnect, adds an "events may be missing" marker to the event log.
+
+        ``continuous`` means that no events were missed, so no marker is added.
+        """
         since, self._possible_gap_since = self._possible_gap_since, None
         self._was_down = False
         if continuous or since is None:

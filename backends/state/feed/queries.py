@@ -1,7 +1,7 @@
 """Docker API queries, and how often each kind of object is polled.
 
-The idle budget for a swarm of 1,000 services and 10,000 tasks is one request and 100 kB per second. Each kind gets a
-share of it in bytes per second, so small responses are polled often and large ones rarely.
+When nothing changes, polling should cost at most one request and 100 kB per second, even with 1,000 services and 10,000
+tasks. Each kind of object gets a share of those bytes. So small responses are polled often, and large ones rarely.
 """
 
 from __future__ import annotations
@@ -35,8 +35,10 @@ FEW_IDS = 300
 
 
 class PollRate(NamedTuple):
-    """Polling budget for one kind of object. ``rate`` is in bytes per second; ``shortest`` and ``longest`` bound the
-    polling interval, in seconds.
+    """Limits how often one kind of object is polled: the larger the listing, the longer the interval.
+
+    ``rate`` is the average traffic allowed, in bytes per second. ``shortest`` and ``longest`` bound the interval, in
+    seconds.
     """
 
     rate: float
@@ -44,7 +46,7 @@ class PollRate(NamedTuple):
     longest: float
 
     def interval(self, size: int) -> float:
-        """Returns the polling interval in seconds for a full listing of ``size`` bytes."""
+        """Returns the seconds between polls, given a response of ``size`` bytes. Larger means less often."""
         return min(self.longest, max(self.shortest, size / self.rate))
 
 
@@ -98,10 +100,10 @@ TYPICAL_SIZE = {
 
 
 def prefer_full_listing(ids: int, typical: int, full_size: int) -> bool:
-    """Returns whether to list all objects of a kind instead of filtering the request by ``ids`` IDs.
+    """Returns whether to fetch all objects of a kind, rather than only the changed ones by ID.
 
-    The full list has ``full_size`` bytes, and one object about ``typical`` bytes. The engine scans all objects in
-    either case.
+    ``ids`` is the number of changed objects. ``typical`` is the size of one object and ``full_size`` that of the whole
+    list, in bytes. Filtering by ID saves only transfer, since the engine scans all objects either way.
     """
     return ids > FEW_IDS and ids * typical * 4 > full_size
 
@@ -134,7 +136,10 @@ class EngineQuery(NamedTuple):
 
 @dataclass(slots=True)
 class PollState:
-    """Polling state for one kind of object: its request times and pending changes. Times are monotonic seconds."""
+    """Tracks when one kind of object, such as services, was last polled, and which ones must be fetched again.
+
+    Times are monotonic seconds.
+    """
 
     sent_at: float = NEVER
     full_at: float = NEVER
@@ -165,7 +170,11 @@ class PollState:
 
     @property
     def flooded(self) -> bool:
-        """True while events keep arriving so fast that more than ``BACKLOG`` objects are waiting to be refetched."""
+        """True during a flood of Docker events.
+
+        That means more than ``BACKLOG`` events arrived between the last two requests, and more than ``BACKLOG`` objects
+        are waiting to be fetched again.
+        """
         return min(self.previous_event_count, len(self.dirty)) > BACKLOG
 
     def request_full(self, now: float) -> None:
@@ -174,7 +183,10 @@ class PollState:
         self.needs_full_newest = now
 
     def settle_all(self, settled: float) -> None:
-        """Records that all objects of this kind were requested, which covers changes up to time ``settled``."""
+        """Clears the pending refetches that a request for all objects of this kind makes unnecessary.
+
+        The request covers changes up to the time ``settled``. Later changes stay pending.
+        """
         self.settle(tuple(self.dirty), settled)
         self.needs_full = self.needs_full and self.needs_full_newest > settled
         self.needs_full_since = self.needs_full_newest
@@ -186,7 +198,10 @@ class PollState:
         self.event_count += 1
 
     def settle(self, ids: Iterable[str], settled: float) -> None:
-        """Removes ``ids`` from the objects to refetch, except those that changed again after the time ``settled``."""
+        """Marks the objects ``ids`` as up to date, so that they are not fetched again.
+
+        An object that changed after the time ``settled`` still needs to be fetched.
+        """
         for id in ids:
             if (newest := self.newest.pop(id, self.dirty.get(id))) is None:
                 continue

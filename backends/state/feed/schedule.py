@@ -50,14 +50,14 @@ def _due_time(candidate: tuple[float, EngineQuery]) -> float:
 
 
 class QuerySchedule:
-    """Query schedule of one engine. Times are monotonic seconds.
+    """Decides which queries to send to one engine, and when. Times are monotonic seconds.
 
-    ``manager`` is whether the engine can serve swarm queries, and ``swarm_unavailable`` whether the swarm currently
-    fails to respond.
+    ``manager`` is true if the engine can list swarm objects such as services. ``swarm_unavailable`` is true while such
+    queries fail.
     """
 
     def __init__(self, *, primary: bool = True, engine_count: Callable[[], int] = lambda: 1) -> None:
-        """``engine_count`` returns the number of monitored engines; more engines mean longer intervals."""
+        """``engine_count`` returns the number of monitored engines. With more engines, each is polled less often."""
         self._engine_count = engine_count
         self.node_id = ""
         """Node ID as reported by the engine."""
@@ -136,7 +136,7 @@ class QuerySchedule:
                 self._kinds[name].request_full(now)
 
     def on_disconnected(self) -> None:
-        """Forgets in-flight queries, and schedules everything that was loaded for a reload after the reconnect."""
+        """Forgets the queries in flight, and marks all loaded data to be fetched again after reconnecting."""
         for kind in (*self._kinds.values(), self._endpoints):
             kind.busy = False
             kind.clean()
@@ -258,7 +258,10 @@ class QuerySchedule:
 
     @property
     def background_interval(self) -> float:
-        """Minimum seconds between polls, which grows with the number of nodes; 0 for the primary engine."""
+        """Minimum seconds between polls of this engine. The more nodes are monitored, the longer it is.
+
+        It is 0 for the primary engine, the one that dnet-tui was started against.
+        """
         return 0.0 if self.primary else SECONDS_PER_ENGINE * self._engine_count()
 
     def _interval(self, name: Kind, kind: PollState, snapshot: Snapshot) -> float:
@@ -277,7 +280,10 @@ class QuerySchedule:
         return (WITHOUT_EVENTS if self.no_events else REPAIR[name]).interval(kind.size)
 
     def _counted_by_tasks(self, snapshot: Snapshot) -> bool:
-        """Returns whether all tasks are polled often enough that replica counts need no separate query."""
+        """Returns whether the services' replica counts can be taken from the polled tasks.
+
+        This saves a query, but works only if the tasks of all services are polled frequently.
+        """
         if Kind.TASK in self.interest.kinds:
             return TASKS.interval(self._kinds[Kind.TASK].size) <= 2 * TASKS.shortest
         if not self.interest.services >= snapshot.services.keys():

@@ -1,4 +1,4 @@
-"""Schedules the polling of tasks, which emit no events, by choosing the services to poll next."""
+"""Decides which services' tasks to poll next. Tasks must be polled because Docker emits no events for them."""
 
 from __future__ import annotations
 
@@ -58,10 +58,10 @@ class TaskPolls:
     def due(
         self, now: float, snapshot: Snapshot, seen: frozenset[str], flooded: bool = False
     ) -> tuple[float | None, tuple[str, ...]]:
-        """Returns (time of the next poll, services to query then), or ``(None, ())`` if there is nothing to poll.
+        """Returns when to poll for tasks next, and for which services; ``(None, ())`` if there are none.
 
-        ``seen`` contains the services whose tasks are on screen. ``flooded`` means that services change faster than all
-        of them can be polled; polling is then limited to the services in ``seen`` and those with missing replicas.
+        ``seen`` has the IDs of the services whose tasks are on screen. ``flooded`` means that services change too fast
+        to poll them all. In that case, only the services in ``seen`` and those with missing replicas are polled.
         """
         self._hot = {id: end for id, end in self._hot.items() if end > now}
         services = snapshot.services
@@ -116,7 +116,10 @@ class TaskPolls:
         self._settle(services, now)
 
     def on_response(self, services: tuple[str, ...], size: int, changed: frozenset[str], now: float) -> None:
-        """Records a task list of ``size`` bytes for ``services``; ``changed`` are those whose tasks have changed."""
+        """Records the response to a request for the tasks of ``services``.
+
+        ``size`` is the response's size in bytes. ``changed`` has the IDs of the services whose tasks have changed.
+        """
         if services:
             self._size = size / len(services)
         for id in services:
@@ -134,10 +137,10 @@ class TaskPolls:
         self._settle(tuple(self._dirty), now)
 
     def _settle(self, services: Iterable[str], sent_at: float) -> None:
-        """Marks the services' tasks as up to date as of a request sent at ``sent_at``.
+        """Records that the tasks of ``services`` were fetched by a request sent at ``sent_at``.
 
-        A service that changed later, or just before the request, stays due, because the response may not include that
-        change.
+        A service that changed after that time, or just before it, will be polled again. The response may not include
+        its change.
         """
         for id in services:
             newest = self._newest.pop(id, NEVER)

@@ -51,10 +51,11 @@ class EngineWatchdog:
         on_change: Callable[[], None],
         min_idle: Callable[[], float] = lambda: 0.0,
     ) -> None:
-        """``on_change`` is called when ``problem`` changes.
+        """``on_change`` is called whenever ``self.problem`` changes.
 
-        ``min_idle`` returns the minimum idle time before a ping, for when many engines are monitored. The watchdog only
-        detects hung engines; broken connections are detected elsewhere.
+        ``min_idle`` returns how many seconds the engine must at least be idle before it is pinged. This limits pings
+        when many engines are monitored. The watchdog only detects hung engines; broken connections are detected
+        elsewhere.
         """
         self._min_idle = min_idle
         self._engine, self._clock, self._status, self._fetcher = engine, clock, status, fetcher
@@ -77,10 +78,10 @@ class EngineWatchdog:
         return _Received(budget.bytes, budget.parts, shared.received if shared is not None else 0)
 
     async def ping(self, limit: float = PING_TIMEOUT) -> bool:
-        """Pings the engine; returns whether it sends a response or any other data within ``limit`` seconds.
+        """Pings the engine. Returns whether any data arrives from it within ``limit`` seconds.
 
-        The state of its swarm does not matter. If the SSH connection has no free session for the ping, the engine
-        counts as alive; the SSH layer reports a lost connection itself.
+        An engine counts as alive even if its swarm is broken. It also counts as alive if the ping cannot be sent
+        because all SSH sessions are in use. A lost SSH connection is reported separately, by the SSH code.
         """
         sent_at, before = self._clock.monotonic(), self._received()
         try:

@@ -1,4 +1,7 @@
-"""Mutable draft of the next snapshot. Each map is copied once, on its first write."""
+"""A mutable draft of the next snapshot (the immutable view of the cluster's state).
+
+Each mapping of the previous snapshot, such as its services, is copied only when it is first modified.
+"""
 
 from __future__ import annotations
 
@@ -85,7 +88,7 @@ _BY_NODE: dict[Kind, Grouping[Any]] = {kind: Grouping(lambda one: (one.node_id,)
 
 
 class _Fields(dict[str, Any]):
-    """A snapshot's fields by name, with overrides for the changed ones."""
+    """The fields of the snapshot being built, by name. Fields that were not set are read from ``base``."""
 
     def __init__(self, base: Snapshot) -> None:
         self._base = base
@@ -130,9 +133,9 @@ class SnapshotDraft:
         return self.all(kind).get(id)
 
     def candidate_ids_on(self, kind: Kind, node_id: str) -> Iterable[str]:
-        """Returns the IDs of the objects of ``kind`` that may be on a node.
+        """Returns a superset of the IDs of the objects of ``kind`` on a node.
 
-        The result includes all of that node's objects, and may include recently changed objects of other nodes.
+        It may also contain recently changed objects of other nodes, so the caller must check each object's node.
         """
         return self._written[kind].union(_BY_NODE[kind].ids(getattr(self.base, FIELDS[kind]), node_id))
 
@@ -157,7 +160,10 @@ class SnapshotDraft:
         return cast("Mapping[str, Task]", self.field("tasks"))
 
     def reported_at(self, key: Key) -> float | None:
-        """Returns when an event or a filtered query last updated or removed the object; ``None`` if none has."""
+        """Returns when the object was last updated or removed by an event or by a query for specific objects.
+
+        Returns ``None`` if that has not happened. Full listings do not count.
+        """
         return cast("Mapping[Key, float]", self.field("as_of")).get(key)
 
     def listed(self, kind: Kind, node_id: str, swarm: bool = False) -> float | None:
@@ -219,9 +225,10 @@ class SnapshotDraft:
                 self._restack = True
 
     def mark(self, key: Key, at: float) -> None:
-        """Records that an event or a filtered query updated the object ``key`` at time ``at``.
+        """Records that the object ``key`` is up to date as of time ``at``.
 
-        This keeps a response to an older request from overwriting the newer state.
+        Called after an event or a query for specific objects. It keeps a late response to an older request from
+        overwriting the newer state.
         """
         previous = self.reported_at(key)
         if previous is None or previous < at:
@@ -239,7 +246,10 @@ class SnapshotDraft:
         self._kinds.add(key.kind)
 
     def listed_first(self, kind: Kind) -> None:
-        """Reports ``kind`` as changed because its objects were fetched for the first time, even if there are none."""
+        """Marks ``kind`` as changed after its objects were fetched for the first time.
+
+        This tells subscribers that loading has finished, even if there are no such objects.
+        """
         self._kinds.add(kind)
 
     def link_changed(self) -> None:
@@ -267,7 +277,7 @@ class SnapshotDraft:
         return replace(self.base, **fields)
 
     def changes(self) -> Changes:
-        """Returns the changes relative to the original snapshot. Must be called after ``snapshot``."""
+        """Returns what differs from the original snapshot. Call ``self.snapshot()`` first."""
         return Changes(frozenset(self._keys), frozenset(self._kinds), self._links, len(self.events))
 
     def _rebuild_stacks(self) -> None:

@@ -14,10 +14,11 @@ from backends.state.fold.inputs import Dirty
 
 
 def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool = False) -> None:
-    """Applies Docker events to the snapshot draft, in order.
+    """Applies Docker events, in order, to ``draft``, the next snapshot being built.
 
-    An event older than the known state of its object changes nothing, so duplicates are harmless. With ``replay``, no
-    object is marked for refetching, since everything is fetched afterwards anyway.
+    An event older than the known state of its object changes nothing, so duplicates are harmless. Pass ``replay`` for
+    past events that the engine resends on connecting. They do not mark objects for refetching, since everything is
+    fetched afterwards anyway.
     """
     before = set(draft.dirty) if replay else None
     draft.replaying = replay
@@ -39,9 +40,10 @@ def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool =
 
 
 def _remove(draft: SnapshotDraft, event: Event, kind: Kind, id: str) -> None:
-    """Removes an object from the snapshot and records when, so that a response still in flight does not restore it.
+    """Removes an object from the snapshot, and records the time of the removal.
 
-    Only for kinds whose IDs are never reused.
+    The time keeps an older response that is still in flight from restoring the object. Use this only for kinds of
+    objects whose IDs are never reused.
     """
     if draft.get(kind, id) is None:
         base = draft.listed(kind, event.node_id) or draft.listed(kind, "", swarm=True)
@@ -178,9 +180,10 @@ def _network(draft: SnapshotDraft, event: Event) -> None:
 
 
 def _left_node(draft: SnapshotDraft, event: Event) -> bool:
-    """Returns whether a swarm network was removed only from this node, as happens when its last task there ends.
+    """Returns whether a network's ``destroy`` event only means that a swarm network left one node.
 
-    An engine without access to the swarm state knows only its local instance of the network.
+    A node drops an overlay network when its last task on that network ends, but the network still exists in the swarm.
+    A worker's engine sees only its own copy of the network, so there the event counts as a real removal.
     """
     network = draft.networks.get(event.id)
     sees_swarm = draft.listed(Kind.NODE, "", swarm=True) is not None

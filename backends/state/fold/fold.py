@@ -1,4 +1,7 @@
-"""The pure function that computes the next snapshot from inputs; snapshots change in no other way."""
+"""Computes the next snapshot of the cluster from the previous one plus new events and query results.
+
+This pure function is the only way in which the cluster state changes.
+"""
 
 from __future__ import annotations
 
@@ -135,9 +138,9 @@ def _same_except_clock(known: EngineInfo, info: EngineInfo) -> bool:
 
 
 def _forget_local(draft: SnapshotDraft, old: str, new: str) -> None:
-    """Drops an engine's node-local objects after joining or leaving a swarm changed its node ID.
+    """Drops an engine's containers and other local objects after its node ID changed from ``old`` to ``new``.
 
-    They are stored under the ID ``old``, and are fetched again under ``new``.
+    The ID changes when the engine joins or leaves a swarm. The objects are then fetched again under the new ID.
     """
     for kind in LOCAL_KINDS:
         if _drop_local(draft, kind, old):
@@ -145,7 +148,10 @@ def _forget_local(draft: SnapshotDraft, old: str, new: str) -> None:
 
 
 def _drop_local(draft: SnapshotDraft, kind: Kind, node_id: str) -> bool:
-    """Removes a node's local objects of one kind; returns whether that kind had been fetched from the node."""
+    """Removes a node's local objects of one kind, such as its volumes, from the snapshot being built.
+
+    Returns whether objects of that kind had been fetched from the node.
+    """
     for id, value in list(draft.all(kind).items()):
         if getattr(value, "node_id", "") == node_id and not (isinstance(value, Network) and value.is_swarm):
             draft.drop(kind, id)
@@ -183,7 +189,7 @@ def _forget_swarm(draft: SnapshotDraft) -> None:
 
 
 def _clock(draft: SnapshotDraft, change: ClockChanged) -> None:
-    """Clamps recorded timestamps to the current time after the clock was set back."""
+    """Handles an engine's clock being set back: fetch times that now lie in the future are set to its new time."""
     names = ("listed_on", "as_of", "listed", "tasks_of") if change.primary else ("listed_on", "as_of")
     for name in names:
         late = [key for key, at in draft.field(name).items() if at > change.at]

@@ -30,7 +30,10 @@ class Dirty(NamedTuple):
 
 
 class Scope(Struct, frozen=True):
-    """Filter of a list request. Requested objects that are missing from the response no longer exist."""
+    """The filter of a list request, which limits the request to certain objects.
+
+    If an object matches the filter but is missing from the response, it no longer exists.
+    """
 
     ids: frozenset[str] = frozenset()
     """IDs of the requested objects, in the format of ``Key.id``."""
@@ -72,7 +75,10 @@ class EngineEvents:
 
 
 class EngineInfoReceived(Struct, frozen=True):
-    """An engine's info. The ``primary`` engine is the one the program was started on."""
+    """An engine's ``docker info`` data was received.
+
+    ``primary`` is true for the engine that dnet-tui connected to at startup, and false for those of other nodes.
+    """
 
     info: EngineInfo
     at: float
@@ -103,13 +109,13 @@ class LinkChanged(Struct, frozen=True):
 
 
 class ManagerProblem(Struct, frozen=True):
-    """Why swarm objects are unavailable or stale; empty if they are current."""
+    """Reports why swarm objects cannot be listed, such as a lost quorum. An empty ``text`` clears the problem."""
 
     text: str
 
 
 class ClockChanged(Struct, frozen=True):
-    """An engine's clock was set back. Recorded timestamps are clamped to ``at``, the engine's current time."""
+    """Reports that an engine's clock was set back to ``at``. Stored timestamps later than ``at`` become ``at``."""
 
     at: float
     node_id: str = ""
@@ -130,7 +136,7 @@ class NodeLeft(Struct, frozen=True):
 
 
 class StreamMark(Struct, frozen=True):
-    """An engine's event stream ended or resumed."""
+    """Records that an engine's event stream has ended or resumed."""
 
     at: float
     ended: bool

@@ -27,9 +27,9 @@ _id: Callable[[Value], str] = attrgetter("id")
 
 
 def fold_listing(draft: SnapshotDraft, listing: Listing) -> None:
-    """Merges an engine's response to a list request into the snapshot draft.
+    """Merges an engine's response to a list request into ``draft``, the snapshot being built.
 
-    Objects that an event or a later response has reported since the request keep their newer state.
+    If newer data about an object arrived after the request was sent, the newer data is kept.
     """
     if listing.kind is Kind.TASK:
         _tasks(draft, listing)
@@ -104,7 +104,10 @@ def _reported_after(draft: SnapshotDraft, key: Key, at: float) -> bool:
 
 
 def _is_authoritative(draft: SnapshotDraft, listing: Listing, known: Value | None) -> bool:
-    """Returns whether the absence of ``known`` from the listing means that it was removed."""
+    """Returns whether the cached object ``known`` should count as removed if ``listing`` does not have it.
+
+    For example, one node's container list says nothing about the containers on another node.
+    """
     if known is None:
         return False
     if listing.kind not in LOCAL_KINDS:
@@ -115,9 +118,10 @@ def _is_authoritative(draft: SnapshotDraft, listing: Listing, known: Value | Non
 
 
 def is_leftover(draft: SnapshotDraft, network: Network) -> bool:
-    """Returns whether a network that is not in the snapshot is a node's leftover instance of a removed swarm network.
+    """Returns whether ``network`` is a removed swarm network that a node still reports.
 
-    A node keeps its instance until the last task on it has stopped.
+    A node keeps its local copy of the network until the last task that uses it has stopped. Call this only for a
+    network that is not in the snapshot.
     """
     sees_swarm = draft.listed(Kind.NODE, "", swarm=True) is not None
     return network.is_swarm and sees_swarm and draft.reported_at(network.key) is not None
@@ -175,7 +179,11 @@ def _container(draft: SnapshotDraft, old: Container, new: Container, listing: Li
 
 
 def _same_start(old: float | None, new: float | None, at: float) -> bool:
-    """Returns whether two start times are equal within the precision of a status text such as "Up 3 days"."""
+    """Returns whether two estimates of a container's start time could be the same moment.
+
+    The estimates come from status texts such as "Up 3 days". These get coarser with age, so the tolerance grows with
+    the container's age at time ``at``.
+    """
     if old is None or new is None:
         return old is new
     age = at - new
@@ -257,10 +265,10 @@ _EVENT_SEVERITY = {
 
 
 def derive_task_events(draft: SnapshotDraft, differing: Sequence[tuple[Task | None, Task]], at: float) -> list[Event]:
-    """Returns events for the tasks that changed between two list responses, in time order.
+    """Returns events for the tasks that changed between two task lists, in time order.
 
-    Docker itself emits no task events. ``differing`` contains (old, new) pairs, ``at`` is the request time of the later
-    response, and ``draft`` already has the new state.
+    Docker itself emits no task events. ``differing`` has an (old, new) pair for each changed task. ``at`` is the time
+    at which the newer list was requested. ``draft`` must already contain the new tasks.
     """
     events: list[Event] = []
     slots: dict[tuple[str, int], list[Task]] = {}

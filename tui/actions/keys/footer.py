@@ -42,8 +42,8 @@ def footer(
 ) -> Line:
     """Renders the footer, ``width`` cells wide.
 
-    The pane's keys are on the left, dimmed if unavailable, and ``: command  ? help`` is on the right. ``kind`` is the
-    kind of the row under the cursor, or else of the list.
+    Key hints for the focused pane are on the left, dimmed if unavailable. ``: command  ? help`` is on the right.
+    ``kind`` is the object type of the row under the cursor or, without a row, the type that the list shows.
     """
     gap = "   " if width >= _WIDE else "  "
     right = _right_hints(keymap)
@@ -81,10 +81,12 @@ def mode_footer(
     without: frozenset[str] = frozenset(),
     leave: str = "back",
 ) -> Line:
-    """Renders the footer of a page with its own key bindings, such as a form: those keys, then help and back.
+    """Renders the footer of a page that has its own key bindings, such as a form.
 
-    Shows at most eight hints, with short labels if space is tight. ``labels`` overrides action titles, ``without``
-    hides actions, and ``leave`` is the label of the back key (empty if the page binds that key itself).
+    It shows at most eight key hints: the page's keys, then help and back. Labels are shortened if space is tight.
+
+    ``labels`` replaces the labels of actions, and ``without`` holds the IDs of actions to hide. ``leave`` is the label
+    of the back key; pass an empty string if the page binds that key itself.
     """
     groups: dict[str, list[ActionSpec]] = {}
     for action in sorted(keymap.mode_keys.of(modes), key=lambda action: action.footer):
@@ -114,7 +116,10 @@ def _pair(members: Sequence[ActionSpec], labels: Mapping[str, str], short: bool)
 
 
 def _usable_key(keymap: Keymap, action_id: str, typed: bool) -> str:
-    """Returns the action's first key, skipping printable characters if ``typed`` (text input is active)."""
+    """Returns the keyboard shortcut to show in the footer for an action; empty if there is none.
+
+    ``typed`` means that the user is entering text. Shortcuts that would just type a character are then skipped.
+    """
     action = keymap.by_id(action_id)
     keys = [key for key in action.keys if not (typed and is_typed(key))] if action is not None else []
     return display(keys[0]) if keys else ""

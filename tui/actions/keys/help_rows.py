@@ -1,4 +1,4 @@
-"""Builds the row groups of the help page from the active keymap."""
+"""Builds the help page's lists of keys, in groups, from the current key bindings."""
 
 from __future__ import annotations
 
@@ -123,7 +123,10 @@ def _modes(keymap: Keymap, context: ActionContext, fold: bool) -> list[HelpGroup
 
 
 def _unshadowed(keymap: Keymap, view: str, actions: Sequence[ActionSpec]) -> list[ActionSpec]:
-    """Returns ``actions`` with any keys removed that the page ``view`` intercepts for its own use."""
+    """Returns copies of ``actions`` without the shortcuts that do not work on the page ``view``.
+
+    A shortcut does not work if the page uses that key for something else, such as text input.
+    """
     if view in INPUT_ONLY_VIEWS:
         active = [action for action in actions if action.id in GLOBAL_ACTIONS or action.id == "back"]
         return [replace(action, keys=tuple(key for key in action.keys if not is_typed(key))) for action in active]
@@ -189,7 +192,10 @@ def _keys(members: Sequence[ActionSpec]) -> str:
 
 
 def _is_redundant_verb(action: ActionSpec) -> bool:
-    """Returns whether help can omit a keyless action: ``:sort`` and the commands that only open a view."""
+    """Returns whether the help page can omit an action.
+
+    This applies to ``:sort`` and to commands that only open a view, unless a key is bound to them.
+    """
     return not action.keys and (action.id.startswith("view.") or action.id == "sort.by")
 
 

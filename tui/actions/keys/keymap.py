@@ -36,9 +36,10 @@ class KeyConflict(Struct, frozen=True):
 
 
 def availability(action: ActionSpec, context: ActionContext) -> Applies:
-    """Returns ``True`` if an action is available, or else the reason as a message fragment.
+    """Returns ``True`` if an action is available, or else why not, such as ``this session is read-only``.
 
-    This is the only place that rejects changes in a read-only session, and single-object actions on several rows.
+    Two rules are enforced only here. A read-only session cannot run actions that change something. An action for a
+    single object cannot run on several marked rows.
     """
     targets = context.targets if action.kinds else ()
     if action.kinds and not targets:
@@ -61,10 +62,10 @@ def availability(action: ActionSpec, context: ActionContext) -> Applies:
 
 
 def shown_in(action: ActionSpec, view: str) -> bool:
-    """Returns whether an action belongs to a view.
+    """Returns whether an action is available in a view.
 
-    This requires that ``action.views`` is empty or contains the view, and that the view lists objects of the action's
-    kinds.
+    If ``action.views`` is set, it must include the view. If ``action.kinds`` is set, the view must list at least one of
+    those kinds of object.
     """
     if action.views and view not in action.views:
         return False
@@ -106,7 +107,7 @@ class Keymap:
         }
 
     def is_global(self, key: str) -> bool:
-        """Returns whether a key works on every page, even in text input: quit, palette or help."""
+        """Returns whether ``key`` is a quit, command palette or help key that works even in a text input."""
         return normalize_key(key) in self._global_keys
 
     def is_bound_to(self, key: str, action_id: str) -> bool:
@@ -128,7 +129,10 @@ class Keymap:
         return candidates[0] if candidates and kind is None else None
 
     def unbound_hint(self, key: str, *, view: str, kind: Kind | None = None) -> str:
-        """Returns a hint for a key that is unbound in this view: where it does work, or which docker command to use."""
+        """Returns the hint shown when the user presses a key that does nothing in this view.
+
+        The hint names the views in which the key works, or a docker command to use instead.
+        """
         groups, sorts = dict[str, list[ActionSpec]](), False
         for action in self.actions:
             if action.mode or normalize_key(key) not in map(normalize_key, action.keys):
@@ -165,7 +169,10 @@ class Keymap:
         return f"{' or '.join(options)} quits" if options else "esc, then :q quits"
 
     def actions_in(self, *, view: str, kind: Kind | None = None, pane: str = "list") -> tuple[ActionSpec, ...]:
-        """Returns the actions for a view and pane in registry order; with ``kind`` ``None``, those of any kind."""
+        """Returns the actions that apply in a view and pane, in the order in which they were registered.
+
+        If ``kind`` is given, actions meant only for other kinds of object are left out.
+        """
         return tuple(
             action
             for action in self.actions
@@ -219,7 +226,10 @@ def _restriction_hint(key: str, name: str, actions: Sequence[ActionSpec], kind: 
 
 
 def _docker_equivalent(name: str, kind: Kind | None) -> str:
-    """Returns the docker command that performs operation ``name`` on ``kind``; empty if there is none."""
+    """Returns the docker command for the action ``remove`` or ``new``, such as ``docker volume rm``.
+
+    Empty for other actions, or if docker has no such command for ``kind``.
+    """
     verb = {"remove": "rm", "new": "create"}.get(name)
     if verb is None or kind is None:
         return ""
@@ -306,9 +316,10 @@ def _blame(
     view: str,
     requested: Mapping[str, tuple[tuple[str, ...], frozenset[str]]],
 ) -> KeyConflict:
-    """Builds the ``KeyConflict`` for two actions that share ``key``, naming the config setting that caused it.
+    """Returns the error for two actions that are bound to the same ``key`` in ``view``.
 
-    If both were rebound, the later setting is named; if neither was, the second action's ID is used.
+    The error names the config setting that rebound one of them. If both were rebound, it names the later setting. If
+    neither was, it names ``second.id``.
     """
     for name in reversed(tuple(requested)):
         members = requested[name][1]
@@ -319,8 +330,9 @@ def _blame(
 
 
 def clashes(actions: Iterable[ActionSpec]) -> list[KeyConflict]:
-    """Returns a conflict for each pair of actions that share a key in a view, unless they are the same operation on
-    different kinds.
+    """Returns a conflict for each pair of actions that are bound to the same key in the same view.
+
+    Variants of one operation, such as ``service.restart`` and ``container.restart``, may share a key.
     """
     return [_blame(one, two, key, view, {}) for one, two, key, view in _pairs(tuple(actions))]
 
@@ -338,7 +350,7 @@ def _pairs(actions: Sequence[ActionSpec]) -> Iterable[tuple[ActionSpec, ActionSp
 
 
 def _shared_view(first: ActionSpec, second: ActionSpec) -> str:
-    """Returns a view in which a shared key would be ambiguous between two actions; empty if there is none."""
+    """Returns a view in which the two actions would conflict if they had the same shortcut; empty if none."""
     if first.mode or second.mode:
         return _shared_mode(first, second)
     if first.panes and second.panes and not first.panes & second.panes:
@@ -349,10 +361,13 @@ def _shared_view(first: ActionSpec, second: ActionSpec) -> str:
 
 
 def _shared_mode(first: ActionSpec, second: ActionSpec) -> str:
-    """Returns the view in which two actions would compete for a shared key; empty if there is none.
+    """Returns the view in which two actions could not share a key; empty if there is none.
 
-    At least one of the actions must belong to a ``KeyMode``, a page state with its own keys. A mode's keys override all
-    other keys except those of the global actions. They override "back" only if the mode is an overlay.
+    At least one action must belong to a ``KeyMode``: a page state with its own keys, such as an open dropdown list. Two
+    such actions conflict if their modes overlap (see ``modes_overlap``).
+
+    An action outside any mode normally causes no conflict, because the mode's keys take precedence. The exceptions are
+    the global actions and, unless the mode has ``overlay`` set, the "back" action.
     """
     if first.mode and second.mode:
         return MODES[first.mode].view if modes_overlap(first.mode, second.mode) else ""
@@ -362,7 +377,7 @@ def _shared_mode(first: ActionSpec, second: ActionSpec) -> str:
 
 
 def _same_operation(first_id: str, second_id: str) -> bool:
-    """Returns whether two action IDs are the same operation on different kinds.
+    """Returns whether two action IDs name the same operation for different types of object.
 
     Examples: ``open.node`` and ``open.service``, or ``service.restart`` and ``container.restart``.
     """

@@ -1,9 +1,11 @@
-"""Key bindings that apply only while a page is in a certain state (a *mode*), and override the application's keys.
+"""Key bindings that apply only while a page is in a certain state, called a *mode*.
 
-They are used in text input, in the list of machines and on the secrets pages. They are ordinary actions, declared in
-the ``*_keys`` modules next to this one. A page lists its active modes in ``Page.modes``, most specific first, and
-implements each action by ID. The keymap, footer, help, palette, ``docs/keys.md`` and ``[keys]`` treat them like any
-other action.
+They override the global key bindings. Modes are used for text input, the list of machines and the secrets pages.
+
+The bindings are ordinary actions, declared in the ``*_keys`` modules of this package. They appear in the footer, help,
+command palette and ``docs/keys.md``, and can be remapped under ``[keys]`` in the config file.
+
+A page lists its active modes in ``Page.modes``, most specific first. It handles each of their actions by action ID.
 """
 
 from __future__ import annotations
@@ -19,9 +21,9 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies, always
 
 
 class KeyMode(Struct, frozen=True, kw_only=True):
-    """A page state with its own key bindings, such as a form with an open dropdown list.
+    """A state of a page that has its own key bindings, such as a form with an open dropdown list.
 
-    In a dotted ID such as ``form.list``, the prefix is the ID of a parent mode that is also active.
+    Modes can be nested. While the mode with the ID ``form.list`` is active, its parent ``form`` is active too.
     """
 
     id: str
@@ -93,9 +95,10 @@ def mode_action(
     changes: bool = False,
     when: Callable[[ActionContext], Applies] = always,
 ) -> ActionSpec:
-    """Builds an action whose keys work only while a page is in the state ``mode``, a key of ``MODES``.
+    """Builds an action whose keys work only in one page state, such as while a form's suggestion list is open.
 
-    The action's ID is the mode's first component plus ``name``, such as ``form.send``.
+    ``mode`` names that state and is a key of ``MODES``. The action's ID combines the first part of ``mode`` with
+    ``name``: ``form.list`` and ``close`` give ``form.close``.
     """
     id = f"{mode.partition('.')[0]}.{name}"
     return ActionSpec(
@@ -132,7 +135,10 @@ class ModeKeys:
         return next((found for mode in modes if (found := self._keys.get(mode, {}).get(name)) is not None), None)
 
     def of(self, modes: Sequence[str]) -> tuple[ActionSpec, ...]:
-        """Returns the actions of the active ``modes``, except those whose keys are all taken by an earlier mode."""
+        """Returns the actions available in ``modes``, the page's active sets of key bindings.
+
+        If two modes bind the same key, the earlier mode wins. An action that has no key left is omitted.
+        """
         return tuple(
             action
             for mode in modes
@@ -141,7 +147,10 @@ class ModeKeys:
         )
 
     def of_view(self, view: str) -> tuple[ActionSpec, ...]:
-        """Returns the actions of all key modes of the page ``view``, active or not."""
+        """Returns the actions that the page ``view`` binds in any of its modes, such as text input.
+
+        Modes that are not currently active are included.
+        """
         return tuple(action for action in self.actions if view in action.views)
 
     def pairs(self, modes: Sequence[str]) -> list[tuple[str, str]]:
@@ -161,7 +170,11 @@ class ModeKeys:
 
 
 def modes_overlap(first: str, second: str) -> bool:
-    """Returns whether two key modes are active at the same time with equal precedence, and so cannot share a key."""
+    """Returns whether two key modes must not bind the same key. A key mode is a page state with its own keys.
+
+    That is so for the same mode, and for a mode and its parent, which are active together. The exception is a child
+    mode with ``overlay`` set, whose keys override its parent's.
+    """
     if first == second:
         return True
     inner = max(first, second, key=len)

@@ -1,4 +1,7 @@
-"""Key bindings of the join, tokens, unlock and SSH settings pages and the conflict dialog."""
+"""Key bindings for the dialog that resolves conflicting edits, and for pages that have their own keys.
+
+These pages are for joining machines to the swarm, showing join tokens, unlocking the swarm and editing SSH settings.
+"""
 
 from __future__ import annotations
 

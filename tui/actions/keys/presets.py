@@ -1,4 +1,4 @@
-"""Built-in keymaps, as overrides of the default."""
+"""Built-in alternative keymaps. Each lists only the keys that differ from the default keymap."""
 
 from __future__ import annotations
 

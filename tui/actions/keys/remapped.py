@@ -8,9 +8,10 @@ from tui.actions.registry import ACTIONS
 
 
 def remapped(keymap: Keymap) -> dict[str, str]:
-    """Maps each default key that the user has rebound to its replacement, both in display form.
+    """Returns the keys to show in hints after the user has changed key bindings.
 
-    The result also maps the ID of each form or dialog action to its current key.
+    The result has two kinds of entry. A default key that was rebound maps to its new key. The ID of a form or dialog
+    action, such as ``form.send``, maps to its current key. All keys are written as they are displayed.
     """
     defaults = {action.id: display(action.keys[0]) for action in ACTIONS if action.keys and not action.mode}
     now = {action.id: display(action.keys[0]) for action in keymap.actions if action.keys}

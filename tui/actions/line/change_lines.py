@@ -100,9 +100,10 @@ def _is_change(line: str) -> bool:
 
 
 def _first_invalid(commands: Sequence[str]) -> tuple[int, str]:
-    """Returns the index and error message of the first invalid pasted command; the message is empty if there is none.
+    """Returns (index, error message) for the first invalid command among several pasted ones, or ``(0, "")``.
 
-    Only the syntax is checked, not whether the named objects exist.
+    Only the syntax is checked, not whether the named objects exist. The arguments of the first command are not checked
+    here.
     """
     count = len(commands)
     for number, line in enumerate(commands, 1):
@@ -116,9 +117,10 @@ def _first_invalid(commands: Sequence[str]) -> tuple[int, str]:
 
 
 def error_span(text: str, line_ctx: LineContext) -> tuple[int, int]:
-    """Returns the start and end offsets of the error in a mutating docker command, or (-1, -1) if unknown.
+    """Returns the start and end offsets of the error in a docker command; ``(-1, -1)`` if unknown.
 
-    If ``text`` has several commands, this is the error that ``parse_batch`` reports.
+    Only commands that change something, such as ``service update``, are checked. If ``text`` has several commands, the
+    offsets are in the first invalid one, as reported by ``parse_batch``.
     """
     line = text.strip().removeprefix(":").strip()
     verb, _, rest = line.partition(" ")

@@ -61,7 +61,8 @@ class LineContext:
     def context(self, targets: tuple[Key, ...], arguments: Sequence[str] = ()) -> ActionContext:
         """Builds the ``ActionContext`` for running an action on ``targets``.
 
-        If a target is not among the selected rows, the context has only the current view, without its scope or filter.
+        If any target is not a selected row, the context's location is just the current view, such as the tasks list.
+        The view's filter and parent object, such as one service, are dropped.
         """
         location = self.location if all(key in self.targets for key in targets) else Location(self.location.view)
         return ActionContext(self.ui, self.snapshot, location, targets, arguments)
@@ -196,7 +197,10 @@ def _name_alone(line: str, words: list[str], line_ctx: LineContext) -> ParsedCom
 
 
 def applicable_action(actions: Sequence[ActionSpec], line_ctx: LineContext, args: Sequence[str] = ()) -> ActionSpec:
-    """Chooses among actions that share a verb, such as ``:recover``: the first available one, or else the first."""
+    """Chooses which action to run when several have the same command name, such as ``:recover``.
+
+    Returns the first action that is currently available. If none is, returns the first action.
+    """
     if len(actions) == 1 or takes_name(actions[0]):
         return actions[0]
     context = line_ctx.context(line_ctx.targets, tuple(args))
@@ -258,7 +262,10 @@ def _named(verb: str, actions: list[ActionSpec], args: list[str], line_ctx: Line
 
 
 def _for_targets(actions: Sequence[ActionSpec], targets: tuple[Key, ...], line_ctx: LineContext) -> ParsedCommand | str:
-    """Binds ``targets`` to whichever of ``actions`` handles their kind; returns an error message if none can."""
+    """Returns the command that runs one of ``actions`` on the objects in ``targets``, or an error message.
+
+    The action is chosen by the kind of the first object, such as service or container.
+    """
     key = targets[0]
     action = next((action for action in actions if key.kind in action.kinds), None)
     name = listing([name_of(line_ctx.snapshot, one) for one in targets])

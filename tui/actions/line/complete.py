@@ -60,7 +60,8 @@ class Suggestion:
 def complete(text: str, cursor: int, line_ctx: LineContext) -> tuple[Suggestion, ...]:
     """Returns the tab completions for input at the ``:`` prompt, best first.
 
-    Text after the cursor is kept only when completing a word of a mutating docker command.
+    Most completions replace the whole line. In a docker command that changes something, they replace only the word at
+    the cursor.
     """
     change = complete_change_line(text, cursor, line_ctx)
     if change is not None and (change.has_verb or change.planned):
@@ -78,7 +79,10 @@ _DOCKER = re.compile(rf"\s*:?\s*(?:plan\s|[$#]\s|sudo\b|docker\b|(?:{'|'.join(do
 
 
 def complete_change_line(text: str, cursor: int, line_ctx: LineContext) -> ChangeWords | None:
-    """Completes the word at the cursor of a mutating docker command; ``None`` for other lines."""
+    """Completes the word at the cursor in a docker command that changes something, such as ``docker run``.
+
+    Returns ``None`` for any other input.
+    """
     if not _DOCKER.match(text):
         return None
     from tui.actions.line.complete_change import change_words

@@ -59,14 +59,17 @@ class ChangeWords:
 
 
 def docker_start(text: str) -> tuple[int, bool]:
-    """Returns the offset of the docker command in the text, and whether ``plan`` precedes it."""
+    """Returns (offset at which the docker command starts in ``text``, whether the word ``plan`` precedes it)."""
     match = _LINE_PREFIX.match(text)
     assert match is not None
     return match.end(), match[1] is not None
 
 
 def change_words(text: str, cursor: int, line_ctx: LineContext) -> ChangeWords | None:
-    """Completes the word at the cursor; ``None`` if the line is not a mutating docker command."""
+    """Returns completions for the word at the cursor in a docker command, such as ``docker service update``.
+
+    Returns ``None`` unless the line is a docker command that changes something.
+    """
     start, planned = docker_start(text)
     line, at = text[start:], cursor - start
     if at < 0:

@@ -12,7 +12,10 @@ from tui.actions.line.near import nearest
 
 @dataclass(frozen=True, slots=True)
 class DockerLine:
-    """A read-only docker command, such as ``service ls``, and the equivalent dnet-tui command (``verb``)."""
+    """Maps a read-only docker command, such as ``service ls``, to the equivalent dnet-tui ``:`` command.
+
+    ``words`` is the docker command, and ``verb`` is the name of the dnet-tui command.
+    """
 
     words: tuple[str, ...]
     verb: str

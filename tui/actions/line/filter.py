@@ -1,7 +1,10 @@
-"""Compiles the ``/`` filter language (words, ``!``, regular expressions, fields, labels) to a predicate.
+"""Compiles the filter text that the user types after ``/`` to a predicate on table rows.
 
-All terms must match. A leading ``!`` negates a term, and quotes preserve spaces. Matching is smart-case. Compilation
-never fails: a term that cannot be parsed is matched as plain text and reported in ``error``.
+A filter consists of terms: words, regular expressions, and conditions on fields or labels. All terms must match. A
+leading ``!`` negates a term, and quotes preserve spaces. A term ignores case unless it contains a capital letter.
+
+Compilation never fails. A term that cannot be parsed is matched as plain text, and the problem is reported in the
+result's ``error``.
 """
 
 from __future__ import annotations
@@ -66,9 +69,9 @@ class Filter(Struct, frozen=True):
     """Names of the metrics that the filter compares. Load metrics change over time, and so can the matches."""
 
     def broader_predicate(self, other: Filter | None) -> Test | None:
-        """Returns the predicate of ``other`` if this filter is certain to match a subset of its rows, else ``None``.
+        """Returns ``other.predicate`` if this filter only narrows ``other``; otherwise ``None``.
 
-        This is typically the case after the user types one more letter.
+        For example, ``web`` narrows ``we``. The caller then needs to test only the rows that ``other`` matched.
         """
         if other is None or not (self.plain and other.plain):
             return None
@@ -86,9 +89,10 @@ def _all(_row: Any, _ctx: RenderContext) -> bool:
 
 
 def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False) -> Filter:
-    """Compiles the text typed after ``/`` into a filter for the list ``spec``. Errors go into ``Filter.error``.
+    """Compiles the text typed after ``/`` into a row filter for the table ``spec``.
 
-    While ``typing``, the last term is incomplete, so a field's value matches as a prefix.
+    Errors are reported in ``Filter.error``. ``typing`` means that the last term may be incomplete, so its value matches
+    as a prefix: ``state=run`` matches ``running``.
     """
     error = ""
     tests: list[Test] = []
@@ -135,7 +139,10 @@ def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False) -> 
 
 
 def fields(spec: TableSpec[Any]) -> tuple[str, ...]:
-    """Returns the names usable in a list's ``field=value`` filters: its own fields, ``label``, and its column IDs."""
+    """Returns the field names that a table accepts in a ``field=value`` filter.
+
+    These are the names in ``spec.filters``, the column IDs, and ``label`` if the table's objects have labels.
+    """
     names = list(spec.filters)
     if spec.kind in _LABELLED and "label" not in names:
         names.append("label")
@@ -144,10 +151,10 @@ def fields(spec: TableSpec[Any]) -> tuple[str, ...]:
 
 
 def available_values(text: str, spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext) -> str:
-    """Returns a hint for an empty result that lists the existing values of the filter's first field.
+    """Returns a hint for a filter that matches nothing, listing the values that the filtered field does have.
 
-    For example: ``States here: running 12, failed 3.`` Returns an empty string if the filter has no field or the rows
-    have no values.
+    For example, ``state=foo`` gives ``States here: running 12, failed 3.`` Only the filter's first field is used.
+    Returns an empty string if the filter names no field, or if that field is empty in all rows.
     """
     for term in split(text):
         field = _FIELD.fullmatch(term)
@@ -199,9 +206,10 @@ def split(text: str) -> list[str]:
 
 
 def _matcher(word: str) -> tuple[Callable[[str, str], bool], str]:
-    """Returns a function that searches a text for ``word``, and an error message if it is an invalid regex.
+    """Returns (search function, error message) for one word of a filter.
 
-    The function takes the text and its lowercase form.
+    Call the function as ``search(text, text.lower())``. If ``word`` is an invalid regular expression, it is searched
+    for literally and the message says why. Otherwise the message is empty.
     """
     error = ""
     exact = word != word.lower()
@@ -225,10 +233,10 @@ def _fuzzy(letters: str, spec: TableSpec[Any]) -> Test:
 
 
 def matcher_of(value: str, open_end: bool) -> tuple[Callable[[str, str], bool], str]:
-    """Returns a function that matches the value of a ``field=value`` filter term, and an error message if any.
+    """Returns (match function, error message) for the value of a ``field=value`` filter term.
 
-    A regular expression matches anywhere; other values match whole words (``worker-1`` does not match ``worker-10``).
-    With ``open_end``, the last word matches as a prefix.
+    The message is empty if the value is valid. A regular expression matches anywhere. Other values match whole words:
+    ``worker-1`` does not match ``worker-10``. With ``open_end``, the value may end in the middle of a word.
     """
     if not value or _REGEX.search(value):
         return _matcher(value)
@@ -243,9 +251,9 @@ def _not(test: Test) -> Test:
 
 
 def _or_name(test: Test, matcher: Callable[[str, str], bool], spec: TableSpec[Any]) -> Test:
-    """Extends the row predicate ``test`` to also accept rows whose ``name`` field satisfies ``matcher``.
+    """Returns a row predicate that is true if ``test`` accepts the row or ``matcher`` accepts the row's name.
 
-    For containers, that field includes the full name.
+    This lets a filter match a container's full name, even though the table shows a shortened one.
     """
     read = spec.filters.get("name")
     if read is None:
@@ -344,7 +352,11 @@ def _label(value: str, open_end: bool) -> Test:
 
 
 def _joined_label(read: Callable[[Any, RenderContext], str], value: str, open_end: bool) -> Test:
-    """Returns a predicate for a ``label=`` filter on rows whose labels ``read`` returns as the text ``a=b c=d``."""
+    """Returns a predicate that tests a table row against the filter ``label=VALUE``.
+
+    ``read`` returns a row's labels as one string, such as ``a=b c=d``. ``value`` is ``KEY`` or ``KEY=VALUE``. With
+    ``open_end``, it matches as a prefix.
+    """
     needle = f" {value}" if open_end else f" {value} " if "=" in value else f" {value}="
     return lambda row, ctx: needle in f" {read(row, ctx)} "
 
@@ -378,7 +390,7 @@ class _Haystack:
         return whole, lowered
 
     def _invalidate(self, snapshot: Snapshot) -> None:
-        """Clears the cached row texts if objects that they mention, such as nodes, have changed."""
+        """Clears the cached search text of all rows if an object that rows refer to, such as a node, has changed."""
         depends = self._spec.depends
         maps = (snapshot.links, *(getattr(snapshot, f"{kind.value}s", None) for kind in depends)) if depends else ()
         if len(maps) != len(self._maps) or any(new is not old for new, old in zip(maps, self._maps, strict=True)):

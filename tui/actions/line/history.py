@@ -58,9 +58,10 @@ class CommandHistory:
         self._at, self._draft = len(self._lines), ""
 
     def walk(self, step: int, typed: str) -> str | None:
-        """Returns the previous (-1) or next (1) line that starts with the text typed before browsing began.
+        """Returns the previous (``step=-1``) or next (``step=1``) command in the history.
 
-        Stepping past the newest line returns the typed text. Returns ``None`` at either end.
+        Only commands that start with what the user had typed before browsing are considered. Stepping past the newest
+        one returns that typed text. Returns ``None`` if there is nothing further in that direction.
         """
         if not self.browsing:
             self._draft = typed

@@ -15,10 +15,11 @@ MAX_SCANNED, MAX_SUGGESTED = 2000, 50
 
 
 def paths(typed: str, suffixes: tuple[str, ...] = ()) -> tuple[tuple[str, str], ...]:
-    """Returns (path, type) for the entries that start with ``typed``; directories end in a slash.
+    """Returns the completions of the local path ``typed``, as (path, ``file`` or ``directory``) pairs.
 
-    With ``suffixes``, only files with one of them are returned, ahead of the directories. Empty if the directory cannot
-    be read. A leading ``~`` is expanded here, because nothing expands it later.
+    Directory paths end in a slash. If ``suffixes`` is given, files must end in one of them, and are listed before the
+    directories. The result is empty if the directory cannot be read. A leading ``~`` is expanded here, because nothing
+    expands it later.
     """
     head, slash, name = typed.rpartition("/")
     if head.startswith("~"):

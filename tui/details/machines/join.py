@@ -150,10 +150,11 @@ def _header(rows: Sequence[JoinCandidate], wide: bool) -> Line:
 
 
 def _check_id(row: JoinCandidate, column: str) -> str:
-    """Returns the ID of the pre-join check that belongs in a table column, such as ``2377/tcp``.
+    """Returns the ID of the check to show in ``column`` for a machine that is about to join the swarm.
 
-    The manager and overlay ports are configurable, so they are identified by position: the first TCP port and the last
-    UDP port tested.
+    Usually the column's name is the ID. The checks of the manager port and the overlay data port have IDs such as
+    ``2377/tcp``, but these ports are configurable. So they are found by position: the first TCP check and the last UDP
+    check.
     """
     if column not in _CONFIGURABLE_PORTS:
         return column

@@ -161,9 +161,10 @@ def login_rows(
     ctx: RenderContext,
     cells: int,
 ) -> list[Line]:
-    """Renders a node's current SSH login and where each setting comes from, such as ssh_config.
+    """Renders the SSH settings used for a node, and where each comes from, such as ssh_config.
 
-    If the unsaved settings have been tested, that result (``tested``) is shown first.
+    ``tested`` is the result of a connection test with the settings that the user is editing. If given, it is shown
+    first.
     """
     sheet = Sheet(ctx, cells, label=11)
     if trying:

@@ -61,10 +61,10 @@ def reached_line(node: Node, ctx: RenderContext) -> Line:
 
 
 def reached_text(node: Node, ctx: RenderContext) -> str:
-    """Returns a node's connection status as plain text.
+    """Returns the status of the connection to a node as plain text.
 
-    For a connected node, appends the SSH login, where that login is configured, and how the engine is accessed. For any
-    other node, appends the error.
+    If the node is connected, the text adds the SSH address, where that address was configured, and how the engine is
+    accessed. Otherwise it adds the connection error.
     """
     status = plain(reached_line(node, ctx))
     link, reach = ctx.snapshot.links.get(node.id), ctx.reach.get(node.id)
@@ -113,7 +113,10 @@ def awaited_input(reach: NodeAccessStatus | None, ctx: RenderContext) -> str:
 
 
 def question_of(reach: NodeAccessStatus | None, ctx: RenderContext) -> Question | None:
-    """Returns the unanswered SSH prompt, such as for a password, that a node's login is waiting for, if any."""
+    """Returns the unanswered SSH prompt that is blocking the login to a node, such as a password prompt.
+
+    Returns ``None`` if there is none.
+    """
     if reach is None or reach.link is None or _phase(reach) != "asking":
         return None
     hops = (*reach.link.target.jump, reach.link.target)
@@ -170,10 +173,11 @@ def host_label(host: str, ctx: RenderContext) -> str:
 
 
 def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line, Line]:
-    """Builds the note below a list that explains why a node's data is missing, as (sort rank, message, key hint).
+    """Builds the note below a list that explains why a node's data is missing.
 
-    Nodes waiting for user input sort first, then errors, then stale data. ``cached`` describes the node's cached data,
-    such as ``5 containers``, or is empty.
+    Returns (sort rank, message, keyboard shortcut hint). Nodes that wait for user input sort first, then nodes with
+    errors, then nodes with stale data. ``cached`` describes the node's cached data, such as ``5 containers``, or is
+    empty.
     """
     link, reach = ctx.snapshot.links.get(node.id), ctx.reach.get(node.id)
     if link is None:
@@ -207,7 +211,10 @@ def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line
 
 
 def _as_clause(text: str) -> str:
-    """Removes a sentence's final period and lowercases a leading "The", "It" or similar, to embed it in another."""
+    """Turns a sentence into a clause for use in another: ``The node is down.`` gives ``the node is down``.
+
+    Only common first words such as "The" and "It" are lowercased, so that names keep their case.
+    """
     first = text.partition(" ")[0]
     clause = text[:1].lower() + text[1:] if first in ("The", "It", "No", "There", "This") else text
     return clause.removesuffix(".")
@@ -308,7 +315,7 @@ def _add_attempts(sheet: Sheet, reach: NodeAccessStatus) -> None:
 
 
 def step_rows(reach: NodeAccessStatus) -> list[Line]:
-    """Renders the connection attempts in order, one per row: ``0.1 s  ✓ login  key ~/.ssh/id``."""
+    """Renders the steps of connecting to a node over SSH, one per row: ``0.1 s  ✓ login  key ~/.ssh/id``."""
     return [
         line(
             (f"{step.seconds:4.1f} s  ", "muted"),

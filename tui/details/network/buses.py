@@ -45,7 +45,10 @@ class _BusPair(NamedTuple):
 
 
 class _CallGraph:
-    """Directed graph of client-server connections, computed once and shared by all drawings."""
+    """Directed graph of which services and containers connect to which.
+
+    It is computed once and reused each time the traffic diagram is drawn.
+    """
 
     def __init__(self, traffic: Traffic, snapshot: Snapshot) -> None:
         self._services = snapshot.services
@@ -84,7 +87,10 @@ class _CallGraph:
         return (clean(service.stack) if short != service.name else ""), clean(short)
 
     def sides(self, focus: Side, room: int) -> list[Side]:
-        """Returns up to ``room`` clients and servers in drawing order, preferring those closest to ``focus``."""
+        """Returns the clients and servers to draw in the traffic diagram, in drawing order.
+
+        If there are more than ``room``, keeps those that are the fewest connections away from ``focus``.
+        """
         near = [focus] if focus in self._order else []
         for side in near:
             if len(near) < room < len(self._order):
@@ -175,9 +181,10 @@ def _tops(
     focus: Side,
     height: int,
 ) -> dict[str, int]:
-    """Returns the top row of each network, ordering the networks by the position of their clients.
+    """Returns the row of the traffic diagram at which each network starts.
 
-    If not all networks fit, those that ``focus`` is attached to take priority and the last row is left empty.
+    Networks are ordered by where their clients appear in the diagram. If they do not all fit in ``height``, the
+    networks of the selected service (``focus``) take priority, and the last row is left empty.
     """
 
     def sort_key(name: str) -> tuple[bool, int, str]:
@@ -199,7 +206,10 @@ def _tops(
 
 
 def _note(name: str, ctx: RenderContext) -> tuple[str, str]:
-    """Returns (text, style) of the note below a network's name: ``routing mesh``, or a warning of few free IPs."""
+    """Returns (text, style) for the note below a network's name in the traffic diagram.
+
+    The note is ``routing mesh`` for the ingress network, or a warning if few IP addresses are free.
+    """
     network = relations(ctx.snapshot).network(name)
     if network is None or network.ingress:
         return ("routing mesh" if network is not None else ""), "muted"
@@ -234,9 +244,9 @@ def _arrow(canvas: Canvas, y: int, start: int, end: int, pair: _BusPair, own: bo
 
 
 def path(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: int) -> tuple[Line, ...]:
-    """Draws the busiest chain of connections through ``focus``, with the network names below.
+    """Draws the busiest chain of clients and servers that includes ``focus``.
 
-    Example: ``outside ━━ 61 ━━▸ traefik ━━ 54 ━━▸ web``.
+    Example: ``outside ━━ 61 ━━▸ traefik ━━ 54 ━━▸ web``. A second row names the network below each arrow.
     """
     graph = _call_graph(traffic, ctx.snapshot)
     chain: list[Side] = [focus]

@@ -12,7 +12,10 @@ from tui.text.span import BLANK, Line, line
 
 
 def shares_network(container: Container) -> bool:
-    """Returns whether a container's network mode prevents it from having networks of its own."""
+    """Returns whether a container's network mode is ``host``, ``none`` or ``container:…``.
+
+    Such a container cannot be connected to networks.
+    """
     return container.network_mode in ("host", "none") or container.network_mode.startswith("container:")
 
 
@@ -27,10 +30,10 @@ def effect_rows(
     aliases: Sequence[str],
     priority: int,
 ) -> list[Line]:
-    """Renders the preview in the dialog that connects a container to a network.
+    """Renders a preview of what connecting a container to a network will do.
 
-    It shows the resulting interfaces, the reachable containers, the DNS names, and what will end the attachment,
-    such as recreating the container.
+    It shows the container's resulting interfaces, the containers it can reach, and its DNS names. It also says what
+    would disconnect the container again, such as recreating it.
     """
     rows: list[Line] = [(("Resulting interfaces", "strong bold"),)]
     for attachment in container.networks:

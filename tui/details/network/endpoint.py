@@ -60,9 +60,10 @@ def endpoints_of(network: Network, snapshot: Snapshot) -> tuple[EndpointRow, ...
 
 
 def endpoint_of(key: Key, network: Network, snapshot: Snapshot) -> EndpointRow | None:
-    """Returns the row of a task or container in a network's endpoint list.
+    """Returns the row for the task or container ``key`` in a network's endpoint list.
 
-    Returns ``None`` if it is not attached, or if it is a container that is listed as its task instead.
+    Returns ``None`` if ``key`` is not attached to the network. Also returns ``None`` for the container of an active
+    task, since the task has the row.
     """
     if key.kind is Kind.TASK:
         task = snapshot.tasks.get(key.id)

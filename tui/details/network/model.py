@@ -35,7 +35,7 @@ _ROWS = 18
 
 @dataclass(frozen=True, slots=True)
 class _Leaf:
-    """A container (sandbox) and its IP address in the diagram, or a placeholder if the network has none."""
+    """A container and its IP address in the network diagram, or a placeholder for a network with no containers."""
 
     address: str
     name: str
@@ -146,8 +146,10 @@ _SIZES: tuple[tuple[int, ...], ...] = ((1,), (2,), (2, 1), (2, 2))
 
 
 def _trees(ctx: RenderContext, room: int, driver: str) -> list[_Tree]:
-    """Selects the networks to draw: one for each driver that fits. Any remaining space is filled with more networks of
-    ``driver`` (by default the first driver).
+    """Selects the networks to draw in a diagram that is ``room`` cells wide, grouped by network driver.
+
+    Each driver gets one network, as long as there is room. Leftover space goes to more networks of ``driver``, or of
+    the first driver if ``driver`` is empty.
     """
     by_driver: dict[str, list[Network]] = {}
     related = relations(ctx.snapshot)

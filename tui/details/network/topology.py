@@ -46,14 +46,14 @@ class TopologyModel:
         self._left = 0
 
     def update(self, ctx: RenderContext) -> None:
-        """Rebuilds the matrix from new cluster state; the cursor stays on the same service and network."""
+        """Rebuilds the service-by-network matrix from new cluster state. The cursor keeps its service and network."""
         self._follow(ctx)
 
     def _follow(self, ctx: RenderContext, *, by_user: bool = False) -> None:
-        """Rebuilds the matrix rows, keeping the cursor on the same service and network.
+        """Rebuilds the service-by-network matrix, keeping the cursor on the same service and network.
 
-        If the selected service disappears, it is recorded as removed. With ``by_user``, which means that the user
-        caused the change, the cursor moves to another service instead.
+        If the selected service is no longer listed, it is remembered in ``removed``. Set ``by_user`` if the user caused
+        the change, for example by filtering. The cursor then simply moves to another service.
         """
         at, across = self.removed or self.service, self.network
         self.ctx = ctx
@@ -64,7 +64,10 @@ class TopologyModel:
         self.column = _index([n.id for n in self.networks], across.id if across else "", self.column)
 
     def filter_by(self, text: str) -> None:
-        """Shows only services whose name, or one of whose networks' names, contains ``text``; ``!text`` inverts."""
+        """Shows only the services that have ``text`` in their name or in the name of one of their networks.
+
+        A leading ``!`` inverts the filter.
+        """
         self.filter = text.strip()
         if self.ctx is not None:
             self._follow(self.ctx, by_user=self.removed is None)
@@ -141,7 +144,7 @@ class TopologyModel:
     # Rendering
 
     def lines(self, cells: int, height: int) -> tuple[Line, ...]:
-        """Renders the matrix in ``height`` rows of ``cells`` cells, scrolled to keep the cursor visible."""
+        """Renders the service-by-network matrix, ``cells`` wide and ``height`` high, scrolled to show the cursor."""
         if self.ctx is None:
             return ()
         if not self.services:

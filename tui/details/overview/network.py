@@ -1,4 +1,4 @@
-"""The Overview's network blocks: address usage and published ports."""
+"""The network sections of the Overview page: IP address usage and published ports."""
 
 from __future__ import annotations
 

@@ -49,7 +49,7 @@ def fault_tolerance(ctx: RenderContext) -> str:
 def task_counts(ctx: RenderContext) -> Line:
     """Formats the swarm's task counts: ``72 running, 3 failing, 1 pending``.
 
-    Until the task list is loaded, only running and desired tasks are counted, from the services.
+    Until the tasks have been loaded, shows only the running and desired counts that the services report.
     """
     s = ctx.snapshot
     if not tasks_known(s):
@@ -241,7 +241,10 @@ def services_block(ctx: RenderContext, cells: int, height: int) -> Block:
 
 
 def flow(items: Sequence[Line], cells: int, rows: int) -> list[Line]:
-    """Wraps items, three cells apart, into at most ``rows`` rows. The last row shows how many did not fit."""
+    """Packs ``items`` side by side into at most ``rows`` rows, each ``cells`` columns wide.
+
+    If some items do not fit, the last row ends with their count, such as ``4 more``.
+    """
     out: list[list[Line]] = [[]]
     for index, item in enumerate(items):
         if out[-1] and line_width(spaced(*out[-1], item)) > cells:

@@ -121,7 +121,10 @@ def _can_roll_back(run: Rollout) -> bool:
 
 
 def policy_block(sheet: Sheet, run: Rollout) -> None:
-    """Adds a service's update or rollback settings to a detail pane, and what a rollback would do now."""
+    """Adds a service's update or rollback settings to a detail pane.
+
+    If the update can be rolled back, also adds a preview of that rollback.
+    """
     config = run.config
     sheet.head("Rollback policy" if run.phase.is_rollback else "Update policy")
     pace = "all at once" if not config.parallelism else f"{config.parallelism} at a time"

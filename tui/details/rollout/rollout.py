@@ -1,4 +1,4 @@
-"""Formats a rollout: the change, its progress, and its failure count and limit."""
+"""Formats a rolling update: what it changes, its progress, and how many task failures it has and allows."""
 
 from __future__ import annotations
 
@@ -234,7 +234,10 @@ def lane_label(replica: Replica, run: Rollout, ctx: RenderContext, short: bool =
 
 
 def step_counts(run: Rollout) -> Line:
-    """Formats the number of replicas at each rollout step. Used when there is no room to show every replica."""
+    """Formats how many replicas are at each stage of a rolling update, such as ``done`` or ``starting``.
+
+    Used when there is no room to show every replica.
+    """
     if not run.tasks_listed:
         return ()
     counts: dict[ReplicaStep, int] = {}

@@ -61,9 +61,9 @@ def _locate(view: FormView, finding: Diagnostic) -> Diagnostic:
 
 
 def checks(view: FormView) -> Sequence[Diagnostic]:
-    """Validates the content of a new config or secret.
+    """Checks that the form for a new config or secret has content, as text or as a file but not both.
 
-    It must be given exactly once, as text or as a file. A secret restored from a draft must be typed again.
+    Saved drafts of the form omit a secret's value, so after restoring one the user must type the value again.
     """
     text, file = view.text("text"), view.text("FILE")
     if text and file:
@@ -76,7 +76,7 @@ def checks(view: FormView) -> Sequence[Diagnostic]:
 
 
 def _check_file(request: DataCreate, environment: CommandEnvironment) -> None:
-    """Reads the content of a new config or secret, which raises if the file is missing or too large."""
+    """Raises ``BadCommand`` if the content of a new config or secret is unreadable, empty or too large."""
     if request.content or request.file not in ("", "-"):
         content_of(request, environment)
 

@@ -37,7 +37,10 @@ def container_of(view: FormView) -> Container | None:
 
 
 def joinable(container: Container | None, snapshot: Snapshot) -> tuple[list[Network], dict[str, int]]:
-    """Returns the networks that a container can be connected to, and how many others are ruled out per reason."""
+    """Returns the networks that a container can be connected to, and a summary of the rejected ones.
+
+    The summary maps each reason for rejection to the number of networks that it applies to.
+    """
     eligible: list[Network] = []
     others: dict[str, int] = {}
     node = container.node_id if container is not None else snapshot.node_id
@@ -79,7 +82,10 @@ def network_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def container_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Suggests containers on all listed nodes that can be connected to the network, standalone ones first."""
+    """Suggests containers, from any node, that can be connected to the chosen network.
+
+    Standalone containers come before those of services.
+    """
     network, snapshot = network_of(view), view.snapshot
     containers = []
     for container in snapshot.containers.values():

@@ -81,7 +81,7 @@ def nodes(view: FormView) -> Sequence[Candidate]:
 
 
 def node_verdict(view: FormView) -> Line | None:
-    """Returns the hint beside the node field, such as ``all nodes`` for an overlay or the number of choices."""
+    """Returns the hint beside the node field, such as ``all nodes`` for an overlay or ``← → 3 choices``."""
     if driver(view) == "overlay":
         return quiet("all nodes")
     count = len(nodes(view))
@@ -443,9 +443,10 @@ def _row(subnet: Subnet, what: str, entry: UsedSubnet, chosen: Subnet | None, vi
 
 
 def _groups(taken: Iterable[UsedSubnet], snapshot: Snapshot) -> list[tuple[Subnet, str, UsedSubnet]]:
-    """Returns (subnet, label, entry) for each subnet in use, merged across nodes.
+    """Returns one (subnet, label, entry of ``taken``) row for each subnet in use.
 
-    Routes come first, then swarm networks, then local networks.
+    A subnet that has the same network or interface name on several nodes gets a single row. Subnets of host routes come
+    first, then those of swarm networks, then those of local networks.
     """
     nodes = max(1, len(snapshot.nodes))
     rows: dict[tuple[str, str], tuple[int, UsedSubnet, set[str]]] = {}

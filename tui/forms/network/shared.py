@@ -38,7 +38,11 @@ _EXTRA = (
 
 @dataclass(frozen=True, slots=True)
 class _NodeRow:
-    """One node in the form: the name of its field, its parent interface and IP range, and any validation error."""
+    """The form's row for one node.
+
+    ``field`` is the name of the form field. ``allocation`` is the node's parent interface and IP range. ``problem`` is
+    the validation error, if any.
+    """
 
     field: str
     allocation: NodeAllocation | None
@@ -46,7 +50,7 @@ class _NodeRow:
 
 
 def _subnet(view: FormView) -> Subnet | None:
-    """Returns the typed subnet, defaulting to this node's LAN subnet."""
+    """Returns the subnet entered in the form, or this node's LAN subnet if no subnet or VLAN is entered."""
     texts = view.list("subnet")
     if texts or view.text("vlan"):
         return subnets.read(texts[0]) if texts else None
@@ -91,10 +95,10 @@ def _validate_rows(view: FormView) -> Iterator[_NodeRow]:
 
 
 def _part(view: FormView, field: str, subnet: Subnet, part: Subnet) -> tuple[NodeAllocation, Diagnostic | None]:
-    """Parses a node's field, such as ``eth0 10.30.130.16/28``, into its parent interface and IP range.
+    """Parses the form field that sets one node's parent interface and IP range: ``eth0 10.30.130.16/28``.
 
-    Returns them with any validation error. The interface defaults to the node's interface in ``subnet``, and the range
-    to ``part``.
+    Returns the result and any validation error. If the interface is omitted, the node's interface in ``subnet`` is
+    used. If the range is omitted, ``part`` is used.
     """
     name, words = field.removeprefix(_NODE_PREFIX), view.text(field).split()
     node, seen = find_node(view.ctx.snapshot, name), facts.known_routes(view)
@@ -119,7 +123,7 @@ def _part(view: FormView, field: str, subnet: Subnet, part: Subnet) -> tuple[Nod
 
 
 def _parent_problem(view: FormView, field: str, share: NodeAllocation, machine: NodeRoutes | None) -> Diagnostic | None:
-    """Returns an error if a node's parent interface does not exist or is already used by another network."""
+    """Returns an error if a macvlan or ipvlan network's ``parent`` interface is missing or in use on a node."""
     names = [i.name for i in machine.interfaces if not i.name.startswith(("veth", "docker", "br-"))] if machine else []
     if names and share.parent not in names and share.parent.partition(".")[0] not in names:
         return error(f"{share.node} has no interface {share.parent}.", field, listing(names, 4))

@@ -135,9 +135,9 @@ def changed(view: FormView) -> tuple[FieldChange, ...]:
 
 
 def values_after(view: FormView, request: Request) -> dict[str, Any] | str:
-    """Applies a pasted ``docker service update`` to the stored service and returns the resulting field values.
+    """Returns the edit form's field values as they would be after a pasted ``docker service update``.
 
-    Returns an error message instead if the command cannot be applied.
+    Nothing is sent to the engine. Returns an error message instead if the command cannot be applied to the service.
     """
     stored = _stored(view)
     if stored is None:

@@ -202,7 +202,7 @@ def _ports(text: str) -> list[dict[str, Any]]:
 
 
 def publish_offer(view: FormView) -> FieldOffer | None:
-    """Suggests a free port to replace the first port that is already in use."""
+    """Suggests a free port for the first ``--publish`` value in the form whose port is already taken."""
     service_id = edited_id(view)
     others = [p for p in relations(view.snapshot).ports if not service_id or p.service_id != service_id]
     texts = list(view.list("publish"))
@@ -231,7 +231,10 @@ def env_verdict(view: FormView) -> Line | None:
 
 
 def exist(name: str) -> Callable[[FormView], Line | None]:
-    """Returns a hint callback for the secret or config field ``name``. It shows ``✓ exists`` if the field is valid."""
+    """Returns a function that builds the hint for ``name``, a form field that lists secrets or configs.
+
+    The hint is ``✓ exists`` if the field is valid.
+    """
 
     def verdict(view: FormView) -> Line | None:
         if not view.is_valid(name):
@@ -289,7 +292,7 @@ def memory_verdict(name: str) -> Callable[[FormView], Line | None]:
 
 
 def checks(view: FormView) -> Sequence[Diagnostic]:
-    """Returns errors for missing secrets and configs."""
+    """Returns an error for each secret or config that is named in the form but does not exist."""
     return [*_references(view, "secret", Kind.SECRET), *_references(view, "config", Kind.CONFIG)]
 
 

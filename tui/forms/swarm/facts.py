@@ -42,7 +42,10 @@ def machine(view: FormView) -> MachineNetwork:
 
 
 def address_at(view: FormView, name: str) -> Address | None:
-    """Returns the machine's address that matches the IP or interface name in field ``name``, or ``None``."""
+    """Returns the address of the engine's host that the user entered in form field ``name``, or ``None``.
+
+    The field may contain an IP address or an interface name, such as ``eth0``.
+    """
     host = _host(view.text(name))
     return next((one for one in machine(view).addresses if host in (one.text, one.interface)), None)
 
@@ -161,7 +164,10 @@ def _free(view: FormView) -> tuple[str, ...]:
 
 
 def overlapped(view: FormView) -> str:
-    """Returns the first subnet in use that overlaps an address pool, and what uses it; empty if there is no overlap."""
+    """Describes the first subnet in use that overlaps one of the form's address pools; empty if none does.
+
+    The text gives the subnet and what uses it.
+    """
     used = subnets.used_subnets(view.snapshot, view.gathered.routes)
     for text in pools(view):
         pool = subnets.read(text)

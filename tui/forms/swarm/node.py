@@ -101,8 +101,9 @@ def _label_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def fits(view: FormView) -> tuple[list[str], list[str]]:
-    """Returns the names of the services that the edited node labels newly allow on the node, and the names of those
-    that they newly exclude.
+    """Returns how the edited node labels affect placement constraints, as two lists of service names.
+
+    The first has the services that could now run on the node. The second has those that no longer could.
     """
     node = node_of(view)
     if node is None or view.original is None:
@@ -203,7 +204,10 @@ def key_of(request: Request, snapshot: Snapshot) -> Key | None:
 
 
 def rebase(view: FormView, spec: Any, version: int) -> Original:
-    """Returns the node's current state as the new baseline for the edit."""
+    """Returns the node's current settings, to replace those that the edit form was opened with.
+
+    Used when someone else has changed the node in the meantime.
+    """
     node = node_of(view)
     original = view.original
     assert node is not None

@@ -1,4 +1,4 @@
-"""Opens the prompts and dialogs for changes, by the names that actions pass to ``Ui.prompt``."""
+"""Opens the prompt or dialog that an action requests by name through ``Ui.prompt``, such as ``scale``."""
 
 from __future__ import annotations
 
@@ -24,7 +24,8 @@ from tui.screens.protocol import ScreenUi
 def open_prompt(screen: ScreenUi, what: str, keys: tuple[Key, ...], label: str = "") -> None:
     """Opens the prompt or dialog named ``what``, such as ``scale``, for the objects in ``keys``.
 
-    ``label`` is the label filter for a prune, the file to write, or the name of a custom command.
+    ``label`` is an extra argument whose meaning depends on ``what``. For example, it is the label filter of a prune,
+    the path of a compose file to write, or the name of a custom command.
     """
     match what:
         case "scale":

@@ -1,4 +1,7 @@
-"""Plans, confirms, sends and reports cluster changes started by a key, the ``:`` command line or a form."""
+"""Takes a change to the cluster through its steps: plan it, confirm it, send it and report the result.
+
+The user starts a change with a key, a ``:`` command or a form.
+"""
 
 from __future__ import annotations
 
@@ -93,7 +96,7 @@ class ChangeFlow:
     """Takes each cluster change that the user requests through planning, confirmation, sending and reporting."""
 
     def __init__(self, screen: ScreenUi, underway: ActiveChanges) -> None:
-        """``underway`` tracks unfinished changes across sessions, so they survive a switch of Docker context."""
+        """``underway`` tracks unfinished changes. It is passed in so that it survives a Docker context switch."""
         self._screen, self._underway = screen, underway
         self._session = session = screen.session
         journal = Journal(session.journal, self._without_journal)
@@ -107,9 +110,10 @@ class ChangeFlow:
         """
 
     def lines(self, lines: Sequence[str], targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
-        """Runs docker command lines, such as ``docker service scale web=3``, with a single confirmation for all.
+        """Runs docker command lines, such as ``docker service scale web=3``, with one confirmation for all.
 
-        If a line has several commands, the rest run once the engine has accepted the first.
+        If the last line contains several commands, only its first command is part of that confirmation. The others are
+        planned once the engine has accepted the change.
         """
         requests: list[Request] = []
         rest: Sequence[str] = ()
@@ -134,12 +138,14 @@ class ChangeFlow:
         read: Json = None,
         on: ChangeCallbacks | None = None,
     ) -> None:
-        """Starts a change and returns immediately.
+        """Starts planning, confirming and sending ``request`` in the background.
 
-        ``targets`` are the objects that the user selected: the change is rejected if the names in ``request`` now refer
-        to other objects. Pass no targets if the user typed the name. ``title`` overrides the plan's title. ``node`` is
-        the ID of the node whose engine runs a node-local change. ``read`` is the spec that a form loaded; a conflict is
-        reported if the spec has changed since.
+        ``targets`` are the objects that the user selected. The change is rejected if the names in ``request`` now refer
+        to other objects. Pass no targets if the user typed the names.
+
+        ``title`` overrides the plan's title. ``node`` is the ID of the node to send a node-local request to, such as
+        ``docker stop``. ``read`` is the spec as an edit form loaded it; a conflict is reported if the spec has changed
+        since.
         """
         on = on or ChangeCallbacks()
         request = replace(request, node=node or request.node)
@@ -167,9 +173,9 @@ class ChangeFlow:
     # Planning
 
     async def _plan(self, change: _Change) -> Batch | None:
-        """Works out a change's API requests and effects, and returns them for confirmation.
+        """Plans a change without sending it: returns its API requests and predicted effects, for confirmation.
 
-        Returns ``None``, after informing the user, if the change is invalid, cancelled, a dry run, or has no effect.
+        Returns ``None`` if the change is invalid, was cancelled, is a dry run, or has no effect. The user is told why.
         """
         screen = self._screen
         try:
@@ -284,7 +290,7 @@ class ChangeFlow:
         def warn(outcome: Outcome) -> None:
             """Shows the change's warnings that the user has not seen yet.
 
-            They are shown immediately, since a toast at the end of the change would interrupt the user's next task.
+            They are shown right away. By the time the change finishes, the user may be busy with something else.
             """
             if new := [text for text in dict.fromkeys((*unseen, *outcome.warnings)) if text not in seen]:
                 seen.update(new)
@@ -375,7 +381,10 @@ class ChangeFlow:
             self._underway.sent.remove(change)
 
     def with_goals(self, interest: Interest) -> Interest:
-        """Extends ``interest``, the cluster data to keep up to date, so that sent changes can be monitored."""
+        """Returns ``interest`` plus the data needed to follow the progress of the changes already sent.
+
+        An ``Interest`` says which cluster data is kept up to date.
+        """
         need = interest_for([goal for change in self._sent for goal in change.goals])
         return replace(interest, kinds=interest.kinds | need.kinds, services=interest.services | need.services)
 
@@ -422,7 +431,7 @@ class ChangeFlow:
             self._screen.show_message(end.message)
 
     def _report_recheck(self, plan: Plan, end: ChangeResult | None, warnings: Sequence[str]) -> None:
-        """Reports whether a change was applied after all, when the engine's response to it had been lost."""
+        """Tells the user whether a change took effect, after its response was lost and the engine was rechecked."""
         if end is None:
             self._screen.show_message(f"{plan.title}: its outcome is still unknown. It was not sent again.", bad=True)
         elif end.ok:
@@ -448,7 +457,7 @@ class ChangeFlow:
 
 
 def _is_long(plan: Plan) -> bool:
-    """Returns whether a plan is too long for an inline prompt."""
+    """Returns whether a change's description is too long for the prompt above the footer, and needs a dialog."""
     moves = plan.drain is not None and bool(plan.drain.moved)
     return (
         moves
@@ -459,7 +468,10 @@ def _is_long(plan: Plan) -> bool:
 
 
 def _changed_since(prepared: Prepared, read: Json) -> Outcome | None:
-    """Returns a conflict outcome if the target object's spec differs from ``read``, the spec that the form loaded."""
+    """Returns a conflict if someone else has changed the edited object since the form opened, or ``None``.
+
+    ``read`` is the object's spec as the form loaded it.
+    """
     targets = prepared.compiled.targets
     if not isinstance(read, dict) or not targets or targets[0].before == read:
         return None
@@ -468,7 +480,7 @@ def _changed_since(prepared: Prepared, read: Json) -> Outcome | None:
 
 
 def _with_left_out(prepared: Prepared, change: _Change) -> Prepared:
-    """Adds a warning to the plan that names the rows that the user marked but that the change skips."""
+    """Returns ``prepared`` with a warning about the marked table rows that the change skips, if any."""
     if not change.left_out:
         return prepared
     return replace(prepared, plan=replace(prepared.plan, cautions=(change.left_out, *prepared.plan.cautions)))

@@ -46,9 +46,10 @@ class ConnectDialog(Dialog):
     def __init__(
         self, screen: ScreenUi, key: Key, form: Form | None = None, taken: Sequence[tuple[str, str]] = ()
     ) -> None:
-        """``form`` is a rejected form to reopen with its values.
+        """Creates the dialog. To reopen it after a rejected attempt, pass that attempt's ``form``.
 
-        ``taken`` lists the (network ID, address) pairs that the engine reported as in use by an unknown owner.
+        ``taken`` lists (network ID, IP address) pairs that the engine rejected as already in use, although no known
+        container has them.
         """
         super().__init__()
         self._screen, self._key = screen, key
@@ -111,7 +112,10 @@ class ConnectDialog(Dialog):
 
     @property
     def _node_id(self) -> str:
-        """The node whose engine makes the connection: the container's node, falling back to the network's node."""
+        """The ID of the node on which ``docker network connect`` will run.
+
+        This is the container's node or, until a container is chosen, the network's node.
+        """
         snapshot = self._survey.snapshot if self._survey is not None else self._screen.ctx.snapshot
         if self._key.kind is Kind.CONTAINER:
             container = snapshot.containers.get(self._key.id)
@@ -241,7 +245,10 @@ class ConnectDialog(Dialog):
         return True
 
     def _reload_if_network_changed(self) -> None:
-        """Loads the endpoints of a newly selected network; they are the only source of load balancer addresses."""
+        """Loads a network's endpoints if the user has selected a different network.
+
+        Only the endpoints show which IP addresses the network's load balancers use.
+        """
         network = network_of(self._form.view)
         if network is not None and network.id != self._surveyed_network:
             self._surveyed_network = network.id

@@ -80,8 +80,9 @@ async def recheck_users(screen: ScreenUi, network: Network, original: str) -> No
 
 
 class NetworkInUseDialog(Dialog):
-    """Lists the objects that use a network. Close is the default button. A digit key disconnects the corresponding
-    object, after confirmation.
+    """Dialog that lists what still uses a network that the user wants to remove.
+
+    Pressing an entry's number disconnects it from the network, after confirmation. The default button is Close.
     """
 
     docked = False

@@ -57,7 +57,10 @@ class PruneProgress:
 
 
 class PruneDialog(Dialog):
-    """Confirms a network prune, with the focus on Cancel. In production, the user must first type ``prune``."""
+    """Asks the user to confirm a network prune. Cancel is the default button.
+
+    If the cluster is marked as production, the user must first type ``prune``.
+    """
 
     docked = False
     width = 122

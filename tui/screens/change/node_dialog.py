@@ -168,7 +168,10 @@ def _leave(screen: ScreenUi, node: Node) -> None:
 
 
 async def _remove_when_down(screen: ScreenUi, node: Node) -> None:
-    """Waits until the managers report a node that has left the swarm as down, then starts removing it."""
+    """Waits until the managers report ``node`` as down, then starts removing it.
+
+    The node must already have left the swarm.
+    """
     screen.hint(f"{node.name} has left; waiting for the managers to report it down")
     updated, cluster = asyncio.Event(), screen.cluster
     unsubscribe = cluster.subscribe(lambda _: updated.set())

@@ -1,4 +1,4 @@
-"""Dialogs for confirming the plan of a risky change, and for a dry run."""
+"""Dialogs that show what a change will do: to confirm a risky change, or as a dry run."""
 
 from __future__ import annotations
 
@@ -49,10 +49,10 @@ class TypedWord:
 
 
 class PlanDialog(Dialog):
-    """Dialog that shows a change's effects and asks for confirmation, with the focus on Cancel.
+    """Dialog that shows a change's effects and asks for confirmation. Cancel has the focus.
 
-    If quorum would be lost, or data could be lost in production, the object's name must be typed to enable the confirm
-    button.
+    For dangerous changes, the user must type the object's name to enable the confirm button. These are changes that
+    lose the quorum, and changes that may lose data in a context marked as production.
     """
 
     docked = False
@@ -186,9 +186,10 @@ class DryRunDialog(Dialog):
 
 
 def _copy_keys(plan: Plan, key: str) -> Sequence[tuple[str, str]]:
-    """Returns the key hints for copying a plan's docker command.
+    """Returns the (key, label) hints for copying a change's docker command to the clipboard.
 
-    ``key`` is the copy key; it is ``^y`` if the dialog has a text field, which consumes letter keys.
+    ``key`` is the dialog's copy key. A dialog with a text field passes ``^y`` (ctrl+y), because letters would be typed
+    into the field.
     """
     if plan.redacted_command == plan.command:
         return ((key, "copy command"),)

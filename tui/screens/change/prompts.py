@@ -108,7 +108,10 @@ class _ServicePrompt(Prompt):
             screen.go(target)
 
     def update_line(self) -> str:
-        """Returns the ``docker service update`` command for the current input and the single service."""
+        """Returns the ``docker service update`` command for what the user has typed.
+
+        Only for prompts that change a single service.
+        """
         return self.lines()[0]
 
     def enter(self) -> None:
@@ -262,10 +265,10 @@ class ImagePrompt(_ServicePrompt):
         return tags(self.services[0], self.edit.text, images, self.screen.ctx)
 
     def right(self) -> str:
-        """Returns a summary of the rolling update for the right end of the prompt's title line, such as ``3 tasks
-        restart, 1 at a time``.
+        """Returns a summary of the rolling update, such as ``3 tasks restart, 1 at a time``.
 
-        Other prompts show their docker command there, but the command that updates an image is too long.
+        It is shown at the right end of the prompt's title line. Other prompts show their docker command there, but the
+        command that updates an image is too long.
         """
         return rollout_estimate(self.service) if self.service is not None and self.edit.text != self._current else ""
 

@@ -1,4 +1,7 @@
-"""Tracks changes in progress and asks for confirmation before quitting, which would hide their outcome."""
+"""Asks for confirmation before quitting while changes are in progress, since their results would go unseen.
+
+Also keeps track of those changes.
+"""
 
 from __future__ import annotations
 
@@ -41,16 +44,16 @@ class SentChange:
 
 @dataclass(slots=True)
 class ActiveChanges:
-    """The cluster changes that are being planned or sent, including those started before a switch of context."""
+    """The changes that are being planned or sent, including those for a previously selected Docker context."""
 
     sent: list[SentChange] = field(default_factory=list)
     planned: list[WaitingForPlan] = field(default_factory=list)
 
     def messages(self, joining: Sequence[str]) -> tuple[list[str], list[str]]:
-        """Returns the messages for the quit confirmation, one per change, as two lists.
+        """Returns the messages that ask the user to confirm quitting, one per unfinished change.
 
-        The first list covers changes that were or may have been sent; the second covers unsent changes, which are
-        discarded. ``joining`` lists the hosts that are still joining the swarm.
+        The first list is for changes that were, or may have been, sent. The second is for unsent changes, which
+        quitting discards. ``joining`` lists the hosts that are still joining the swarm.
         """
         from backends.change.run.shutdown import unfinished_titles
 
@@ -80,9 +83,10 @@ class ActiveChanges:
 
 
 def confirm_quit(screen: ScreenUi, underway: ActiveChanges) -> bool:
-    """Asks whether to quit if a change is in progress or a form is partly filled in.
+    """Asks the user to confirm quitting if a change is in progress or a form is partly filled in.
 
-    Unsent changes are discarded whatever the answer. Returns ``False`` if no confirmation is needed.
+    Returns ``False`` if there is no need to ask. Changes that were planned but not yet sent are discarded, even if the
+    user decides to stay.
     """
     if isinstance(screen.prompt_pane.prompt, QuitPrompt):
         screen.hint("y: quit; n or esc: stay")

@@ -21,9 +21,10 @@ _POLL_INTERVAL = 0.5
 
 
 async def offer_recovery(screen: ScreenUi, *, explicit: bool) -> None:
-    """Prompts the user to finish, undo or discard this cluster's interrupted multi-step changes, newest first.
+    """Asks the user whether to finish, undo or discard each interrupted multi-step change, newest first.
 
-    If there are none, shows a message only if ``explicit`` is set.
+    Only changes to the current cluster are offered. ``explicit`` means that the user asked for this, so a message is
+    shown even if there is nothing to recover.
     """
     session, flow = screen.session, screen.change_flow
     while (snapshot := session.cluster.snapshot).link.state is not LinkState.LIVE or snapshot.engine is None:
@@ -50,7 +51,7 @@ async def offer_recovery(screen: ScreenUi, *, explicit: bool) -> None:
 class RecoveryPrompt(Prompt):
     """Prompt that offers to finish, undo or discard an interrupted multi-step change.
 
-    Finish and undo first show a plan; the prompt itself sends no API request.
+    The prompt itself sends no API request. Choosing to finish or undo first shows what will be sent.
     """
 
     def __init__(self, screen: ScreenUi, changes: Sequence[Unfinished]) -> None:

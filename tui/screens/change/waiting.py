@@ -108,10 +108,10 @@ class WaitingForPlan(Prompt):
 
 
 async def show_pending(screen: ScreenUi, change: SentChange, *, takes_time: bool) -> None:
-    """Shows a waiting message for a cluster change that has been sent, until this coroutine is cancelled.
+    """Shows a status such as ``sent, no response for 5 s`` for a change, until this coroutine is cancelled.
 
-    Set ``takes_time`` if the engine responds only when the change is complete; the message then says ``running``
-    instead of ``no response``. For a multi-part change, the current status is shown repeatedly.
+    Set ``takes_time`` if the engine responds only once the change is complete. The message then says ``running``
+    instead of ``no response``. A change with several steps shows its current progress instead.
     """
     state = "running" if takes_time else "no response"
     seconds = 0
@@ -125,9 +125,10 @@ async def show_pending(screen: ScreenUi, change: SentChange, *, takes_time: bool
 
 
 def status_row(text: str, title: str, name: str, cells: int, *, rollout: bool) -> str:
-    """Formats a change's status ``text`` as one row, prefixed with ``title`` unless it already contains ``name``.
+    """Formats the status ``text`` of a cluster change as one line.
 
-    If ``rollout`` is set, appends ``see :rollouts``, provided that it fits in ``cells``.
+    The line starts with ``title``, unless ``text`` already mentions the changed object's ``name``. With ``rollout``,
+    the hint ``see :rollouts`` is appended if the line still fits in ``cells`` columns.
     """
     named = text if name and name in text else f"{title}: {text}"
     more = f"{named.rstrip('.')}; see :rollouts"

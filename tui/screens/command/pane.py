@@ -230,7 +230,7 @@ class CommandPane(FooterPopup):
         self._screen.run_action_spec(command.action, command.context)
 
     def _is_abbreviated(self) -> bool:
-        """Returns whether the typed text is a single word that is not a command but has completions, such as ``ne``."""
+        """Returns whether the typed text is an unfinished command name, such as ``ne`` for ``networks``."""
         from tui.actions.line.command import verbs
 
         word, keymap = self.text, self._screen.keymap
@@ -240,9 +240,10 @@ class CommandPane(FooterPopup):
         return bool(word) and word not in verbs(keymap) and word not in keymap.aliases
 
     def _runnable(self, suggestion: Suggestion) -> ParsedCommand | None:
-        """Returns the command to run for the suggested completion of an abbreviated command name.
+        """Returns the command to run when the user abbreviated its name and ``suggestion`` completes it.
 
-        Returns ``None`` if the command is invalid or would change the cluster; those are only completed, never run.
+        Returns ``None`` if the command is invalid or would change the cluster. In that case the name is completed, but
+        the command is not run.
         """
         from tui.actions.line.command import parse
 
@@ -368,14 +369,20 @@ class CommandPane(FooterPopup):
 
 
 class CompletionCache:
-    """Caches the objects that name completion needs but the current view does not track. Each kind is fetched once."""
+    """Caches objects whose names are needed for tab completion, but that the current view does not load.
+
+    Each kind of object, such as images, is fetched only once.
+    """
 
     def __init__(self) -> None:
         self._objects: dict[Kind, Mapping[str, Any]] = {}
         self._requested: set[Kind] = set()
 
     def merged_into(self, snapshot: Snapshot) -> Snapshot:
-        """Returns the snapshot with the cached objects added, except for kinds that the snapshot has already loaded."""
+        """Returns ``snapshot`` plus the objects that were fetched for tab completion.
+
+        If the snapshot already has its own list of a kind, such as volumes, that list is kept.
+        """
         more: dict[str, Any] = {
             f"{kind.value}s": objects for kind, objects in self._objects.items() if kind not in snapshot.listed
         }

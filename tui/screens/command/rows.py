@@ -45,9 +45,9 @@ def first_shown(state: CommandLineState) -> int:
 
 
 def pane_rows(state: CommandLineState, cells: int, room: int) -> list[tuple[Line, str]]:
-    """Returns the rows above the command line, each with its background style.
+    """Renders the completions, preview and key hints shown above the ``:`` command line.
 
-    ``room`` is the input's width in cells.
+    Returns (line, background style) pairs. ``room`` is the width of the input field in terminal cells.
     """
     first = first_shown(state)
     visible = state.candidates[first : first + MAX_COMPLETIONS]
@@ -147,7 +147,10 @@ def typed_row(edit: LineEdit, ghost: str, room: int, error_span: tuple[int, int]
 
 
 def _marked(part: str, offset: int, error_span: tuple[int, int]) -> Line:
-    """Styles ``part``, which starts at ``offset`` in the command line, underlining any of it within ``error_span``."""
+    """Styles one part of the command line, underlining the characters that lie within ``error_span``.
+
+    ``offset`` is where ``part`` starts in the command line.
+    """
     start, end = (max(0, min(len(part), position - offset)) for position in error_span)
     if error_span[0] < 0 or start >= end:
         return ((part, "strong bold"),)

@@ -22,9 +22,10 @@ _MAX_REBASES = 3
 
 
 def resolve(screen: ScreenUi, form: Form, outcome: Outcome, is_open: bool, send: Callable[[], None]) -> None:
-    """Merges someone else's change to the edited object into the form, and submits the form again.
+    """Handles a form submission that failed because someone else changed the same object in the meantime.
 
-    If both changed the same value, a dialog asks the user which to keep.
+    Their change is merged into the form, which is then submitted again. If both sides changed the same value, a dialog
+    asks the user which to keep.
     """
     merged = merge(form, outcome)
     if merged is None:
@@ -46,9 +47,10 @@ def resolve(screen: ScreenUi, form: Form, outcome: Outcome, is_open: bool, send:
 
 
 class ConflictDialog(Dialog):
-    """Dialog for fields that both the user and someone else changed; the user picks which value to keep for each.
+    """Dialog that resolves edit conflicts: fields that someone else changed while the user was editing them.
 
-    The default button keeps the form as a draft; sending requires a choice for each conflict.
+    The user must pick a value for each such field before the form can be submitted. The default button submits nothing
+    and keeps the form as a draft.
     """
 
     docked = False

@@ -1,6 +1,4 @@
-"""Opens the new-network form from a field or command line that names a missing network, and returns
-there afterwards.
-"""
+"""Lets the user create a missing network, and then return to the form or command line that named it."""
 
 from __future__ import annotations
 
@@ -37,9 +35,9 @@ class CreateAndReturn:
     """The values that the new-network form held before it was prefilled with the missing network's name."""
 
     def opened(self, location: Location, form: Form) -> None:
-        """Called when any form opens. Stores the form if it is the expected new-network form.
+        """Called whenever a form opens. If it is the expected form for creating the network, remembers it.
 
-        If a different form opens after that, the user is no longer taken back to the original page.
+        Opening any other form cancels the return to the page where the user started.
         """
         if self.form is None and location == self.location:
             self.form, self.draft = form, form.values_before_fill
@@ -49,9 +47,10 @@ class CreateAndReturn:
             self.closed()
 
     def closed(self) -> None:
-        """Called when the network form closes without creating a network.
+        """Called when the user leaves the new-network form without creating a network.
 
-        Clears ``ScreenUi.create_and_return``, and calls ``cancelled`` if the user is back on the page they came from.
+        Cancels the automatic return to ``self.origin``, the page that opened the form. Calls ``self.cancelled`` if the
+        user is already back on that page.
         """
         if self.form is None or self.screen.nav.location.view == "help":
             return
@@ -60,9 +59,9 @@ class CreateAndReturn:
             self.screen.call_later(self.cancelled)
 
     def finished(self, outcome: Outcome) -> bool:
-        """Returns to the page that opened the network form, and calls ``created`` with the new network's name.
+        """Goes back to the page that opened the network form, and calls ``created`` with the new network's name.
 
-        Returns ``False``, and does nothing, if that page is no longer the previous one.
+        Does nothing and returns ``False`` if going back would now lead to a different page.
         """
         if self.screen.nav.parent() != self.origin:
             return False

@@ -1,4 +1,8 @@
-"""The form page: sections on the left, fields, cluster state on the right, and the equivalent command below."""
+"""The page that shows a form, such as the one for creating a service.
+
+The form's sections are on the left, its fields in the middle and related cluster state on the right. The equivalent
+docker command is below.
+"""
 
 from __future__ import annotations
 
@@ -70,9 +74,10 @@ _RPC = re.compile(r"(?:rpc error: code = \w+ desc = )+")
 class FormPage(OwnKeysPage):
     """Page that shows a form.
 
-    The location's ``argument`` contains the form ID and optionally a Docker command that prefills the form; its
-    ``scope`` is the edited object. Drafts are saved after each key press, so that no input is lost if the SSH session
-    drops.
+    ``location.argument`` holds the form's ID, optionally followed by a docker command that prefills the form.
+    ``location.scope`` is the object being edited.
+
+    The input is saved as a draft after each key press, so that nothing is lost if the user's SSH session drops.
     """
 
     def __init__(self, location: Location) -> None:
@@ -117,7 +122,7 @@ class FormPage(OwnKeysPage):
     # Opening and leaving
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Opens the location's form, restoring its draft if there is one."""
+        """Opens the form that ``location`` names, and restores any input that the user left unsubmitted."""
         screen, session = self.ui, self.ui.session
         name, filled = split_argument(location)
         key = (session.endpoint or session.context, name, location.scope)
@@ -153,7 +158,10 @@ class FormPage(OwnKeysPage):
         self.load_data()
 
     def _restore(self, current: Form) -> None:
-        """Fills the form from its saved draft, if any. Secrets are not saved, so the first secret field is focused."""
+        """Fills the form from its saved draft, if there is one.
+
+        Drafts do not store secret values, so the focus moves to the first field that must be entered again.
+        """
         draft, self._restoring = self._restoring, None
         if draft is None:
             return
@@ -208,7 +216,7 @@ class FormPage(OwnKeysPage):
     # Drafts
 
     def stash_draft(self) -> None:
-        """Stores the form as a draft until it is reopened."""
+        """Puts the form away, keeping any input as a draft that is restored when the form is reopened."""
         self.save_draft()
         if self.form is not None and (self.form.touched or self.form.sending):
             self.form.draft_since = self.form.draft_since or self.form.ctx.now
@@ -216,7 +224,7 @@ class FormPage(OwnKeysPage):
         self.form = None
 
     def save_draft(self) -> None:
-        """Writes the draft to disk, or deletes it if the form is untouched."""
+        """Saves the form's unsent values to disk as a draft, or deletes the draft if nothing was edited."""
         if self._saving is not None:
             self._saving.stop()
             self._saving = None
@@ -394,9 +402,9 @@ class FormPage(OwnKeysPage):
         return True
 
     def fill_line(self, text: str) -> bool:
-        """Fills this form from a docker command, or opens the form for that command's subcommand.
+        """Fills this form from a pasted docker command. Returns ``False`` if ``text`` is not a docker command.
 
-        Returns ``False`` if the text is not a docker command.
+        If the command belongs to a different form, that form is opened instead.
         """
         current, screen = self.form, self.ui
         pasted = pasted_line(text, current.environment if current is not None else None)
@@ -509,9 +517,10 @@ class FormPage(OwnKeysPage):
             )
 
     def _ended(self, flow: ChangeFlow, view: FormView, scope: tuple[Key, ...]) -> None:
-        """After the form's change has completed, starts its ``FormSpec.follow_up`` request, if it has one.
+        """Starts the form's follow-up command, if it has one, after the form's own change has completed.
 
-        Does nothing if the user has switched to another Docker context.
+        An example is removing the old secret after it was replaced (see ``FormSpec.follow_up``). Does nothing if the
+        user has switched to another Docker context.
         """
         following = view.spec.follow_up(view)
         if following is not None and self.ui.change_flow is flow:
@@ -547,7 +556,7 @@ class FormPage(OwnKeysPage):
         resolve(self.ui, current, outcome, self.form is current, send)
 
     def _done(self, current: Form, outcome: Outcome) -> None:
-        """After the engine accepts the form's request, deletes the draft and navigates to the new or edited object."""
+        """Called when the engine accepts the form. Deletes its saved draft and opens the new or edited object."""
         current.sending = False
         for key in [key for key, draft in self.drafts.items() if draft is current]:
             del self.drafts[key]
@@ -664,7 +673,7 @@ class FormPage(OwnKeysPage):
 
 
 def _list_with(spec: FormSpec, location: Location, outcome: Outcome) -> Location:
-    """Returns the location of the form's list, with the cursor on the edited or created object."""
+    """Returns the list view to open after a form is submitted, with the cursor on the new or edited object."""
     kind = TABLES[spec.view].kind
     created = Key(kind, outcome.ids[0]) if outcome.ids and kind is not None else None
     return Location(spec.view, cursor=location.scope[-1] if spec.edits and location.scope else created)

@@ -34,8 +34,8 @@ if TYPE_CHECKING:
 class JoinPage(OwnKeysPage, FactsPage):
     """Page for adding machines to the swarm.
 
-    Keys go to the input line while a machine is being entered, otherwise to the list of machines. The list persists for
-    the session.
+    It has an input line for a machine's address, and a list of the machines added so far. Keys go to the input line
+    while it is open, and otherwise to the list. The list is kept when the user leaves the page.
     """
 
     MARGIN = 0
@@ -104,7 +104,10 @@ class JoinPage(OwnKeysPage, FactsPage):
         return tuple(row.name for row in self.queue.pending) if same and self.queue is not None else ()
 
     def _changed(self) -> None:
-        """Redraws after the join queue changes, and reports each finished join once, even on other pages."""
+        """Redraws the page when the list of joining machines changes.
+
+        Also announces each finished join once, even if the user is on another page.
+        """
         for row in self._rows:
             if row.progress is not None and self._announced.get(row.id) != row.status:
                 self._announced[row.id] = row.status
@@ -178,8 +181,8 @@ class JoinPage(OwnKeysPage, FactsPage):
     def wants(self, action: ActionSpec) -> bool:
         """Returns whether a key's action applies to the selected machine.
 
-        For example, a digit key applies only if the machine has a suggested fix with that number; other digits switch
-        views.
+        For example, the key ``2`` applies only if at least two fixes are suggested for the machine. Otherwise the key
+        keeps its usual meaning and switches views.
         """
         row = self._row
         if action.mode == "join.mend":

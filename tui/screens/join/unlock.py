@@ -1,4 +1,4 @@
-"""Page that unlocks a manager, which cannot access the swarm's state while locked."""
+"""Page for ``docker swarm unlock``. A locked manager cannot read the swarm's state until it is unlocked."""
 
 from __future__ import annotations
 

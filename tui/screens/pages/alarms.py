@@ -1,4 +1,4 @@
-"""``:alarms``: the alarms that have fired and their state, followed by the rules."""
+"""The ``:alarms`` page: the alarms that have fired, followed by the rules that raise alarms."""
 
 from __future__ import annotations
 

@@ -31,9 +31,9 @@ LIST_TIMEOUT = 5.0
 
 
 class AllPage(FactsPage):
-    """Runs the command in ``location.argument`` when opened.
+    """Page that runs one command in all containers of a service, or on all nodes, and shows the results.
 
-    ``location.scope`` selects the service; if it is empty, the command runs on all nodes.
+    ``location.argument`` is the command. ``location.scope`` holds the service, or is empty for all nodes.
     """
 
     TITLE = "run on all"
@@ -56,7 +56,7 @@ class AllPage(FactsPage):
             self._run()
 
     def close(self) -> None:
-        """Leaves the command running, so that its results are there when the page is reopened."""
+        """Does nothing: the command keeps running, so its results are there when the user returns."""
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
         match name:
@@ -111,7 +111,10 @@ class AllPage(FactsPage):
         return line((summary, "warn" if len(responses) < total and self._run_task is None else ""), variants)
 
     def title(self, ctx: RenderContext) -> Line:
-        """Returns the page title: a breadcrumb to the service that the command runs on, or ``Nodes › run on all``."""
+        """Returns the title of the page that runs a command in all replicas of a service, or on all nodes.
+
+        The title is the breadcrumb path to the service, or ``Nodes › run on all``.
+        """
         if self.location.scope:
             return super().title(ctx)
         return (("Nodes", "muted"), (" › ", "line"), ("run on all", ""))

@@ -172,8 +172,9 @@ class CapturePage(ListPage):
             self.ui.show_message(f"{error} {error.hint}".strip(), bad=True)
 
     def _changed(self) -> None:
-        """Redraws the packet list, at a limited rate. Called when packets are captured, or found to be delivered or
-        lost.
+        """Redraws the packet list, at a limited rate.
+
+        Called when new packets are captured, and when a packet turns out to have arrived or been lost.
         """
         now = time.perf_counter()
         if not self.display:

@@ -78,7 +78,11 @@ class DescribePage(InspectPage):
         return GONE
 
     def _is_fully_listed(self, ctx: RenderContext, kind: Kind) -> bool:
-        """Returns whether objects of ``kind`` have been loaded from the node that would have the described object."""
+        """Returns whether objects of ``kind`` have finished loading, so that a missing one is really gone.
+
+        If the page was opened from a task on another node, that node's objects must have loaded too, unless it is
+        unreachable.
+        """
         snapshot = ctx.snapshot
         if kind not in snapshot.listed:
             return False

@@ -40,7 +40,7 @@ _MAX_AGE = 10.0
 
 
 class DoctorPage(ListPage):
-    """List of findings, with the passed checks below it if there is room."""
+    """The ``:doctor`` page: lists the network problems found, then the passed checks if there is room."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, doctor_table(lambda: self._result), "doctor")
@@ -89,7 +89,7 @@ class DoctorPage(ListPage):
             self._start_checks()
 
     def close(self) -> None:
-        """Cancels running checks. The probes on the nodes stop by themselves."""
+        """Cancels the running network checks. The diagnostic scripts on the nodes exit by themselves."""
         if self._check_task is not None:
             self._check_task.cancel()
             self._check_task = None
@@ -194,9 +194,10 @@ class DoctorPage(ListPage):
 
 
 def _affected_pair(fault: NetworkFault, snapshot: Snapshot) -> tuple[Key, str] | None:
-    """Returns the source's key and the target's name for a trace that demonstrates a network fault, or ``None``.
+    """Picks a source and a target between which a connection trace would show ``fault``.
 
-    Uses the fault's own endpoints if it has any, otherwise two tasks on the affected nodes that share a network.
+    Returns (key of the source, name of the target), or ``None``. Uses the source and target that the fault names, if
+    possible. If the fault names only nodes, picks two running tasks on those nodes that share a network.
     """
     index = relations(snapshot)
     nodes = {name: id for id, name in index.node_names.items()}

@@ -1,4 +1,4 @@
-"""Base classes for pages of rendered text, such as descriptions, help, and an object's engine JSON."""
+"""Base classes for read-only text pages, such as an object's description, its inspect output, or the help."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ GONE: tuple[Line, ...] = (BLANK, (("Removed.", "strong bold"),), (("esc", "stron
 
 
 class FactsPage(TextPage):
-    """Text page that re-renders when the state changes."""
+    """Text page that is redrawn whenever the cluster's state changes."""
 
     MARGIN = 1
     """Blank cells left of the text."""

@@ -1,4 +1,4 @@
-"""Container file browser: one directory at a time, with a preview beside it and running copies below."""
+"""Container file browser: shows one directory, a file preview, and the progress of file transfers."""
 
 from __future__ import annotations
 
@@ -40,7 +40,10 @@ _UP = Entry("..", S_IFDIR | 0o755)
 
 
 class FilesPage(ListPage):
-    """Directory listing, loaded on opening and after each change made from this page."""
+    """Page that lists a directory in a container.
+
+    The listing is loaded when the page opens, and again after each change made from this page.
+    """
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, files_table(self._entries, self._content_of, self._below), "files")
@@ -208,9 +211,9 @@ class FilesPage(ListPage):
             self.ui.go(Location("files", self.location.scope, argument=path, cursor=cursor))
 
     def _copy(self, into: bool, local: str) -> None:
-        """Starts copying a file into the container (``into``) or out of it.
+        """Starts copying a file into the container if ``into`` is true, otherwise out of it.
 
-        If the local path ``local`` is empty, opens the command line to ask for it.
+        ``local`` is the path on this machine. If it is empty, the ``:`` command line opens to ask for it.
         """
         if self._folder is None:
             self.ui.hint("the directory has not loaded")
@@ -314,7 +317,10 @@ def _difference(old: bytes, now: bytes) -> tuple[str, ...]:
 
 
 def _save_to_temp(path: str, text: bytes) -> str:
-    """Saves text to a private temporary file after a failed write, and returns the file's path."""
+    """Saves ``text`` to a private temporary file and returns that file's path.
+
+    Used when writing to ``path`` has failed, so that the user's edits are not lost.
+    """
     handle, name = tempfile.mkstemp(prefix=f"{Path(path).name[:100]}.")
     with os.fdopen(handle, "wb") as file:
         file.write(text)

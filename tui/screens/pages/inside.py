@@ -32,7 +32,7 @@ _MAX_FILES = 5000
 
 
 class ContainerProcessesPage(InspectPage):
-    """Shows the processes and changed files of the container at the end of ``location.scope``."""
+    """Shows a container's processes and changed files. The container is the last item of ``location.scope``."""
 
     TITLE = "inside"
     NEEDS = frozenset({Kind.CONTAINER})

@@ -60,7 +60,7 @@ class JournalPage(ListPage):
         return True
 
     def _read(self) -> bool:
-        """Reloads the journal. Returns whether it has changed."""
+        """Reloads the journal, the log of changes made with dnet-tui. Returns whether its content has changed."""
         journal = self._journal
         stamp: Any = None
         if journal.path is not None:
@@ -117,8 +117,8 @@ class JournalPage(ListPage):
     def _run_if_same_cluster(self, entry: JournalEntry, line: str, what: str, go: Callable[[], None]) -> None:
         """Calls ``go`` only if the journal entry was recorded in the current cluster.
 
-        Asks the user if the entry does not record its cluster. ``what`` names the action in messages, such as ``undo
-        it``.
+        Old entries do not record their cluster. For those, the user is shown the command ``line`` and asked to confirm.
+        ``what`` names the action in messages, such as ``undo it``.
         """
         screen = self.ui
         snapshot, context = screen.cluster.snapshot, screen.change_flow.changer.context
@@ -149,9 +149,9 @@ class JournalPage(ListPage):
             screen.show_message(f"This change was made in {entry.context}: connect there to {what}.", bad=True)
 
     def _plan(self, entry: JournalEntry, line: str, targets: Sequence[Key]) -> None:
-        """Opens a plan for the Docker command ``line``, which repeats or undoes a journal entry.
+        """Plans the docker command ``line`` and asks the user to confirm it. ``line`` repeats or undoes ``entry``.
 
-        If the original change was made on another node's engine, the plan targets that engine.
+        If the original change was made on another node's engine, the command is sent to that engine too.
         """
         screen = self.ui
         request = request_of(line, screen.cluster.engine.api_version)

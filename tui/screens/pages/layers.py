@@ -19,7 +19,7 @@ from tui.text.span import Line
 
 
 class LayersPage(InspectPage):
-    """Shows the layers of the image at the end of ``location.scope``."""
+    """Shows the layers of an image. The image's key is the last item of ``location.scope``."""
 
     TITLE = "layers"
 

@@ -280,9 +280,7 @@ class ListPage(Page):
             self.show_events()
 
     def _request_missing_tasks(self) -> None:
-        """Requests the tasks of services whose tasks are not loaded yet, if this list shows counts of used IP
-        addresses.
-        """
+        """Requests the tasks that are not loaded yet, if this list needs them to count used IP addresses."""
         if self.spec.id in ADDRESS_COUNT_VIEWS and self.ctx is not None:
             missing = services_without_tasks_read(self.ctx.snapshot)
             if missing != self._unread:
@@ -329,9 +327,9 @@ class ListPage(Page):
 
     @property
     def targets(self) -> tuple[Key, ...]:
-        """The objects that actions apply to: those of the marked rows, or else of the selected row.
+        """The objects that an action applies to: those in the marked rows, or else the one under the cursor.
 
-        Rows that refer to no object, such as some findings, are omitted.
+        Rows that do not stand for a Docker object are skipped.
         """
         subject = self.spec.subject
         if subject is None:
@@ -494,7 +492,10 @@ class ListPage(Page):
         self.show_rules()
 
     def on_descendant_focus(self) -> None:
-        """Highlights the focused pane's title bar, and loads the Docker command shown in the detail pane."""
+        """Updates the panes after the focus has moved, and highlights the focused pane's title bar.
+
+        When the detail pane gets the focus, it loads the docker command that would recreate the selected object.
+        """
         if self.on_detail:
             self.show_detail()
         self.show_rules()

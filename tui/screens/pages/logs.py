@@ -188,7 +188,11 @@ class LogsPage(TextPage):
         return Interest(services=services_of(self.ui.cluster.snapshot, (*self.location.scope, *self.location.also)))
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
-        """Searches after a pause in typing, and jumps to a match once the search is submitted."""
+        """Searches the log for ``text``.
+
+        While the user is typing (``edit`` is given), the search waits for a pause. Once the text is submitted, the view
+        jumps to a match.
+        """
         entered = self._edit is not None and edit is None
         if self._search_timer is not None:
             self._search_timer.stop()

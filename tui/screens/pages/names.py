@@ -1,6 +1,6 @@
-"""``:names``: compares a container's DNS answers with the records that the swarm should serve.
+"""The ``:names`` page: compares the DNS answers inside a container with those that the swarm should give.
 
-Also shows the backends behind each address.
+Also shows the tasks behind each virtual IP.
 """
 
 from __future__ import annotations
@@ -71,7 +71,10 @@ class NamesPage(ListPage):
         return False
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        """Returns the pane positions, with the selected DNS name's backends below the table if there is room."""
+        """Returns the pane positions.
+
+        If there is room, a pane below the table lists the tasks that the selected DNS name leads to.
+        """
         regions = super().regions(width, height)
         table = regions.get("list")
         if self.shape.detail_width and table is not None and height >= 24:
@@ -97,7 +100,7 @@ class NamesPage(ListPage):
             self._lookup_if_outdated()
 
     def close(self) -> None:
-        """Cancels a lookup in progress, along with any prompt that it is waiting on."""
+        """Closes the page and cancels any DNS lookup in progress, including a prompt that the lookup opened."""
         super().close()
         if self._lookup_task is not None and self._lookup_task.cancel():
             self._outdated, self._due = True, 0.0
@@ -147,7 +150,7 @@ class NamesPage(ListPage):
             self.show_all()
 
     async def _probe(self, name: str) -> None:
-        """Pings the tasks that the DNS name ``name`` leads to, if it is still selected and has not been probed yet."""
+        """Pings the tasks behind the DNS name ``name``, if its row is still selected. Each name is pinged once."""
         from backends.names.targets import backend_sets, ping_backends
 
         row, names = self.table.cursor_row, self._names

@@ -73,9 +73,10 @@ class OverviewPage(ListPage):
         self._show_body()
 
     def is_listed(self, ctx: RenderContext) -> bool:
-        """Returns whether the engine info has loaded.
+        """Returns whether the page has enough data to be drawn, which is once ``docker info`` has loaded.
 
-        Swarm objects are not required, because the page shows a no-quorum notice instead if the swarm has no leader.
+        It does not wait for nodes or services. Without quorum they never load, and the page shows a notice about that
+        instead.
         """
         return ctx.snapshot.engine is not None
 
@@ -129,8 +130,9 @@ class OverviewPage(ListPage):
         self.body.show(lines, stale=self.stale)
 
     def on_resize(self) -> None:
-        """Redraws the swarm summary. Its pane may need more rows after a page resize, even if that pane was not
-        resized.
+        """Redraws the swarm summary when the page is resized.
+
+        The summary may then need more rows, even if the size of its own pane did not change.
         """
         self._show_body()
 

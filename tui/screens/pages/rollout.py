@@ -39,7 +39,7 @@ def _replica_of(row: AttemptRow) -> tuple[int, str]:
 
 
 class RolloutPage(ListPage):
-    """List of replicas, with a summary above it and a timeline below it."""
+    """Page for a service's rolling update: a summary, the list of replicas, then a timeline."""
 
     def __init__(self, location: Location) -> None:
         self.spec_diff = RolloutDiffLoader(lambda: self.ui.cluster)
@@ -140,8 +140,10 @@ class RolloutPage(ListPage):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Shows a service's rolling update. Unless ``location`` has a cursor, selects the first failed or changing
-        replica.
+        """Shows the rolling update of the service in ``location``.
+
+        If ``location`` selects no row, the cursor goes to the first failed replica, or else to the first one being
+        updated.
         """
         if location.scope != self.location.scope:
             self._cursor_placed, self._replica = False, None
@@ -176,8 +178,9 @@ class RolloutPage(ListPage):
             self._show_summary_and_timeline()
 
     def tick(self, now: float) -> bool:
-        """Updates the timeline and the replica states, since the engine sends no event when ``--update-monitor``
-        expires.
+        """Updates the timeline and the replica states as time passes. Returns whether the display changed.
+
+        A timer is needed because the engine sends no event when a task's ``--update-monitor`` period ends.
         """
         if self.ctx is None:
             return False
@@ -286,7 +289,7 @@ class RolloutPage(ListPage):
         self._show_summary_and_timeline()
 
     def _on_diff_loaded(self) -> None:
-        """Redraws once the names of the service settings that the update changed have loaded."""
+        """Redraws the page once it is known which service settings the rollout changed."""
         if self.is_mounted:
             super().show_detail()
             self._show_summary_and_timeline()

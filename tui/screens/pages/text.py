@@ -23,7 +23,10 @@ from tui.widgets.scrolling import MOVES
 
 
 class TextPage(Page):
-    """Shows text about the last object in ``location.scope``."""
+    """Base class for a page that shows text about one object, such as its logs or its description.
+
+    The object is the last one in the breadcrumb path, ``location.scope``.
+    """
 
     TITLE = ""
 
@@ -61,7 +64,10 @@ class TextPage(Page):
         return ((self.hits, ""),) if self.hits else ()
 
     def as_of(self, ctx: RenderContext) -> Line:
-        """Returns a title bar warning that the text is out of date, such as its age; empty if the text is current."""
+        """Returns a warning for the title bar if the page's text is out of date; empty if it is current.
+
+        The warning may, for example, say how old the text is.
+        """
         return ()
 
     # Queried by the screen

@@ -1,4 +1,4 @@
-"""Page with a matrix of services and their networks, and what the selected service can reach."""
+"""Page that shows which services are on which networks, and what the selected service can reach."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ class TopologyPage(Page):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Shows the matrix, with the cursor on the object given in ``location``."""
+        """Shows the matrix of services and networks, with the cursor on the object given in ``location``."""
         self.location, self._ctx, self._edit = location, ctx, None
         self.model.update(ctx)
         target = location.cursor or (location.scope[-1] if location.scope else None)

@@ -32,7 +32,11 @@ _MAX_AGE = 10.0
 
 
 class TracePage(FactsPage):
-    """Traces connectivity from the last object in ``location.scope`` to the target in ``location.argument``."""
+    """Page that tests, hop by hop, whether a source can reach a target over the network.
+
+    The source is the last object in the breadcrumb path, ``location.scope``. The target is ``location.argument``, such
+    as ``db:5432``.
+    """
 
     TITLE = "trace"
     NEEDS = _NEEDS | {Kind.CONTAINER}
@@ -54,7 +58,7 @@ class TracePage(FactsPage):
             self._start_trace()
 
     def close(self) -> None:
-        """Cancels the trace. The probes on the nodes stop by themselves."""
+        """Cancels the network trace. The diagnostic scripts on the nodes exit by themselves."""
         if self._test is not None:
             self._test.cancel()
             self._test = None
@@ -65,7 +69,7 @@ class TracePage(FactsPage):
             self._start_trace()
 
     def _start_trace(self) -> None:
-        """Starts the trace once the data needed to resolve both endpoints has loaded."""
+        """Starts the network trace, unless the objects needed to identify its source and target are still loading."""
         self.close()
         self._report, self._problem, self._asking = None, "", False
         snapshot = self.ui.cluster.snapshot

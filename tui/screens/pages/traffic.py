@@ -1,4 +1,8 @@
-"""Traffic page: the connections of one object, or all client-server pairs in the swarm below a network diagram."""
+"""The Traffic page, which shows network connections.
+
+For one object, it lists that object's connections. For the whole swarm, it shows a network diagram and a list of all
+client-server pairs.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +37,10 @@ _PATH_ROWS = 3
 
 
 class TrafficPage(ListPage):
-    """List of client-server pairs. Connections are sampled on the nodes only while the page is shown."""
+    """Page that lists which clients connect to which servers.
+
+    The nodes sample their connections only while this page is shown.
+    """
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, traffic_table(self._rows, pairs=True), "traffic")
@@ -154,10 +161,10 @@ class TrafficPage(ListPage):
         )
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        """Returns the row counts for the title bar.
+        """Returns the row counts for the title bar, possibly preceded by a ``show unused`` key hint.
 
-        In the swarm-wide view, the detail pane lists unused networks and ports. If that pane is hidden, the counts are
-        preceded by a hint for the key that shows it.
+        The hint appears when the page covers the whole swarm and the detail pane is hidden. That pane lists the unused
+        networks and ports.
         """
         hidden = not self.has_detail and not self.location.scope
         key = titles.keys((self.ui.keymap.key("pane.detail"), "show unused")) if hidden else ()

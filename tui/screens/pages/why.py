@@ -11,7 +11,10 @@ from tui.text.span import Line
 
 
 class WhyPage(FactsPage):
-    """Explains the problem of the last object in ``location.scope``."""
+    """Page that explains why an object, such as a service, is unhealthy.
+
+    The object is the last one in the breadcrumb path, ``location.scope``.
+    """
 
     TITLE = "why"
 

@@ -1,4 +1,7 @@
-"""All fields of one object as searchable YAML or JSON, with annotated values."""
+"""Page that shows all fields of one Docker object as searchable YAML or JSON.
+
+Some values are shown with an explanatory note.
+"""
 
 from __future__ import annotations
 
