@@ -142,8 +142,9 @@ def unblock_commands(texts: Iterable[str], port: str, source: str = "") -> list[
     commands = []
     for table, packets, chain, rest in rules(texts):
         matches_port = f"-p {protocol}" in rest and f"--dport {number} " in rest if protocol else "-p esp" in rest
-        blocks_source = "-p " not in rest and source and f"-s {source}" in rest
-        matches_source = "-s " not in rest or not source or f"-s {source}" in rest
+        names_source = bool(source) and (f"-s {source}/" in rest or f"-s {source} " in rest)
+        blocks_source = "-p " not in rest and names_source
+        matches_source = "-s " not in rest or not source or names_source
         if (
             packets
             and (blocks_source or (matches_port and matches_source))

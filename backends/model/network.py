@@ -82,8 +82,8 @@ class Network(Value, frozen=True, kw_only=True):
 
     @property
     def encrypted(self) -> bool:
-        """True if an overlay's traffic goes through IPsec."""
-        return self.options.get("encrypted", "false").lower() not in ("false",)
+        """True if an overlay's traffic goes through IPsec. Docker ignores the option's value, even ``false``."""
+        return "encrypted" in self.options
 
     @property
     def subnets(self) -> tuple[str, ...]:
