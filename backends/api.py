@@ -16,9 +16,9 @@ from msgspec import Struct
 from backends.model import Changes, EngineInfo, Event, Key, Kind, NetworkCheckFault, Snapshot, Swarm, Value
 
 if TYPE_CHECKING:
-    from backends.inside.probes import NodeProbePool
     from backends.joining.connector import HostConnector
     from backends.model.load import Load
+    from backends.probe.probes import NodeProbePool
     from backends.routes import RouteSource
     from backends.ssh.questions import Question
     from backends.ssh.report import NodeAccessStatus
@@ -210,7 +210,7 @@ class Engine(Protocol):
         """The connection that all requests to this engine share, such as SSH; ``None`` if it has no capacity limit."""
 
     @property
-    def budget(self) -> RequestStats:
+    def request_stats(self) -> RequestStats:
         """Cumulative request and byte counts."""
 
     def report_slow(self, since: float) -> None:
@@ -377,7 +377,7 @@ class Nodes(Protocol):
         Raises ``BackendError``.
         """
 
-    def reach(self, node_id: str) -> NodeAccessStatus | None:
+    def access_status(self, node_id: str) -> NodeAccessStatus | None:
         """Returns how dnet-tui connects to a node, or why it cannot.
 
         Returns ``None`` for a node that has not been contacted yet, and for the node whose engine dnet-tui was started
@@ -451,7 +451,7 @@ class Cluster(Protocol):
         """
 
     @property
-    def budget(self) -> RequestStats:
+    def request_stats(self) -> RequestStats:
         """Request statistics, summed over all engines."""
 
     def subscribe(self, listener: Callable[[Changes], None]) -> Callable[[], None]:

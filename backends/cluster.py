@@ -36,8 +36,8 @@ from backends.state.relations import relations
 from backends.state.store import Store
 
 if TYPE_CHECKING:
-    from backends.inside.probes import NodeProbePool
     from backends.model.load import Load
+    from backends.probe.probes import NodeProbePool
     from backends.routes import RouteSource
     from backends.traffic.connections import ConnectionTable
     from backends.watcher.reports import ProcessInfo
@@ -119,7 +119,7 @@ class EngineCluster:
     @property
     def inside(self) -> NodeProbePool:
         if self._inside is None:
-            from backends.inside.probes import NodeProbePool
+            from backends.probe.probes import NodeProbePool
 
             self._inside = NodeProbePool(self, self._start_program, self._may_use_sudo)
         return self._inside
@@ -155,9 +155,9 @@ class EngineCluster:
         return address
 
     @property
-    def budget(self) -> RequestStats:
+    def request_stats(self) -> RequestStats:
         """Request statistics, summed over all engines."""
-        parts = [feed.budget for feed in self._feeds()]
+        parts = [feed.request_stats for feed in self._feeds()]
         by_path: dict[str, int] = {}
         for part in parts:
             for path, count in part.by_path.items():
@@ -257,7 +257,7 @@ class EngineCluster:
 
     async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
         if request.tools is not None:
-            from backends.inside import tools
+            from backends.probe import tools
 
             return await tools.start(self, key, request)
         engine, id = self._container(key)

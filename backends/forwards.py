@@ -403,7 +403,7 @@ class Forwards:
         if forward.problem not in ("", before.problem):
             self._on_problem(forward)
 
-    def _admits(self, forward: Forward, writer: asyncio.StreamWriter) -> bool:
+    def _is_allowed(self, forward: Forward, writer: asyncio.StreamWriter) -> bool:
         """Returns whether the local user who opened this connection may use the port forward.
 
         If the forward is limited to certain users, an unidentified user is refused. The reason for a refusal is
@@ -424,7 +424,7 @@ class Forwards:
 
     async def _serve(self, id: int, dialer: Dialer, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         # Checked first: once the client has closed its socket, the kernel no longer knows whose it was.
-        if id not in self.open or not self._admits(self.open[id], writer):
+        if id not in self.open or not self._is_allowed(self.open[id], writer):
             writer.transport.abort()
             return
         self._clients.add(writer)

@@ -116,16 +116,16 @@ class Machines:
             _log.debug("connection test for %s: %s", node.name, error)
         finally:
             await transport.close()
-        return transport.reach
+        return transport.access_status
 
     def forget(self, node_id: str) -> None:
         """Drops the SSH transport of a node that has left the swarm."""
         self._transports.pop(node_id, None)
 
-    def reach(self, node_id: str) -> NodeAccessStatus | None:
+    def access_status(self, node_id: str) -> NodeAccessStatus | None:
         """Returns the status of the SSH connection to a node; ``None`` if the node has no transport yet."""
         transport = self._transports.get(node_id)
-        return transport.reach if transport is not None else None
+        return transport.access_status if transport is not None else None
 
     def may_use_sudo(self, node_id: str) -> bool:
         """Returns whether the user has allowed ``sudo -n`` on a node."""

@@ -51,15 +51,15 @@ class SwarmCluster(EngineCluster):
         machines: Callable[[], Machines],
         engine_for: Callable[[Transport], Engine],
         interest: Interest = FIRST_INTEREST,
-        reach: bool = True,
+        connect_nodes: bool = True,
     ) -> None:
         """``machines`` creates the manager of SSH access. It is called on first use, to delay the SSH imports.
 
-        ``engine_for`` creates the Docker client for a connection to a node. If ``reach`` is false, only ``engine`` is
-        used and no other node is contacted.
+        ``engine_for`` creates the Docker client for a connection to a node. If ``connect_nodes`` is false, only
+        ``engine`` is used and no other node is contacted.
         """
         super().__init__(engine, interest=interest)
-        self._machines_of, self._engine_for, self._reach = machines, engine_for, reach
+        self._machines_of, self._engine_for, self._connect_nodes = machines, engine_for, connect_nodes
         self._machines_instance: Machines | None = None
         self._connector: SshHostConnector | None = None
         self._connected: set[str] = set()
@@ -72,7 +72,7 @@ class SwarmCluster(EngineCluster):
     def _machines(self) -> Machines:
         if self._machines_instance is None:
             self._machines_instance = self._machines_of()
-            self._machines_instance.on_change = self._reach_changed
+            self._machines_instance.on_change = self._on_access_change
         return self._machines_instance
 
     def init_ssh(self) -> None:
@@ -87,7 +87,7 @@ class SwarmCluster(EngineCluster):
     @property
     def nodes(self) -> SwarmCluster | None:
         """The interface for SSH access to the nodes, which is this object itself; ``None`` if SSH is turned off."""
-        return self if self._reach else None
+        return self if self._connect_nodes else None
 
     @property
     def over_ssh(self) -> bool:
@@ -113,15 +113,19 @@ class SwarmCluster(EngineCluster):
             raise Unreachable("This node is no longer in the swarm.")
         return await self._machines.test(node, mapping)
 
-    def reach(self, node_id: str) -> NodeAccessStatus | None:
-        return self._machines_instance.reach(node_id) if self._machines_instance is not None else None
+    def access_status(self, node_id: str) -> NodeAccessStatus | None:
+        return self._machines_instance.access_status(node_id) if self._machines_instance is not None else None
 
     def watch(self, interest: Interest) -> None:
         """Declares which data the UI needs. The first request for per-node data, such as volumes, connects to all
         nodes.
         """
         super().watch(interest)
-        if self._reach and not self._connect_all and (interest.load or interest.traffic or interest.kinds & PER_NODE):
+        if (
+            self._connect_nodes
+            and not self._connect_all
+            and (interest.load or interest.traffic or interest.kinds & PER_NODE)
+        ):
             self._connect_all = True
             self._sync_nodes()
 
@@ -157,7 +161,7 @@ class SwarmCluster(EngineCluster):
         return await self._machines.shell(await self._target(node_id), request)
 
     async def _start_program(self, node_id: str, command: str) -> ExecSession:
-        if not self._reach and node_id != self.snapshot.node_id:
+        if not self._connect_nodes and node_id != self.snapshot.node_id:
             raise Unreachable("SSH is off.")
         return await self.shell(node_id, ExecRequest(command=(command,), tty=False))
 
@@ -195,7 +199,7 @@ class SwarmCluster(EngineCluster):
         except TimeoutError:
             _log.warning("SSH connections did not close in time")
 
-    def _reach_changed(self) -> None:
+    def _on_access_change(self) -> None:
         """Schedules a notification that the state of an SSH connection has changed.
 
         Hundreds of connections may change at once, so changes within ``REACH_DEBOUNCE`` seconds share one notification.
@@ -210,7 +214,7 @@ class SwarmCluster(EngineCluster):
     def host_connector(self) -> HostConnector:
         from backends.joining.over_ssh import SshHostConnector
 
-        if not self._reach:
+        if not self._connect_nodes:
             raise Unreachable("Other hosts cannot be reached: SSH is off.")
         if self._connector is None:
             self._connector = SshHostConnector(self, self._machines, self._engine_for, self._machines.sudo)
@@ -278,7 +282,7 @@ class SwarmCluster(EngineCluster):
     async def _ensure_connected(self, node_id: str) -> None:
         """Connects a node if necessary, and waits until its engine has responded or failed."""
         snapshot = self.snapshot
-        if not self._reach or not node_id or node_id == snapshot.node_id or node_id not in snapshot.nodes:
+        if not self._connect_nodes or not node_id or node_id == snapshot.node_id or node_id not in snapshot.nodes:
             return
         if node_id not in self._connected:
             self._connect(snapshot.nodes[node_id])
@@ -298,8 +302,8 @@ class SwarmCluster(EngineCluster):
 
     def _awaits_prompt(self, node_id: str) -> bool:
         """Returns whether a node's login is waiting for the user to answer a prompt."""
-        reach = self.reach(node_id)
-        return reach is not None and reach.link is not None and reach.link.phase == "asking"
+        status = self.access_status(node_id)
+        return status is not None and status.link is not None and status.link.phase == "asking"
 
     async def _target(self, node_id: str) -> SshTarget:
         """Returns the SSH destination at which a node is reached, connecting to the node first if necessary."""
@@ -342,12 +346,13 @@ def open_swarm(
     mappings: Callable[[], Mapping[str, NodeMapping]] = dict,
     sudo: bool = False,
     interest: Interest = FIRST_INTEREST,
-    reach: bool = True,
+    connect_nodes: bool = True,
 ) -> SwarmCluster:
     """Creates the ``SwarmCluster`` for the Docker endpoint ``spec``, without connecting yet.
 
     ``engine_for`` creates the API client for each node. ``first``, if given, is used instead for the engine at
-    ``spec``. ``sudo`` allows trying ``sudo -n docker`` over SSH. If ``reach`` is false, no other node is contacted.
+    ``spec``. ``sudo`` allows trying ``sudo -n docker`` over SSH. If ``connect_nodes`` is false, no other node is
+    contacted.
 
     Raises ``BackendError`` for an invalid endpoint.
     """
@@ -362,7 +367,9 @@ def open_swarm(
 
     transport: Transport = machines().primary_transport(spec) if spec.scheme == "ssh" else transport_for(spec)
     engine = (first or engine_for)(transport)
-    cluster = SwarmCluster(engine, machines=machines, engine_for=engine_for, interest=interest, reach=reach)
+    cluster = SwarmCluster(
+        engine, machines=machines, engine_for=engine_for, interest=interest, connect_nodes=connect_nodes
+    )
     if instances:
         cluster.init_ssh()
     return cluster

@@ -213,16 +213,18 @@ class DnetApp(App[object], inherit_bindings=False):
         snapshot, nodes = session.cluster.snapshot, session.cluster.nodes
         if self._takeover is not None and self._bridge is None:
             snapshot = self._takeover.snapshot or snapshot
-        reach = {}
+        access_status = {}
         if nodes is not None:
-            reach = {node_id: status for node_id in snapshot.links if (status := nodes.reach(node_id)) is not None}
+            access_status = {
+                node_id: status for node_id in snapshot.links if (status := nodes.access_status(node_id)) is not None
+            }
         return RenderContext(
             snapshot,
             session.clock(),
             ascii=self.appearance.ascii,
             keys=self.main.remapped,
             ssh_enabled=nodes is not None,
-            reach=reach,
+            access_status=access_status,
             history=session.cluster.history,
             ssh_prompts=nodes.waiting if nodes is not None else (),
             joining=self.main.joining(),

@@ -164,7 +164,7 @@ class Composition:
             questions=self.prompts,
             mappings=self.mappings.all,
             sudo=self._config.ssh_sudo,
-            reach=self._config.ssh,
+            connect_nodes=self._config.ssh,
             interest=_first_interest(self._options.view),
         )
 

@@ -43,7 +43,7 @@ class DemoTransport:
 
     def program(self, node_id: str, command: str) -> ExecSession:
         """Returns a simulated session of a helper program that dnet-tui runs on nodes, such as the load sampler."""
-        from backends.fake.inside import FakeInside
+        from backends.fake.probe import FakeInside
         from backends.fake.watcher import FakeWatcher
         from backends.watcher.program import command as reads_load
 

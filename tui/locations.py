@@ -27,7 +27,7 @@ class Location:
     cursor: Key | None = None
     argument: str = ""
     """An additional page-specific argument, such as the driver name for the ``drivers`` page."""
-    also: tuple[Key, ...] = ()
+    others: tuple[Key, ...] = ()
     """Objects that the page shows in addition to the last key of ``scope``."""
     replicas: frozenset[str] = frozenset()
     """The replicas to show in a log; empty for all."""

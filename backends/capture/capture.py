@@ -20,12 +20,12 @@ from backends.capture.options import CaptureOptions
 from backends.capture.packet_log import MAX_PACKETS, CapturedPacket, PacketLog
 from backends.capture.pcap import PcapFile
 from backends.errors import BackendError, Unsupported
-from backends.inside.client import NodeProgram
-from backends.inside.on_node.capturing import RECORD
-from backends.inside.probes import NeedsHelper
-from backends.inside.responses import CaptureChunk as Part
 from backends.model import RUNNING, Container, Key, Kind, Snapshot, Task
 from backends.model.load import ID_LENGTH
+from backends.probe.client import NodeProgram
+from backends.probe.on_node.capturing import RECORD
+from backends.probe.probes import NeedsHelper
+from backends.probe.responses import CaptureChunk as Part
 from backends.state.relations import relations
 from backends.traffic.owners import Owner, Owners
 
@@ -174,7 +174,7 @@ class Capture:
                 continue
             self.nodes[id] = node_id
             member, container = self._owners.member(node_id, id[:ID_LENGTH]), snapshot.containers.get(id)
-            self.packet_log.containers[id] = member.party.name if member else id[:ID_LENGTH]
+            self.packet_log.containers[id] = member.flow_endpoint.name if member else id[:ID_LENGTH]
             if container is not None and container.network_mode == "host" and not self.options.port:
                 self.problems[id] = "it uses the host network, so the capture would record itself: specify a port"
             else:
@@ -203,10 +203,10 @@ class Capture:
             return owner.service.name, frozenset(running(self._cluster.snapshot, (owner.service.key,)))
         if owner.member is not None and owner.member.id:
             id = next((id for id in self.nodes if id.startswith(owner.member.id)), owner.member.id)
-            return owner.member.party.name, frozenset({id})
+            return owner.member.flow_endpoint.name, frozenset({id})
         if owner.is_opaque:
             return "balancer", frozenset((*self.nodes, ""))
-        return owner.member.party.name if owner.member is not None else address, frozenset()
+        return owner.member.flow_endpoint.name if owner.member is not None else address, frozenset()
 
     # Nodes
 

@@ -19,7 +19,7 @@ from backends.change.container.requests import ContainerPrune
 from backends.change.image import prune as images
 from backends.change.image.requests import BuilderPrune, ImagePrune
 from backends.change.network.users import seen_from
-from backends.change.pruning import complete, with_default_filters
+from backends.change.pruning import fetch_inputs, with_default_filters
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.change.volume.verbs import VolumePrune, prune_exemption
@@ -54,9 +54,9 @@ async def plan_clean_up(cluster: Cluster, node_id: str) -> CleanUp:
     changer = Changer(cluster, Journal(None), node_id=node_id, node_engine=None if engine is cluster.engine else engine)
     snapshot = await changer.fetch_snapshot(_ALL_IMAGES)
     try:
-        containers, _ = await complete(ContainerPrune(), snapshot, engine, env)
-        builder, _ = await complete(BuilderPrune(), snapshot, engine, env)
-        pruning = images.image_pruning(*await images.complete(_ALL_IMAGES, snapshot, engine, env))
+        containers, _ = await fetch_inputs(ContainerPrune(), snapshot, engine, env)
+        builder, _ = await fetch_inputs(BuilderPrune(), snapshot, engine, env)
+        pruning = images.image_pruning(*await images.fetch_inputs(_ALL_IMAGES, snapshot, engine, env))
     except BadCommand as refused:
         return CleanUp(refusal=refused.errors[0].message)
     return CleanUp(

@@ -25,22 +25,22 @@ class Diagnostic:
     flag: str = ""
     """Flag name without dashes, or argument name in capitals; empty for the whole command."""
     severity: Severity = Severity.ERROR
-    instead: str = ""
+    suggestion: str = ""
     """The suggested fix, as a sentence fragment."""
     key: str = ""
     """For a repeatable ``KEY=VALUE`` flag such as ``--opt``, the key that the message is about."""
 
 
-def error(message: str, flag: str = "", instead: str = "", key: str = "") -> Diagnostic:
-    return Diagnostic(message, flag, Severity.ERROR, instead, key)
+def error(message: str, flag: str = "", suggestion: str = "", key: str = "") -> Diagnostic:
+    return Diagnostic(message, flag, Severity.ERROR, suggestion, key)
 
 
-def warning(message: str, flag: str = "", instead: str = "", key: str = "") -> Diagnostic:
-    return Diagnostic(message, flag, Severity.WARNING, instead, key)
+def warning(message: str, flag: str = "", suggestion: str = "", key: str = "") -> Diagnostic:
+    return Diagnostic(message, flag, Severity.WARNING, suggestion, key)
 
 
-def note(message: str, flag: str = "", instead: str = "") -> Diagnostic:
-    return Diagnostic(message, flag, Severity.NOTE, instead)
+def note(message: str, flag: str = "", suggestion: str = "") -> Diagnostic:
+    return Diagnostic(message, flag, Severity.NOTE, suggestion)
 
 
 def format_diagnostic(problem: Diagnostic | FlagError) -> str:
@@ -48,9 +48,9 @@ def format_diagnostic(problem: Diagnostic | FlagError) -> str:
     text = problem.message.rstrip(".")
     if isinstance(problem, FlagError) and problem.file is not None:
         text = f"{problem.file}: {text}"
-    text = f"{text}; {problem.instead.rstrip('.')}" if problem.instead else text
+    text = f"{text}; {problem.suggestion.rstrip('.')}" if problem.suggestion else text
     return text if text.endswith("?") else f"{text}."
 
 
 def as_diagnostic(flag_error: FlagError) -> Diagnostic:
-    return Diagnostic(flag_error.message, flag_error.flag, Severity.ERROR, flag_error.instead)
+    return Diagnostic(flag_error.message, flag_error.flag, Severity.ERROR, flag_error.suggestion)

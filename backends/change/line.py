@@ -199,7 +199,7 @@ def _engine(words: Sequence[Word]) -> tuple[str, int]:
 
 def _verb(words: Sequence[Word]) -> AnyVerb | FlagError:
     if not words:
-        return FlagError("A command is required.", instead="docker service create …, network create …, swarm init …")
+        return FlagError("A command is required.", suggestion="docker service create …, network create …, swarm init …")
     noun, name = words[0], words[1].text if len(words) > 1 else ""
     verb = verb_named(noun.text, name)
     if verb is not None:
@@ -219,5 +219,7 @@ def _verb(words: Sequence[Word]) -> AnyVerb | FlagError:
     if not name or name.startswith("-"):
         return FlagError(f"docker {noun.text} requires a subcommand.", "", noun.start, noun.end, one_of)
     near = get_close_matches(name, verbs, n=1)
-    instead = f"did you mean {near[0]}?" if near else one_of
-    return FlagError(f"docker: unknown command: docker {noun.text} {name}", "", words[1].start, words[1].end, instead)
+    suggestion = f"did you mean {near[0]}?" if near else one_of
+    return FlagError(
+        f"docker: unknown command: docker {noun.text} {name}", "", words[1].start, words[1].end, suggestion
+    )

@@ -111,7 +111,7 @@ class Plan(PlanSummary):
         return self.compiled.effects if self.compiled is not None else ()
 
     @property
-    def danger(self) -> RiskLevel:
+    def risk_level(self) -> RiskLevel:
         """The risk level, derived only from the predicted effects."""
         return danger_of(self.effects)
 
@@ -124,7 +124,7 @@ class Plan(PlanSummary):
             RiskLevel.NONE: ConfirmationLevel.DO,
             RiskLevel.STOPS: ConfirmationLevel.ASK,
             RiskLevel.LOSES: ConfirmationLevel.CONFIRM,
-        }[self.danger]
+        }[self.risk_level]
 
     @property
     def steps(self) -> tuple[ApiCall, ...]:
@@ -151,7 +151,7 @@ async def plan(
 
     Raises ``BackendError`` if the engine cannot be queried.
     """
-    env, complete = env or CommandEnvironment(), verb_of(request).complete
+    env, complete = env or CommandEnvironment(), verb_of(request).fetch_inputs
     if complete is not None:
         try:
             request, snapshot = await complete(request, snapshot, lookup, env)

@@ -145,7 +145,7 @@ def check_filters(request: Prune, snapshot: Snapshot, context: CheckContext) -> 
     try:
         request.validate(snapshot)
     except BadCommand as refused:
-        yield from (error(problem.message, problem.flag, problem.instead) for problem in refused.errors)
+        yield from (error(problem.message, problem.flag, problem.suggestion) for problem in refused.errors)
         return
     for label in request.filters.get("label!", ()):
         yield from _keeps_nothing(request, label, snapshot)
@@ -199,7 +199,7 @@ def default_matcher(snapshot: Snapshot) -> Callable[[Container | Image | Network
     return with_default_filters(Prune(), os.environ).validate(snapshot).matches
 
 
-async def complete(request: P, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment) -> tuple[P, Snapshot]:
+async def fetch_inputs(request: P, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment) -> tuple[P, Snapshot]:
     """Adds the ``pruneFilters`` from Docker's ``config.json`` to a prune request, and validates its filters.
 
     The engine cannot validate them, because we delete the objects one by one instead of calling its prune endpoint.

@@ -82,7 +82,7 @@ class Verb(Generic[R]):
 
     If the command targets a service, only that service's tasks are reloaded.
     """
-    complete: Callable[[R, Snapshot, Lookup, CommandEnvironment], Awaitable[tuple[R, Snapshot]]] | None = None
+    fetch_inputs: Callable[[R, Snapshot, Lookup, CommandEnvironment], Awaitable[tuple[R, Snapshot]]] | None = None
     """Fetches data that the plan needs beyond the command line and the listings. Raises ``BadCommand`` and
     ``backends.errors``.
     """
@@ -98,17 +98,17 @@ class Verb(Generic[R]):
     """The text that follows the object's name in the success message, such as ``removed``, or a function that returns
     this text.
     """
-    prints: Callable[[R, Compiled, Sequence[Any], Lookup], Awaitable[dict[str, str]]] | None = None
+    fetch_output: Callable[[R, Compiled, Sequence[Any], Lookup], Awaitable[dict[str, str]]] | None = None
     """Given the engine's responses, fetches the output that the CLI would print (tokens, keys), keyed by name."""
-    remember: Callable[[R, Lookup, CommandEnvironment], Awaitable[None]] | None = None
+    on_success: Callable[[R, Lookup, CommandEnvironment], Awaitable[None]] | None = None
     """Saves local state after the command succeeds, for planning later commands. For example, ``stack deploy`` saves
     what it deployed.
     """
-    stays: Callable[[Sequence[Any], Lookup], Awaitable[str]] | None = None
+    describe_leftovers: Callable[[Sequence[Any], Lookup], Awaitable[str]] | None = None
     """Describes what is left behind if the command failed after some of its API requests succeeded. Receives the
     engine's responses to those requests.
     """
-    probe: Callable[[ApiCall, Lookup], Awaitable[WriteResult]] | None = None
+    check_applied: Callable[[ApiCall, Lookup], Awaitable[WriteResult]] | None = None
     """Checks whether an API request whose response was lost has been applied.
 
     The default inspects the object that the request creates, updates or removes.
@@ -168,7 +168,7 @@ class Verb(Generic[R]):
             return None
         command = f"docker: 'docker {self.short_name}'"
         if self.max_args == 0:
-            return FlagError(f"{command} accepts no arguments", instead=self.usage)
+            return FlagError(f"{command} accepts no arguments", suggestion=self.usage)
         noun = "argument" if self.min_args == 1 else "arguments"
         if self.max_args is None:
             message = f"{command} requires at least {self.min_args} {noun}"
@@ -179,7 +179,7 @@ class Verb(Generic[R]):
         else:
             message = f"{command} requires at least {self.min_args} and at most {self.max_args} arguments"
         missing = self.argument(count) if count < self.min_args else ""
-        return FlagError(message, missing, instead=self.usage)
+        return FlagError(message, missing, suggestion=self.usage)
 
     def argument(self, index: int) -> str:
         """Returns the name of the positional argument at ``index`` in the usage line, such as ``IMAGE``, for use in

@@ -17,8 +17,8 @@ from backends.doctor.measure import ESP, Measurements, PortCheck, measure
 from backends.faults import rules
 from backends.faults.fault import FaultCause, NetworkFault
 from backends.faults.view import NetworkState, read
-from backends.inside.probes import NodeAccess
 from backends.model import NetworkCheckFault
+from backends.probe.probes import NodeAccess
 
 #: Causes that affect only some traffic.
 _MINOR = frozenset(
@@ -184,7 +184,7 @@ def _passed_checks(view: NetworkState, measured: Measurements, causes: set[Fault
         "encrypted": [check for check in measured.port_checks if check[2] == ESP],
         "overlays": view.overlays and view.snapshot.nodes,
         "nodes": view.nodes,
-        "balancers": [one for one in view.balancers.values() if one.balances],
+        "balancers": [one for one in view.balancers.values() if one.has_ipvs],
         "names": measured.names,
         "services": not view.snapshot.manager_problem,
     }

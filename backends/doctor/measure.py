@@ -11,9 +11,9 @@ from typing import TypeVar
 
 from backends.api import Cluster
 from backends.faults.view import NetworkState, balancer_of
-from backends.inside import responses
 from backends.joining.ports import GOSSIP_PORT, manager_port
 from backends.model import Network, Service
+from backends.probe import responses
 from backends.state.relations import relations
 
 _Response = TypeVar("_Response")

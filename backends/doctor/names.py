@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from backends.doctor.measure import Measurements, is_in, networks_of, resolvable_services, service_of
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.faults.view import NetworkState
-from backends.inside import responses
+from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.mentions import mentioned
 from backends.state.relations import relations
@@ -90,7 +90,11 @@ def missing_network_faults(view: NetworkState) -> Iterator[NetworkFault]:
         own = {network.id for network in index.networks_of(caller) if not network.ingress}
         for called, host in ((one.service, one.host) for one in mentioned(caller, view.snapshot)):
             theirs = [network for network in index.networks_of(called) if not network.ingress]
-            if not host.sure or not own.isdisjoint(one.id for one in theirs) or not (is_up(caller) and is_up(called)):
+            if (
+                not host.certain
+                or not own.isdisjoint(one.id for one in theirs)
+                or not (is_up(caller) and is_up(called))
+            ):
                 continue
             yield NetworkFault(
                 FaultCause.NO_COMMON_NETWORK,

@@ -131,8 +131,8 @@ class SdkEngine:
         return self._transport.shared
 
     @property
-    def budget(self) -> RequestStats:
-        return self._counter.budget
+    def request_stats(self) -> RequestStats:
+        return self._counter.request_stats
 
     def report_slow(self, since: float) -> None:
         self._counter.slow(since)

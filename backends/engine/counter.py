@@ -69,7 +69,7 @@ class Counter:
         return self._arriving
 
     @property
-    def budget(self) -> RequestStats:
+    def request_stats(self) -> RequestStats:
         with self._lock:
             return RequestStats(
                 self._requests, self._bytes, MappingProxyType(dict(self._by_path)), self._arriving, self._parts

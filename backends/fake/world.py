@@ -90,7 +90,7 @@ class World:
         self._last_allocated: dict[str, int] = {}
         """Last address allocated on each swarm network; allocation continues after it."""
         self.sniffers: dict[str, list[Any]] = defaultdict(list)
-        """Active ``backends.fake.inside.Sniffer`` objects, which count overlay packets, by host name."""
+        """Active ``backends.fake.probe.Sniffer`` objects, which count overlay packets, by host name."""
         self.network_faults: list[NetworkFault] = []
         """Active network faults; see the ``network_faults`` module."""
         self.index = 48_000

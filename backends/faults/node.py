@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.faults.view import NetworkState
-from backends.inside import responses
+from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing

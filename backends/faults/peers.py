@@ -8,8 +8,8 @@ from backends import quoting
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.faults.node import allow_command
 from backends.faults.view import NetworkState
-from backends.inside import responses
 from backends.model import Network
+from backends.probe import responses
 from backends.quoting import command_line
 
 #: Interface kinds of an overlay, and the effect when each is down.

@@ -10,9 +10,9 @@ from typing import TypeVar
 
 from backends.api import Cluster
 from backends.errors import ApiError, BackendError, TimedOut
-from backends.inside import responses
-from backends.inside.probes import NodeAccess
 from backends.model import LinkState, Network, Snapshot, Task, Value
+from backends.probe import responses
+from backends.probe.probes import NodeAccess
 from backends.state.relations import relations
 
 _Response = TypeVar("_Response")

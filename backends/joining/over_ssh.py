@@ -57,11 +57,11 @@ class SshHostConnector:
         if own and nodes is not None and nodes.local:
             return LocalMachine(name)
         target = self._machines.primary_target() if own else self._machines.target(node_id)
-        reach = self._machines.reach(node_id)
+        access_status = self._machines.access_status(node_id)
         if target is None:
-            problem = reach.problem if reach is not None else None
+            problem = access_status.problem if access_status is not None else None
             return str(problem).rstrip(".") if problem is not None else "not connected over SSH"
-        sudo = reach is not None and reach.how.endswith("sudo")
+        sudo = access_status is not None and access_status.access_method.endswith("sudo")
         return SshMachine(name, self._machines, target, sudo=sudo)
 
     def remember(self, hostname: str, text: str) -> None:
@@ -131,7 +131,9 @@ class SshJoinTarget:
         link = self._transport.link
         if link is None or not link.is_connected:
             return None
-        return SshMachine(link.target.host, self._machines, link.target, sudo=self._transport.how.endswith("sudo"))
+        return SshMachine(
+            link.target.host, self._machines, link.target, sudo=self._transport.access_method.endswith("sudo")
+        )
 
     async def close(self) -> None:
         try:

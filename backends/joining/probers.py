@@ -14,8 +14,8 @@ from typing import Any
 
 from backends.api import ExecSession
 from backends.errors import BackendError
-from backends.inside.client import NodeProgram
 from backends.joining.machine import Facts, Machine
+from backends.probe.client import NodeProgram
 
 _ListenResults = dict[str, dict[int, str]]
 

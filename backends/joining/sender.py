@@ -40,7 +40,7 @@ class RemoteChangeSender:
         except BackendError as error:
             return Outcome(request, OutcomeState.REFUSED, str(error), error=error, hint=error.hint)
         if not isinstance(compiled, Compiled):
-            return Outcome(request, OutcomeState.REFUSED, compiled[0].message, hint=compiled[0].instead)
+            return Outcome(request, OutcomeState.REFUSED, compiled[0].message, hint=compiled[0].suggestion)
         context = ", ".join(filter(None, (self._context, where)))
         return await send(
             compiled,

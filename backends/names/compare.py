@@ -8,8 +8,8 @@ from enum import IntEnum
 
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.faults.view import NetworkState
-from backends.inside import responses
 from backends.names.expected import ExpectedAddresses, NameEntry
+from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.wording import listing
 from backends.trace import network

@@ -76,7 +76,7 @@ def expected_names(
         elif others := resolve_host(host.name, caller, view.snapshot):
             for one in others:
                 entries.setdefault(one.name, NameEntry(one.name, one.key, host=host))
-        elif host.sure and plain != "localhost" and any(sign.isalpha() for sign in tail):
+        elif host.certain and plain != "localhost" and any(sign.isalpha() for sign in tail):
             entries.setdefault(host.name, NameEntry(host.name, host=host))
     return tuple(sorted(entries.values(), key=lambda one: one.host is None))
 

@@ -11,10 +11,10 @@ from backends.api import Cluster
 from backends.errors import BackendError
 from backends.faults.rules import faults
 from backends.faults.view import NetworkState, read
-from backends.inside import responses
 from backends.model import Key, Kind, Snapshot, Task
 from backends.names.compare import Comparer, NameComparison
 from backends.names.expected import NameEntry, expected_names
+from backends.probe import responses
 from backends.state.relations import relations
 from backends.trace.ends import TraceEnd, TraceEndpoint, end_of
 from backends.trace.evidence import MAX_REPLICAS

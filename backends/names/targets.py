@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 
 from backends.api import Cluster
 from backends.faults.view import NetworkState, balancer_of
-from backends.inside import responses
 from backends.names.compare import NameComparison
 from backends.names.expected import ExpectedAddresses, expected_addresses
+from backends.probe import responses
 from backends.trace.evidence import SMALL
 
 #: States of a backend on a node.
@@ -42,7 +42,7 @@ class BackendSet:
         """
         balancer = view.balancers[node_id, self.addresses.network.id]
         result = self.pinged.get((node_id, address), UNKNOWN)
-        if self.key and balancer.balances and address not in balancer.targets.get(self.key, ()):
+        if self.key and balancer.has_ipvs and address not in balancer.targets.get(self.key, ()):
             return CHANGING if address in self.addresses.changing else UNLISTED
         return CHANGING if result not in (OK, UNKNOWN) and address in self.addresses.changing else result
 

@@ -37,7 +37,7 @@ _FACTS = (
 class EngineAccess:
     """How to access an engine: a forwarded ``socket``, or a ``command`` that speaks HTTP on stdin and stdout."""
 
-    how: str
+    access_method: str
     """Access method, for display: ``ssh``, ``ssh, dial-stdio`` or ``ssh, with sudo``."""
     socket: str = ""
     command: str = ""

@@ -68,7 +68,7 @@ class NodeAccessStatus(Struct, frozen=True):
     """
     link: LinkReport | None = None
     """Report for the target in use, or else for the last one tried."""
-    how: str = ""
+    access_method: str = ""
     """Access method: ``ssh``, ``ssh, dial-stdio`` or ``ssh, with sudo``; empty until an engine has responded."""
     note: str = ""
     steps: tuple[LoginStep, ...] = ()

@@ -97,7 +97,7 @@ class Sessions:
         return bool(self._waiters)
 
     @property
-    def crowded(self) -> bool:
+    def is_saturated(self) -> bool:
         """True if no SSH session can be spared for optional streams, such as events and stats.
 
         One session is always reserved for short requests. This is true if shells and logs occupy all the others. It is

@@ -16,13 +16,13 @@ METHODS = ("publickey", "keyboard-interactive", "password")
 class SettingSource:
     """One SSH setting and where it came from, such as (``port``, ``2222``, ``~/.ssh/config``).
 
-    If this setting overrides another value, ``also`` describes the overridden value.
+    If this setting overrides another value, ``overridden`` describes the overridden value.
     """
 
     field: str
     value: str
     source: str
-    also: str = ""
+    overridden: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

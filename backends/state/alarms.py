@@ -100,7 +100,7 @@ class Alarm:
     """The affected object, which the user can navigate to from the alarm."""
     name: str
     severity: Severity
-    why: str
+    reason: str
     """Description of the problem."""
     error: str = ""
     since: float
@@ -125,7 +125,7 @@ class Alarm:
 
     @property
     def listed(self) -> bool:
-        return bool(self.why) and (self.due or self.preexisting)
+        return bool(self.reason) and (self.due or self.preexisting)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -199,7 +199,7 @@ def advance(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: flo
                     key=key,
                     name="",
                     severity="err",
-                    why="",
+                    reason="",
                     since=now,
                     preexisting=True,
                 )
@@ -282,12 +282,12 @@ def _merge(old: Alarm, new: Alarm) -> Alarm:
 
     If the severity has risen to error, the result counts as a new alarm.
     """
-    if not old.why:
+    if not old.reason:
         return new
     if new.severity == "err" != old.severity:
         return replace(new, since=old.since, preexisting=False, muted=old.muted)
     recurred = old.resolved_at is not None
-    if not recurred and (old.why, old.error) == (new.why, new.error):
+    if not recurred and (old.reason, old.error) == (new.reason, new.error):
         return old
     updates = {name: getattr(new, name) for name in ("key", "name", "why", "error", "resolved_at")}
     return replace(old, times=old.times + recurred * new.times, **updates)
@@ -310,7 +310,7 @@ def _from_findings(
         # A network's address count gets more accurate with each node that reports its containers.
         read = first_read.get(container.node_id if container else "", now)
         preexisting = now - (max(first_read.values()) if finding.kind is Kind.NETWORK else read) < STARTUP_GRACE
-        if (old := current.get((rule.id, finding.key.id))) is not None and not old.why:
+        if (old := current.get((rule.id, finding.key.id))) is not None and not old.reason:
             preexisting = True
         started = (finding.since or _oldest_failure(finding.key, snapshot, now)) if preexisting else now
         yield Alarm(
@@ -319,7 +319,7 @@ def _from_findings(
             key=finding.key,
             name=finding.name,
             severity=finding.severity,
-            why=finding.message,
+            reason=finding.message,
             error=finding.error,
             since=min(started or now, now),
             start_unknown=preexisting and finding.since is None,
@@ -352,7 +352,7 @@ def _oom_alarm(event: Event, snapshot: Snapshot, first_read: float, now: float) 
         key=Key(Kind.SERVICE, service) if service else Key(Kind.CONTAINER, event.id),
         name=owner.name if owner is not None else name,
         severity="err",
-        why="one of its processes was OOM-killed",
+        reason="one of its processes was OOM-killed",
         since=at,
         resolved_at=at,
         preexisting=at - first_read < STARTUP_GRACE,
@@ -363,5 +363,12 @@ def _leader_alarm(snapshot: Snapshot, leader: str, previous: str, now: float) ->
     node, old = snapshot.nodes[leader], snapshot.nodes.get(previous)
     why = f"is the new leader, replacing {old.name if old is not None else previous[:12]}"
     return Alarm(
-        rule="leader", subject_id="", key=node.key, name=node.name, severity="warn", why=why, since=now, resolved_at=now
+        rule="leader",
+        subject_id="",
+        key=node.key,
+        name=node.name,
+        severity="warn",
+        reason=why,
+        since=now,
+        resolved_at=now,
     )

@@ -330,12 +330,12 @@ def _container_findings(troubled: Sequence[Container], index: Relations) -> Iter
         yield Finding("health", container.key, name, "err", word, message, "", since, ("logs", "open"))
 
 
-def _trouble(container: Container) -> tuple[str, ...]:
+def _container_problem(container: Container) -> tuple[str, ...]:
     bad = container.state in ("restarting", "dead") or container.health == "unhealthy"
     return ("trouble",) if bad else ()
 
 
-_TROUBLE: Grouping[Container] = Grouping(_trouble, lambda c: (c.name, c.id))
+_TROUBLE: Grouping[Container] = Grouping(_container_problem, lambda c: (c.name, c.id))
 _SLOW: Memo[tuple[Finding, ...]] = Memo()
 _LAST: list[tuple[Finding, ...]] = [()]
 _LOAD: Memo[tuple[Finding, ...]] = Memo()

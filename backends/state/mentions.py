@@ -20,7 +20,7 @@ class MentionedHost(Value, frozen=True, kw_only=True):
     """
     port: int = 0
     """Port that follows the name; 0 for none."""
-    sure: bool = True
+    certain: bool = True
     """True if the context, such as a URL or a port, shows that this is a host name; false for a bare word."""
 
 
@@ -58,7 +58,7 @@ def hosts(service: Service) -> Iterator[MentionedHost]:
     texts = [("its command", " ".join((*service.command, *service.args)))]
     texts += [(name, text) for name, text in service.labels.items() if not name.startswith("com.docker.")]
     for where, text in texts:
-        yield from (host for host in _hosts(where, text) if host.sure)
+        yield from (host for host in _hosts(where, text) if host.certain)
 
 
 def _hosts(variable: str, value: str) -> Iterator[MentionedHost]:
@@ -67,7 +67,7 @@ def _hosts(variable: str, value: str) -> Iterator[MentionedHost]:
         last = words[-1].lower() if words else ""
         sure = bool(match["url"] or match["port"] or _HOSTS.fullmatch(last))
         if sure or not _OTHERS.fullmatch(last) or words in (["DB"], ["DATABASE"]):
-            yield MentionedHost(name=match["host"], variable=variable, port=int(match["port"] or 0), sure=sure)
+            yield MentionedHost(name=match["host"], variable=variable, port=int(match["port"] or 0), certain=sure)
 
 
 def mentioned(service: Service, snapshot: Snapshot) -> tuple[Mention, ...]:

@@ -376,7 +376,7 @@ class Capacity(Struct, frozen=True):
     node_count: int
     """Total number of nodes in the swarm."""
     limits: tuple[Limit, ...] = ()
-    why: str = ""
+    reason: str = ""
     """Why no node can run another task; empty if one can."""
 
     @property

@@ -7,7 +7,7 @@ from ipaddress import ip_address
 
 from backends.change.network.subnets import read
 from backends.faults.fault import FaultCause, NetworkFault
-from backends.inside.responses import MAX_CONNECTIONS
+from backends.probe.responses import MAX_CONNECTIONS
 from backends.quoting import command_line
 from backends.state.wording import listing, plural
 from backends.trace.evidence import names_of
@@ -104,7 +104,7 @@ def _idle(pair: Pair) -> Iterator[NetworkFault]:
     """Yields a fault if the source holds open connections that the IPVS load balancer has dropped as idle."""
     for network in pair.networks:
         balancer = pair.evidence.view.balancers.get((pair.a.node_id, network.id))
-        if balancer is None or not balancer.balances:
+        if balancer is None or not balancer.has_ipvs:
             continue
         for address in pair.virtual:
             mine = pair.a.addresses.get(network.id)

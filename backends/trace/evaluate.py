@@ -54,7 +54,7 @@ def report(evidence: Evidence) -> TraceReport:
     port = f":{listing([str(port) for port in evidence.ports])}" if evidence.ports else ""
     name = f"{evidence.target.name}{port}{'/udp' if evidence.protocol == 'udp' else ''}"
     draft = TraceReport(evidence.source.name, name, "", tuple(paths), nodes=tuple(evidence.view.access.values()))
-    return replace(draft, message=_summary(draft), also=_also(draft, evidence))
+    return replace(draft, message=_summary(draft), impact=_impact(draft, evidence))
 
 
 def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...]) -> TracedPath:
@@ -102,7 +102,7 @@ def _summary(draft: TraceReport) -> str:
     return f"Cannot determine whether {draft.source} reaches {draft.target}: {listing(untested)} could not be tested."
 
 
-def _also(draft: TraceReport, evidence: Evidence) -> str:
+def _impact(draft: TraceReport, evidence: Evidence) -> str:
     """Returns the note at the end of a failed trace: which other sources fail too, and which reach the target."""
     fault = draft.fault
     if fault is None:

@@ -12,9 +12,9 @@ import msgspec
 from backends.api import Cluster
 from backends.doctor.measure import ports_between
 from backends.faults.view import NetworkState, read
-from backends.inside import responses
 from backends.joining.ports import GOSSIP_PORT
 from backends.model import Service
+from backends.probe import responses
 from backends.ssh.names import is_address
 from backends.state.relations import relations
 from backends.trace.ends import STARTING_STATES, TraceEnd, TraceEndpoint
@@ -275,7 +275,7 @@ class Tester:
         hosts = self._hosts(endpoint)
         if not hosts:
             return
-        for route in (await self._request(endpoint, responses.RouteResults, "ways", to=hosts)).ways:
+        for route in (await self._request(endpoint, responses.RouteResults, "route_get", to=hosts)).routes:
             self._routes[endpoint.name, route.to] = route
         sizes = {SMALL, *(_size(self._view, self._routes, endpoint, host) for host in hosts)} - {0}
         count = _FEW if len(hosts) <= _FEW else 0

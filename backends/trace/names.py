@@ -6,8 +6,8 @@ from ipaddress import ip_address
 
 from backends.change.network.subnets import read
 from backends.faults.fault import FaultCause, NetworkFault
-from backends.inside import responses
 from backends.joining.ports import GOSSIP_PORT
+from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.wording import listing
 from backends.trace.network import DEFAULT_BRIDGE

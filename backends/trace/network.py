@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from backends.faults.fault import FaultCause, NetworkFault
-from backends.inside import responses
 from backends.model import Network
+from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.wording import listing
 from backends.trace.ends import TraceEnd, TraceEndpoint
@@ -53,7 +53,7 @@ def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
         if container is None or not container.interfaces or not address:
             continue
         own = next((one for one in container.interfaces if _has_address(one, address)), None)
-        if own is not None and own.up and own.plugged:
+        if own is not None and own.up and own.carrier:
             continue
         if own is not None and own.up:
             return pair.overlay_interface_fault(address)  # its peer is down

@@ -9,8 +9,8 @@ from functools import cached_property
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.faults.node import allow_command
 from backends.faults.rules import faults
-from backends.inside import responses
 from backends.model import Network, Snapshot
+from backends.probe import responses
 from backends.quoting import command_line
 from backends.trace.ends import TraceEnd, TraceEndpoint
 from backends.trace.evidence import MAX_REPLICAS, Evidence, common, names_of, virtual

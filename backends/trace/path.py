@@ -9,8 +9,8 @@ from dataclasses import replace
 
 from backends.faults import peers
 from backends.faults.fault import FaultCause, NetworkFault
-from backends.inside import responses
 from backends.joining.ports import GOSSIP_PORT
+from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.wording import listing, plural
 from backends.trace.evidence import LOOPBACK, SMALL

@@ -10,7 +10,7 @@ from enum import StrEnum
 from typing import Any
 
 from backends.faults.fault import FaultLocation, NetworkFault
-from backends.inside.probes import NodeAccess
+from backends.probe.probes import NodeAccess
 from backends.redaction import redacted_text
 
 #: The decisive hop: whether the connection succeeded.
@@ -75,7 +75,7 @@ class TraceReport:
     message: str
     paths: tuple[TracedPath, ...] = ()
     """All tested paths, worst first."""
-    also: str = ""
+    impact: str = ""
     """Summary of other affected services and of the working paths."""
     seconds: float = 0.0
     nodes: tuple[NodeAccess, ...] = ()
@@ -116,7 +116,7 @@ class TraceReport:
                 {"name": hop.name, "result": hop.result.value, "evidence": hop.evidence, "details": list(hop.details)}
                 for hop in self.first.hops
             ],
-            "also": self.also,
+            "also": self.impact,
             "seconds": round(self.seconds, 2),
             "message": self.message,
             "fix": fault.fix if fault is not None else "",

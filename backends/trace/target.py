@@ -6,8 +6,8 @@ import time
 
 from backends.faults.fault import FaultCause, NetworkFault
 from backends.faults.node import delete_rule, rules
-from backends.inside import responses
 from backends.model import Task
+from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.evaluation import services_health
 from backends.state.relations import relations

@@ -120,7 +120,7 @@ class ConnectionTable:
             self._since.clear()
             self._revision += 1
 
-    def awaits(self, node_id: str) -> bool:
+    def is_pending(self, node_id: str) -> bool:
         """Returns whether a node's first report is still pending."""
         return node_id not in self._since and node_id not in self._problems
 
@@ -165,7 +165,7 @@ class ConnectionTable:
         }
         for node in snapshot.nodes.values():
             link = snapshot.links.get(node.id)
-            if self.awaits(node.id):
+            if self.is_pending(node.id):
                 yield node.id, skip_reason(node, snapshot) or NO_RESPONSE_YET
             elif link is not None and link.state is LinkState.DENIED and node.id in nameless - self._problems.keys():
                 # Service containers still get their names from the tasks.

@@ -38,7 +38,7 @@ class Member:
     node_id: str
     group: str
     """ID of the container's service or, if there is no service, of the container or node itself."""
-    party: FlowEndpoint
+    flow_endpoint: FlowEndpoint
     key: Key
     """Key of the container or node. If a container is known only through its task, the task's key."""
 
@@ -64,7 +64,7 @@ class Owner(NamedTuple):
 class FlowTarget(NamedTuple):
     """Destination of a connection."""
 
-    party: FlowEndpoint
+    flow_endpoint: FlowEndpoint
     group: str
     """ID of the destination's service, or else of its container or node; empty for an external host."""
     port: int
@@ -135,14 +135,14 @@ class Owners:
         else:
             return None
         if task and service_id and self._tasks:
-            party = FlowEndpoint(key=task.key, name=self._relations.task_name(task))
+            flow_endpoint = FlowEndpoint(key=task.key, name=self._relations.task_name(task))
         elif container and service_id and self._tasks:
-            party = FlowEndpoint(key=key, name=self._relations.short_name(name, container.task_id))
+            flow_endpoint = FlowEndpoint(key=key, name=self._relations.short_name(name, container.task_id))
         elif service_id:
-            party = self.service(service_id, container.service_name if container else "")
+            flow_endpoint = self.service(service_id, container.service_name if container else "")
         else:
-            party = FlowEndpoint(key=key, name=name)
-        return Member(id, node_id, service_id or id, party, key)
+            flow_endpoint = FlowEndpoint(key=key, name=name)
+        return Member(id, node_id, service_id or id, flow_endpoint, key)
 
     def owner(self, node_id: str, address: str) -> Owner:
         """Returns the container, service or node that has the IP ``address``, as seen from the node ``node_id``.
@@ -192,7 +192,7 @@ class Owners:
         """
         tasks = [t for t in self._relations.tasks_of(service_id) if not t.is_over and node_id in ("", t.node_id)]
         member = self._member_of(tasks[0]) if len(tasks) == 1 else None
-        return member.party if member else self.service(service_id)
+        return member.flow_endpoint if member else self.service(service_id)
 
     def published(self, node_id: str, port: int, protocol: str) -> FlowTarget | None:
         """Returns the service or container to which a node forwards a published port; ``None`` if not published."""
@@ -210,9 +210,9 @@ class Owners:
                 containers = (container,) if container else self._relations.containers_of(publication.service_id)
                 names = [a.network for c in containers for a in c.networks if not self._is_swarm(a.network_id)]
                 member = self._member_of(container) if container else None
-                party = member.party if member else self.called(publication.service_id, node_id)
+                flow_endpoint = member.flow_endpoint if member else self.called(publication.service_id, node_id)
                 group = publication.service_id or publication.container_id[:ID_LENGTH]
-                return FlowTarget(party, group, publication.target, Via.HOST, names[0] if names else GATEWAY)
+                return FlowTarget(flow_endpoint, group, publication.target, Via.HOST, names[0] if names else GATEWAY)
         return None
 
     def _is_swarm(self, network_id: str) -> bool:

@@ -120,7 +120,7 @@ class _ServerSocket(NamedTuple):
 
     member: Member
     end: SocketPair
-    life: Lifetime
+    lifetime: Lifetime
     target: FlowTarget | None
     """The final destination, if a node forwards the connection."""
 
@@ -221,7 +221,7 @@ class _PairingBuilder:
             return (
                 None
                 if called is member
-                else FlowTarget(called.party, called.group, port, via, network.name, no_listener)
+                else FlowTarget(called.flow_endpoint, called.group, port, via, network.name, no_listener)
             )
         if called and (published := owners.published(called.node_id, port, end.protocol)):
             return published
@@ -230,19 +230,19 @@ class _PairingBuilder:
         if owner.is_opaque and network:
             return FlowTarget(FlowEndpoint(), "", port, Via.TASK, network.name)
         if called:
-            return FlowTarget(called.party, called.group, port, Via.HOST, "")
+            return FlowTarget(called.flow_endpoint, called.group, port, Via.HOST, "")
         return FlowTarget(self._owners.outside(end.remote), "", port, Via.BRIDGE, self._network(member, end.local))
 
     def _add_outgoing(self, member: Member, end: SocketPair, life: Lifetime, target: FlowTarget) -> None:
         arrival = self._other_end(end, target)
         if not member.id and target.via is Via.BRIDGE and self._is_forwarded(member, target.group, target.port):
             return
-        called = target.party
+        called = target.flow_endpoint
         if arrival:
-            life = life.with_other(arrival.life)
-            called = called if arrival.target else arrival.member.party
+            life = life.with_other(arrival.lifetime)
+            called = called if arrival.target else arrival.member.flow_endpoint
         self._callers[target.group, target.port, target.via].add(member)
-        self._count(_FlowKey(member.party, called, target.port, end.protocol, target.via, target.network), life)
+        self._count(_FlowKey(member.flow_endpoint, called, target.port, end.protocol, target.via, target.network), life)
 
     def _is_forwarded(self, node: Member, group: str, port: int) -> bool:
         """Returns whether a node's connections to a container's ``port`` come from docker-proxy.
@@ -288,13 +288,15 @@ class _PairingBuilder:
         groups = [(flow_key, ones) for ones in alike.values() if (flow_key := self._find_caller(ones[0]))]
         # If the client were a container, an open connection would have been seen at its end too.
         external = {
-            flow_key for flow_key, ones in groups if flow_key.caller.name and any(not one.life.closed for one in ones)
+            flow_key
+            for flow_key, ones in groups
+            if flow_key.caller.name and any(not one.lifetime.closed for one in ones)
         }
         for flow_key, arrivals in groups:
             if flow_key not in external and (caller := self._real_client(arrivals[0], flow_key)):
                 flow_key = flow_key._replace(caller=caller)
             for arrival in arrivals:
-                self._count(flow_key, arrival.life)
+                self._count(flow_key, arrival.lifetime)
 
     def _find_caller(self, arrival: _ServerSocket) -> _FlowKey | None:
         """Identifies a connection's client, server and port when only the server's socket is known.
@@ -306,14 +308,14 @@ class _PairingBuilder:
         owner = self._owners.owner(member.node_id, end.remote)
         network = self._owners.owner(member.node_id, end.local).network
         caller = owner.member
-        party = caller.party if caller else self._owners.outside(end.remote)
+        flow_endpoint = caller.flow_endpoint if caller else self._owners.outside(end.remote)
         if target:
-            return _FlowKey(party, target.party, target.port, end.protocol, target.via, target.network)
+            return _FlowKey(flow_endpoint, target.flow_endpoint, target.port, end.protocol, target.via, target.network)
         if caller is member or not (member.id or (caller and caller.id)):
             return None
         via = Via.HOST
         if owner.is_opaque and network:
-            via, party = (Via.MESH, OUTSIDE) if network.ingress else (Via.VIP, FlowEndpoint())
+            via, flow_endpoint = (Via.MESH, OUTSIDE) if network.ingress else (Via.VIP, FlowEndpoint())
         elif caller and caller.id and member.id:
             via = Via.TASK if network and network.is_swarm else Via.BRIDGE
             routes = [
@@ -328,7 +330,7 @@ class _PairingBuilder:
         elif network and network.driver in UNDERLAY_DRIVERS:
             via = Via.TASK
         name = self._network(member, end.local) if member.id else ""
-        return _FlowKey(party, member.party, end.local_port, end.protocol, via, name)
+        return _FlowKey(flow_endpoint, member.flow_endpoint, end.local_port, end.protocol, via, name)
 
     def _real_client(self, arrival: _ServerSocket, key: _FlowKey) -> FlowEndpoint | None:
         """Returns the client behind a connection whose source address was rewritten; ``None`` if it is unclear.
@@ -349,7 +351,7 @@ class _PairingBuilder:
             clients = clients & possible or {member for member in possible if self._may_have_called(member)}
         if len({member.group for member in clients}) != 1:
             return None
-        parties = {member.party for member in clients}
+        parties = {member.flow_endpoint for member in clients}
         return parties.pop() if len(parties) == 1 else self._owners.service(clients.pop().group)
 
     def _may_have_called(self, member: Member) -> bool:
@@ -358,5 +360,5 @@ class _PairingBuilder:
         return table is None or table.opened > table.calls
 
 
-def _is_container(party: FlowEndpoint) -> bool:
-    return party.key is not None and party.key.kind is not Kind.NODE
+def _is_container(flow_endpoint: FlowEndpoint) -> bool:
+    return flow_endpoint.key is not None and flow_endpoint.key.kind is not Kind.NODE

@@ -71,9 +71,9 @@ class SshTransport:
         self._was_up = False
         self.direct: DirectClient | None = None
         """HTTP client for read requests that bypasses the local relay; set only if SSH forwards the engine's socket."""
-        self.reach = NodeAccessStatus()
+        self.access_status = NodeAccessStatus()
         self.on_change: Callable[[], None] = lambda: None
-        """Called whenever ``reach``, the status of the SSH connection, changes."""
+        """Called whenever ``access_status``, the status of the SSH connection, changes."""
 
     @property
     def endpoint(self) -> str:
@@ -81,9 +81,9 @@ class SshTransport:
         return self._link.target.url if self._link is not None else self._endpoint
 
     @property
-    def how(self) -> str:
+    def access_method(self) -> str:
         """The access method: ``ssh``, ``ssh, dial-stdio`` or ``ssh, with sudo``; empty before the first ``open``."""
-        return self._access.how if self._access is not None else ""
+        return self._access.access_method if self._access is not None else ""
 
     @property
     def link(self) -> SshLink | None:
@@ -117,7 +117,7 @@ class SshTransport:
 
         Rejected logins and declined prompts are cleared, and the host's SSH settings will be looked up again.
         """
-        for target in self.reach.targets:
+        for target in self.access_status.targets:
             self._pool.allow(target)
         self._resolution = None
         if self._link is None or self._link.report.phase is not LinkPhase.UP or self._single_session:
@@ -152,7 +152,7 @@ class SshTransport:
             self._set_direct(finder.direct)
         finally:
             self._update_reach(link=link.report, steps=(*link.report.steps, *finder.steps))
-        self._update_reach(how=self._access.how, note=self._access.note, problem=None)
+        self._update_reach(access_method=self._access.access_method, note=self._access.note, problem=None)
         if self._relay is None or self._directory is None:
             self._directory = PrivateDirectory()
             self._relay = Relay(
@@ -234,7 +234,9 @@ class SshTransport:
             self._stack.callback(callbacks.remove, callback)
 
     def _on_link_change(self, link: SshLink) -> None:
-        """Updates ``reach`` when the SSH connection's state changes, and calls ``on_reconnect`` once it is restored."""
+        """Updates ``access_status`` when the SSH connection's state changes, and calls ``on_reconnect`` once it is
+        restored.
+        """
         self._update_reach(link=link.report)
         phase = link.report.phase
         if phase is LinkPhase.LOST:
@@ -283,7 +285,7 @@ class SshTransport:
     @property
     def saturation_reason(self) -> str:
         sessions = self._limited_sessions
-        if sessions is None or not sessions.crowded:
+        if sessions is None or not sessions.is_saturated:
             return ""
         return f"its sshd allows {sessions.limit} sessions, one for API requests, and shells or commands use the rest"
 
@@ -307,7 +309,7 @@ class SshTransport:
         return link.sessions
 
     def _update_reach(self, **changes: object) -> None:
-        self.reach = replace(self.reach, **changes)
+        self.access_status = replace(self.access_status, **changes)
         self.on_change()
 
 

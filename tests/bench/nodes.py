@@ -77,9 +77,9 @@ async def _client(folder: Path, nodes: int, idle: float) -> None:
     print(time.monotonic() - started)
     if idle:
         await asyncio.sleep(SETTLE)
-        before, requests = _cpu(), cluster.budget.requests
+        before, requests = _cpu(), cluster.request_stats.requests
         await asyncio.sleep(idle)
-        cpu, rate = 100 * (_cpu() - before) / idle, (cluster.budget.requests - requests) / idle
+        cpu, rate = 100 * (_cpu() - before) / idle, (cluster.request_stats.requests - requests) / idle
         print(f"{_rss():.0f} MB, {cpu:.1f} % CPU, {rate:.1f} requests/s")
     await cluster.aclose()
 

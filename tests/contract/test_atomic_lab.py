@@ -72,7 +72,7 @@ async def lan(lab: Lab, cluster: SwarmCluster) -> AsyncIterator[AtomicBatch]:
 
 
 async def test_macvlan_is_created_on_two_nodes(lab: Lab, cluster: SwarmCluster, lan: AtomicBatch) -> None:
-    assert (await _execute(cluster, lan)).ending is ChangeStatus.DONE
+    assert (await _execute(cluster, lan)).status is ChangeStatus.DONE
     # THEN each worker has its own IP range, and the swarm network uses these configs
     ranges = [_network(lab, node, "lan-conf")["IPAM"]["Config"][0]["IPRange"] for node in ("worker1", "worker2")]
     assert ranges == [f"{lab.spec.subnet}128/28", f"{lab.spec.subnet}144/28"]
@@ -84,7 +84,7 @@ async def test_completed_steps_are_undone_after_a_failure(lab: Lab, cluster: Swa
     lab.nodes["worker2"].docker("network", "create", "--config-only", "lan-conf")
     result = await _execute(cluster, lan)
     # THEN it stays, the one created before it is removed, and both are reported
-    assert result.ending is ChangeStatus.REFUSED
+    assert result.status is ChangeStatus.REFUSED
     assert "network lan-conf on worker2: " in result.message
     assert result.message.endswith("Undone: network lan-conf on worker1.")
     assert "lan-conf" not in lab.nodes["worker1"].docker("network", "ls")
@@ -106,7 +106,7 @@ async def test_replacing_ingress_restores_published_ports(lab: Lab, cluster: Swa
         assert isinstance(request, Request)
         # WHEN it is replaced THEN the new network has the requested MTU, and the services publish as before
         result = await _execute(cluster, await _planned(cluster, replace_ingress(request, cluster.snapshot)))
-        assert result.ending is ChangeStatus.DONE, result.message
+        assert result.status is ChangeStatus.DONE, result.message
         new = _network(lab, "manager1", "ingress")
         assert new["Id"] != old["Id"]
         assert new["Options"][mtu] == "1400"

@@ -141,7 +141,7 @@ async def test_label_update_restarts_no_tasks(bench: Bench) -> None:
 
     before = running()
     # WHEN a label is added
-    assert (await bench.plan("docker service update --label-add a=b webapp1")).danger is RiskLevel.NONE
+    assert (await bench.plan("docker service update --label-add a=b webapp1")).risk_level is RiskLevel.NONE
     convergence = await bench.to_end("docker service update --label-add a=b webapp1")
     # THEN the same tasks run
     assert convergence.progress is ConvergenceState.CONVERGED

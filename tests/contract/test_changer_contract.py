@@ -156,7 +156,7 @@ async def test_change_is_followed_to_convergence_and_journaled(harness: ChangerH
     # WHEN a service is scaled
     end, progress = await harness.do("docker service scale webapp1=5")
     # THEN it has converged, and the last progress message shows all tasks running
-    assert (end.ending, end.outcome.state) == (ChangeStatus.DONE, OutcomeState.DONE)
+    assert (end.status, end.outcome.state) == (ChangeStatus.DONE, OutcomeState.DONE)
     assert end.message.startswith("webapp1 scaled from 3 to 5 in ")
     assert progress[-1].startswith("5 of 5 running")
     # and the journal records it when sent, accepted and done
@@ -195,7 +195,7 @@ async def test_old_tasks_are_not_mistaken_for_new_ones(harness: ChangerHarness) 
     # GIVEN a service whose tasks were never listed here WHEN it is updated to an image that does not exist
     end, _ = await harness.do("docker service update --image nosuch/image:9 --no-resolve-image webapp1")
     # THEN that is a failure, with the engine's reason
-    assert end.ending is ChangeStatus.FAILING
+    assert end.status is ChangeStatus.FAILING
     assert "nosuch/image:9" in end.message
     assert harness.changer.journal.tail()[-1].outcome == ChangeStatus.FAILING
 
@@ -218,7 +218,7 @@ async def test_detached_change_does_not_wait(harness: ChangerHarness) -> None:
     # WHEN a service is created with -d and a secret
     end, progress = await harness.do("docker service create -d --name quick -e API_TOKEN=hush nginx:1.27")
     # THEN it is done at once, and the secret is nowhere written
-    assert (end.ending, end.message, progress) == (ChangeStatus.DONE, "quick created", [])
+    assert (end.status, end.message, progress) == (ChangeStatus.DONE, "quick created", [])
     assert "hush" not in harness.path.read_text()
     assert harness.spec("quick")["TaskTemplate"]["ContainerSpec"]["Env"] == ["API_TOKEN=hush"]
 

@@ -55,7 +55,7 @@ async def test_container_lifecycle_commands() -> None:
                 ),
             ):
                 end, prepared = await _apply(changer, line)
-                assert (end.ending, is_applied()) == (ChangeStatus.DONE, True), line
+                assert (end.status, is_applied()) == (ChangeStatus.DONE, True), line
             # AND the last plan shows the old values
             assert prepared.plan.main[0].startswith("memory: none → 64m")
             # WHEN it is waited for THEN the response arrives once it has stopped, with its exit code
@@ -67,7 +67,7 @@ async def test_container_lifecycle_commands() -> None:
             assert end.outcome.output == {"tools": "137"}
             # WHEN it is removed THEN it is gone, and a second try says so before anything is sent
             end, _ = await _apply(changer, "docker rm tools")
-            assert end.ending is ChangeStatus.DONE
+            assert end.status is ChangeStatus.DONE
             again = await changer.prepare(_request("docker rm tools"), expected=())
             assert isinstance(again, Prepared)
             assert again.plan.errors[0].message == "No such container: tools"

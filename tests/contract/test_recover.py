@@ -131,7 +131,7 @@ async def test_killed_rotation_is_finished_or_undone(
     assert (stat.S_IMODE(record.stat().st_mode), stat.S_IMODE(record.parent.stat().st_mode)) == (0o600, 0o700)
     assert not any(secret in record.read_text() for secret in (CONTENT, PASSWORD, "bmV3LWNvbnRlbnQ"))
     end = await _execute(await _planned(services, undo=undo))
-    assert end.ending is ChangeStatus.DONE, end.text
+    assert end.status is ChangeStatus.DONE, end.text
     assert await _secrets(services) == ["db_password" if undo else "db_password_v2"] * 2
     assert ("db_password_v2" in json.dumps(await services.cluster.engine.call("GET", "/secrets"))) is not undo
     assert not _files(services)

@@ -75,17 +75,17 @@ async def test_each_engine_uses_the_expected_access_method(
     async with engine_on(ssh_lab, pool, node) as (engine, transport):
         await engine.connect()
         assert (await engine.info()).name == node
-        assert transport.how == how
-        assert transport.reach.link is not None
-        assert bool(transport.reach.link.target.via) is bool(via)
-        assert transport.reach.link.login.startswith("key ")
-        assert transport.reach.link.server.startswith("SSH-2.0-OpenSSH")
+        assert transport.access_method == how
+        assert transport.access_status.link is not None
+        assert bool(transport.access_status.link.target.via) is bool(via)
+        assert transport.access_status.link.login.startswith("key ")
+        assert transport.access_status.link.server.startswith("SSH-2.0-OpenSSH")
 
 
 async def test_user_without_socket_access_needs_sudo(ssh_lab: Lab, pool: SshPool) -> None:
     async with engine_on(ssh_lab, pool, "gate", user="plain", sudo=True) as (engine, transport):
         await engine.connect()
-        assert transport.how == "ssh, with sudo"
+        assert transport.access_method == "ssh, with sudo"
         assert (await engine.info()).name == "gate"
     async with engine_on(ssh_lab, pool, "gate", user="plain") as (engine, _):
         with pytest.raises(PermissionRefused, match="plain has no permission to use the engine") as caught:
@@ -181,8 +181,8 @@ async def test_cut_link_ends_the_event_stream_and_reconnects(ssh_lab: Lab, pool:
             with pytest.raises(Disconnected):
                 async with asyncio.timeout(90):
                     await listening
-            assert transport.reach.link is not None
-            assert transport.reach.link.phase is not LinkPhase.UP
+            assert transport.access_status.link is not None
+            assert transport.access_status.link.phase is not LinkPhase.UP
             assert (await other.info()).name == "notcp"
         finally:
             machine.restore_link()

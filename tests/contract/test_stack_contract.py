@@ -141,7 +141,7 @@ async def test_invalid_compose_file_changes_nothing(tmp_path: Path) -> None:
             # THEN the error names the line and suggests a fix
             assert not isinstance(errors, Prepared)
             assert errors[0].file is not None, errors
-            assert (errors[0].file.line, hint in errors[0].instead) == (line, True), errors
+            assert (errors[0].file.line, hint in errors[0].suggestion) == (line, True), errors
         assert len(project.server.world.networks) == before
         # GIVEN a byte-order mark THEN that is fine
         assert (await project.planned(text=f"\ufeff{FILE}")).changes
@@ -149,7 +149,7 @@ async def test_invalid_compose_file_changes_nothing(tmp_path: Path) -> None:
         project.environ["PATH"] = str(tmp_path)
         (error,) = await project.plan(text=FILE)  # type: ignore[misc]
         assert "docker CLI" in error.message
-        assert "docker-ce-cli" in error.instead
+        assert "docker-ce-cli" in error.suggestion
 
 
 async def test_port_in_use_is_refused_in_the_plan(tmp_path: Path) -> None:
@@ -159,7 +159,7 @@ async def test_port_in_use_is_refused_in_the_plan(tmp_path: Path) -> None:
         text = 'services:\n  web:\n    image: nginx\n    ports: ["8080:80"]\nnetworks: {front: {}}\n'
         # WHEN a new service publishes it too THEN that is reported before anything is created
         (taken,) = await project.plan(text=text)  # type: ignore[misc]
-        assert (taken.message, taken.instead) == ("service web: 8080 is published by shop", "8081 is free")
+        assert (taken.message, taken.suggestion) == ("service web: 8080 is published by shop", "8081 is free")
         # WHEN its port is free, or the service that has it is pruned first, THEN it is deployed
         await project.done(await project.planned(text=text.replace("8080", "8081")))
         renamed = text.replace("8080", "8081").replace("web", "site")

@@ -43,7 +43,7 @@ async def test_rollback_that_swarm_never_completes_still_ends(lab: Lab, cluster:
         goals.extend(own)
         cluster.watch(interest_for(goals))
         result = await changer.follow(prepared, outcome, own, lambda _: None)
-        assert result.ending is ChangeStatus.DONE, result.message
+        assert result.status is ChangeStatus.DONE, result.message
         assert result.message.endswith(CASES[name][2])
         assert docker("service", "inspect", "--format={{.UpdateStatus.State}}", name).strip() == "rollback_started"
 

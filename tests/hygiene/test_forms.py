@@ -27,7 +27,7 @@ OWN = {
         "tui.screens.form.page",
         "tui.screens.form.conflict",
     ),
-    "reach": ("tui.screens.pages.reach",),
+    "reach": ("tui.screens.pages.ssh_settings",),
     "join": ("tui.screens.join.page",),
     "tokens": ("tui.screens.join.tokens",),
     "unlock": ("tui.screens.join.unlock",),

@@ -75,9 +75,12 @@ async def _compare(lab: Lab, local: SdkEngine, container: str, rounds: int) -> N
             for _ in range(rounds):
                 ours, theirs = await _cat(engine, container), await asyncio.to_thread(_plain, lab, container)
                 shares.append(ours / theirs)
-                print(f"{transport.how}: {ours:.0f} MB/s, ssh docker exec {theirs:.0f} MB/s, {ours / theirs:.2f} of it")
-            print(f"{transport.how}: median {statistics.median(shares):.2f} of plain ssh")
-            print(f"{transport.how}: key echo {_times(await _echo(engine, container))}")
+                print(
+                    f"{transport.access_method}: {ours:.0f} MB/s, "
+                    f"ssh docker exec {theirs:.0f} MB/s, {ours / theirs:.2f} of it"
+                )
+            print(f"{transport.access_method}: median {statistics.median(shares):.2f} of plain ssh")
+            print(f"{transport.access_method}: key echo {_times(await _echo(engine, container))}")
             if forwarded:
                 await _copies(lab, engine, container, rounds)
     # Last, since a node that was away loses its tasks.

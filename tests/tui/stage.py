@@ -112,7 +112,7 @@ class FakeCluster:
     def __init__(self, snapshot: Snapshot) -> None:
         self.snapshot = snapshot
         self.events = FakeLog()
-        self.budget = RequestStats()
+        self.request_stats = RequestStats()
         self.nodes: Nodes | None = None
         self.routes: RouteSource = DemoRoutes(self)
         self.engine = cast(Engine, NoEngine())

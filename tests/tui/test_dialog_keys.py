@@ -33,7 +33,7 @@ from tui.screens.change.quitting import QuitPrompt
 from tui.screens.dialog import Dialog, DialogWidget
 from tui.screens.form.conflict import ConflictDialog
 from tui.screens.helper_consent import HelperConsentDialog
-from tui.screens.join.anyway import JoinAnyway
+from tui.screens.join.force_dialog import JoinAnyway
 from tui.screens.overwrite import OverwriteDialog
 from tui.screens.picker import ReplicaPicker
 from tui.screens.questions import HostKeysDialog, SecretDialog, UnknownHostKeyDialog

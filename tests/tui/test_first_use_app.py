@@ -11,8 +11,8 @@ import pytest
 
 from backends.api import ExecRequest
 from backends.engine.exec import NoShell
-from backends.inside.probes import NodeAccess
 from backends.model import EMPTY
+from backends.probe.probes import NodeAccess
 from tests.tui.stage import make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.tui.test_trace_app import app_at

@@ -18,8 +18,8 @@ BAD = (("down", "err", 1),)
 def shown(counts: Counts, width: int) -> str:
     session = Session(cluster=FakeCluster(live()), context="demo", demo=True, readonly=True)
     parts = header(RenderContext(live(), NOW), session, counts, width)
-    left = [BarItem(piece.row, piece.act, piece.drop) for piece in parts.left]
-    right = [BarItem(piece.row, piece.act, piece.drop) for piece in parts.right]
+    left = [BarItem(piece.row, piece.act, piece.drop_order) for piece in parts.left]
+    right = [BarItem(piece.row, piece.act, piece.drop_order) for piece in parts.right]
     return "".join(plain(placed.item.row) for placed in place_items(left, right, width))
 
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from backends.inside.probes import NodeAccess, PrivilegeMethod
+from backends.probe.probes import NodeAccess, PrivilegeMethod
 from tests.tui.stage import ManualClock, cluster_of, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tui.app import DnetApp

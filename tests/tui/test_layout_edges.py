@@ -44,7 +44,7 @@ def spec_of(rows: list[tuple[str, str]]) -> TableSpec[Any]:
         rows=lambda *_: rows,
         key=lambda row: Key(Kind.SERVICE, row[0]),
         columns=(
-            text_column("name", "NAME", 14, lambda r, m: r[0], cut="m", keep=True),
+            text_column("name", "NAME", 14, lambda r, m: r[0], truncate="m", keep=True),
             text_column("ports", "PORTS", 20, lambda r, m: r[1]),
         ),
         order=("name",),

@@ -75,7 +75,11 @@ def test_rule_has_exactly_the_requested_width(left: str, right: str, width: int,
     ],
 )
 def test_bar_drops_items_in_priority_order(width: int, shown: str) -> None:
-    left = [BarItem(words("dnet "), "home"), BarItem(words("prod "), drop=2), BarItem(words("nodes 8 "), drop=1)]
+    left = [
+        BarItem(words("dnet "), "home"),
+        BarItem(words("prod "), drop_order=2),
+        BarItem(words("nodes 8 "), drop_order=1),
+    ]
     right = [BarItem(words("● live"), "live")]
     text = [" "] * width
     for item in place_items(left, right, width):
@@ -115,7 +119,7 @@ async def test_unchanged_widgets_are_not_redrawn(monkeypatch: pytest.MonkeyPatch
         calls = [record_refreshes(widget, monkeypatch) for widget in (bar, rule, line, strip)]
         for _ in range(2):
             bar.show([BarItem(words("x"))], base="on_prodbar")
-            rule.show(words("title"), words("right"), active=True, warn=True, joints={3: "┬"})
+            rule.show(words("title"), words("right"), active=True, warn=True, junctions={3: "┬"})
             rule.show(active=True)
             line.show({1: "┤"})
             strip.show([events[0], words("other"), events[2]])

@@ -38,7 +38,7 @@ async def test_every_declared_form_action_is_implemented() -> None:
         await until(pilot, shows(app, "new service"))
         # THEN the declared and the implemented actions are the same
         declared = {action.id for action in app.main.keymap.mode_keys.of_view("form") if action.mode.startswith("form")}
-        assert set(page(app).acts) == declared
+        assert set(page(app).action_handlers) == declared
 
 
 @pytest.mark.parametrize("view", ["join", "tokens", "unlock", "reach"])
@@ -52,7 +52,7 @@ async def test_every_declared_page_action_is_implemented(view: str) -> None:
         # THEN the declared and the implemented actions are the same
         shown = app.main.page
         assert isinstance(shown, OwnKeysPage)
-        assert set(shown.acts) == {action.id for action in app.main.keymap.mode_keys.of_view(view)}
+        assert set(shown.action_handlers) == {action.id for action in app.main.keymap.mode_keys.of_view(view)}
         # AND its modes are declared
         assert set(shown.modes) <= set(MODES)
 

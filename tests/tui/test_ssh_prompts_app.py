@@ -51,9 +51,9 @@ class FakeNodes:
 
     async def test(self, node_id: str, mapping: NodeMapping) -> NodeAccessStatus:
         self.tested.append(mapping)
-        return world.reach("10.0.0.3", LinkPhase.UP, how="ssh, with sudo")
+        return world.access_status("10.0.0.3", LinkPhase.UP, access_method="ssh, with sudo")
 
-    def reach(self, node_id: str) -> NodeAccessStatus | None:
+    def access_status(self, node_id: str) -> NodeAccessStatus | None:
         return self.states.get(node_id)
 
     async def try_again(self, node_id: str) -> None:

@@ -69,7 +69,7 @@ def test_only_visible_rows_are_rendered() -> None:
 def test_narrow_list_expands_the_row_under_the_cursor() -> None:
     # GIVEN rows of which each has an error, in a list that opens one at a time
     world = World(Thing("1", "api", error="first"), Thing("2", "db", error="second"), Thing("3", "web", error="third"))
-    listing = listing_of(world, 60, 8, under=errors, expanded=errors)
+    listing = listing_of(world, 60, 8, extra_lines=errors, expanded=errors)
     assert [row[:10].split() for row in text(listing)[1:5]] == [["▌", "api"], ["▌", "first"], ["db"], ["web"]]
     # WHEN the cursor goes on
     go(listing, "2")
@@ -86,7 +86,7 @@ def test_error_is_shown_in_full_below_its_row() -> None:
     world = World(
         Thing("1", "web", state="failed", error="no such image: shop/worker:1.10, pulled as nobody"), Thing("2", "x")
     )
-    listing = listing_of(world, 41, 7, under=errors)
+    listing = listing_of(world, 41, 7, extra_lines=errors)
     assert text(listing) == [
         "  NAME          STATE         CPU   AGE",
         "▌ web           ✗ failed      0 %    1m",
@@ -102,7 +102,7 @@ def test_error_is_shown_in_full_below_its_row() -> None:
 
 def test_a_row_that_grows_moves_the_others_down() -> None:
     world = World(Thing("1", "a"), Thing("2", "b"))
-    listing = listing_of(world, 44, 5, under=errors)
+    listing = listing_of(world, 44, 5, extra_lines=errors)
     update(listing, world, world.change("1", error="broken"))
     assert [row[:12].strip() for row in text(listing)] == ["NAME", "▌ a", "▌       brok", "b", ""]
 
@@ -164,7 +164,7 @@ def test_cursor_row_keeps_its_line_when_rows_above_change() -> None:
     line = next(y for y, row in enumerate(text(listing)) if row.startswith("▌"))
     # WHEN ten come above it and five go
     update(listing, world, world.put(*(Thing(f"x{n}", f"a{n}") for n in range(10))))
-    update(listing, world, world.drop(*(f"id{n:05}" for n in range(5))))
+    update(listing, world, world.drop_order(*(f"id{n:05}" for n in range(5))))
     # THEN it is where it was
     assert text(listing)[line].startswith("▌ thing00050")
 
@@ -297,7 +297,7 @@ def test_the_thumb_shows_where_the_window_is(height: int, lines: int, top: int) 
 def test_the_cursor_can_always_be_seen(steps: list[str], random: Any) -> None:
     # GIVEN a list on which anything happens WHEN keys and changes come THEN the cursor's row is on the screen
     world = World(*names(30))
-    listing = listing_of(world, 50, 8, under=errors)
+    listing = listing_of(world, 50, 8, extra_lines=errors)
     listing.moved_by_user = True
     for number, step in enumerate(steps):
         cursor = listing.model.cursor
@@ -308,7 +308,7 @@ def test_the_cursor_can_always_be_seen(steps: list[str], random: Any) -> None:
         elif step == "add":
             update(listing, world, world.put(Thing(f"n{number}", f"thing{random.randint(0, 40):05}b")))
         elif step == "drop" and things:
-            update(listing, world, world.drop(random.choice(things).id))
+            update(listing, world, world.drop_order(random.choice(things).id))
         elif step == "grow" and things:
             update(listing, world, world.put(replace(world.things[random.choice(things)], error="x " * 30)))
         if listing.model.cursor != cursor:

@@ -157,10 +157,10 @@ def test_row_actions_declare_whether_they_take_several_targets() -> None:
     from tui.tables.registry import TABLES
 
     # Keys that change every marked row; all others say that they are for one.
-    several = {action.id for action in actions_for(TABLES) if action.several}
+    several = {action.id for action in actions_for(TABLES) if action.multi_target}
     assert several >= {"service.restart", "service.scale", "service.image", "service.rollback", "service.remove"}
     assert several >= {"node.part", "node.remove", "network.remove", "copy", "node.try"}
-    assert all(action.kinds for action in actions_for(TABLES) if action.several)
+    assert all(action.kinds for action in actions_for(TABLES) if action.multi_target)
     assert Kind.SERVICE in next(a for a in actions_for(TABLES) if a.id == "service.restart").kinds
 
 

@@ -95,7 +95,7 @@ def hostile_app(choice: ColorMode, ascii: bool) -> WidgetApp:
         *(Thing(f"h{index:02}{text}", text, text, error=text, group=text[:3]) for index, text in enumerate(HOSTILE))
     )
     lines: list[Line] = [((text, "err"), (text, "")) for text in HOSTILE]
-    spec = world.spec(under=errors, group=by_group)
+    spec = world.spec(extra_lines=errors, group=by_group)
 
     class Hostile(WidgetApp):
         def on_mount(self) -> None:

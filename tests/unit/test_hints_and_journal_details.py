@@ -63,7 +63,7 @@ services:
     ],
 )
 def test_a_refused_pull_names_the_login_command(text: str) -> None:
-    assert ":login" in explain_error(ApiError(text, status=500)).instead
+    assert ":login" in explain_error(ApiError(text, status=500)).suggestion
 
 
 def test_system_prune_points_to_the_disk_view() -> None:

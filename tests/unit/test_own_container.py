@@ -31,7 +31,7 @@ async def cluster(monkeypatch: pytest.MonkeyPatch, tmp_path) -> AsyncIterator[Sw
     """A swarm whose manager has our host name, as under ``docker run --hostname``."""
     async with FakeServer("quiet") as server:
         opened = open_swarm(
-            resolve(f"unix://{server.socket_path}", None, {}, tmp_path), engine_for=SdkEngine, reach=False
+            resolve(f"unix://{server.socket_path}", None, {}, tmp_path), engine_for=SdkEngine, connect_nodes=False
         )
         await opened.start()
         async with asyncio.timeout(60):

@@ -16,7 +16,7 @@ CAPTURE_KINDS = (Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NETWORK)
 
 def _open(context: ActionContext) -> None:
     first, *more = context.targets
-    context.ui.go(Location("capture", scope_with(context.location, first), also=tuple(more)))
+    context.ui.go(Location("capture", scope_with(context.location, first), others=tuple(more)))
 
 
 def _parse_arguments(context: ActionContext) -> tuple[tuple[Key, ...], str]:
@@ -51,7 +51,7 @@ def _capture(context: ActionContext) -> None:
     except ValueError as problem:
         context.ui.show_message(f"{problem}.", bad=True)
         return
-    context.ui.go(Location("capture", (first,), also=tuple(more), argument=argument))
+    context.ui.go(Location("capture", (first,), others=tuple(more), argument=argument))
 
 
 CAPTURING: tuple[ActionSpec, ...] = (
@@ -62,7 +62,7 @@ CAPTURING: tuple[ActionSpec, ...] = (
         keys=("V",),
         low_priority=True,
         kinds=frozenset(CAPTURE_KINDS),
-        several=True,
+        multi_target=True,
         views=(LIST_IDS | {"describe"}) - {"images"},
         run=_open,
     ),

@@ -106,7 +106,7 @@ def _spec(
         help=help,
         keys=(key,) if key else (),
         kinds=_CONTAINER,
-        several=True,
+        multi_target=True,
         views=_CONTAINERS if key != "p" else frozenset({"containers"}),  # p is a task's previous log in Top
         verb=verb,
         arguments="[CONTAINER]",
@@ -222,7 +222,7 @@ CONTAINERS: tuple[ActionSpec, ...] = (
         help="Removes it from its node, after showing what is lost and what uses it.",
         keys=("ctrl+d",),
         kinds=frozenset(_REMOVABLE),
-        several=True,
+        multi_target=True,
         views=frozenset(f"{kind.value}s" for kind in _REMOVABLE),
         footer=8,
         changes=True,

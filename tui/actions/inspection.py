@@ -26,7 +26,7 @@ def _logs(context: ActionContext) -> None:
             f"At most {_MAX_LOGS} logs can be followed at once; {len(more) + 1} rows are marked.", bad=True
         )
         return
-    context.ui.go(Location("logs", scope_with(context.location, first), also=tuple(more)))
+    context.ui.go(Location("logs", scope_with(context.location, first), others=tuple(more)))
 
 
 def _json(context: ActionContext) -> None:
@@ -88,7 +88,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
         help="Follows the log; for a service, the logs of all its tasks.",
         keys=("l",),
         kinds=frozenset({Kind.CONTAINER, Kind.TASK, Kind.SERVICE}),
-        several=True,
+        multi_target=True,
         views=LIST_IDS | {"describe", "yaml", "why"},
         verb="logs",
         aliases=("log",),
@@ -102,7 +102,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
         help="Follows the merged logs of all its services or containers.",
         keys=("l",),
         kinds=frozenset({Kind.STACK, Kind.PROJECT}),
-        several=True,
+        multi_target=True,
         views=LIST_IDS | {"describe"},
         verb="logs",
         arguments="[NAME]",
@@ -165,7 +165,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
         help="Copies the name; :copy id and :copy command copy the ID or the docker command. Works over SSH.",
         keys=("c",),
         kinds=INSPECTED | {Kind.STACK, Kind.PROJECT},
-        several=True,
+        multi_target=True,
         views=LIST_IDS,
         panes=frozenset({"list"}),
         verb="copy",

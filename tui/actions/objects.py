@@ -10,7 +10,7 @@ from backends.model import Key, Kind, Snapshot, Task, Value
 from backends.state.projects import projects
 from backends.state.relations import relations
 from backends.state.wording import listing
-from tui.actions.line.near import nearest
+from tui.actions.line.spelling import nearest
 
 #: Minimum length of an ID prefix.
 _SHORTEST_ID = 4

@@ -43,7 +43,7 @@ def _spec(name: str, title: str, help: str, key: str, footer: int) -> ActionSpec
         help=help,
         keys=(key,),
         kinds=frozenset({Kind.PROJECT}),
-        several=True,
+        multi_target=True,
         views=frozenset({"stacks"}),
         footer=footer,
         changes=True,

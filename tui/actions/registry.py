@@ -22,10 +22,10 @@ from tui.actions.networks import NETWORKS
 from tui.actions.opening import OPENING
 from tui.actions.program import PROGRAM
 from tui.actions.projects import PROJECTS
-from tui.actions.reach import REACH
 from tui.actions.rollouts import ROLLOUTS
 from tui.actions.shell import SHELL
 from tui.actions.spec import ActionSpec
+from tui.actions.ssh import SSH_ACTIONS
 from tui.actions.stacks import STACKS
 from tui.actions.storage import STORAGE
 from tui.actions.swarm import SWARM
@@ -43,7 +43,7 @@ ACTIONS: tuple[ActionSpec, ...] = (
     *DOCTOR_ACTIONS,
     *CAPTURING,
     *NAMES,
-    *REACH,
+    *SSH_ACTIONS,
     *SWARM,
     *CHANGING,
     *CONTAINERS,

@@ -142,7 +142,7 @@ class ActionSpec:
     """Textual key names (``s``, ``ctrl+l``, ``f2``, ``left_square_bracket``); the first is shown."""
     kinds: frozenset[Kind] = frozenset()
     """Kinds of object that the action applies to; empty if it needs no selected row."""
-    several: bool = False
+    multi_target: bool = False
     """Whether the action can run on several marked rows at once."""
     views: frozenset[str] = frozenset()
     """IDs of the views in which the action is available; empty means all views with rows of ``kinds``."""

@@ -11,7 +11,7 @@ from backends.state.wording import EXIT_MEANINGS, listing, short_image
 from tui.details.command import check_line
 from tui.details.errors import error_text
 from tui.details.load import load_block, load_row
-from tui.details.machines.reach import reached_line
+from tui.details.machines.access import access_line
 from tui.details.sheet import Sheet, host, labelled, one_row, spaced
 from tui.details.spec_text import capabilities, format_resources, mount_line
 from tui.details.task import explain_error
@@ -128,7 +128,7 @@ def _summary(sheet: Sheet, container: Container, extra: ContainerDetail | None) 
     node = snapshot.nodes.get(container.node_id)
     is_local = container.node_id == snapshot.node_id
     where = node.name if node else (snapshot.engine.name if snapshot.engine else "")
-    connection = reached_line(node, ctx) if node is not None and not is_local and node.id in snapshot.links else ()
+    connection = access_line(node, ctx) if node is not None and not is_local and node.id in snapshot.links else ()
     address = (node.address if node else "", "muted")
     sheet.fact("node", spaced(where, address, "this node" if is_local and node else connection))
     task = relations(snapshot).task_of(container)

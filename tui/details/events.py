@@ -135,7 +135,7 @@ def event_line(event: Event, ctx: RenderContext, width: int) -> Line:
         event_action(event),
     )
     parts: list[Line] = [
-        (*fit(cell, size, cut="m" if index == 3 else "r"), ("  ", ""))
+        (*fit(cell, size, truncate="m" if index == 3 else "r"), ("  ", ""))
         for index, (cell, size) in enumerate(zip(cells, sizes, strict=True))
         if size
     ]

@@ -12,7 +12,7 @@ from backends.state.wording import listing
 from tui.details.errors import error_block
 from tui.details.events import format_clock_skew
 from tui.details.load import load_block, load_row
-from tui.details.machines.reach import reach_block, reached_line
+from tui.details.machines.access import access_block, access_line
 from tui.details.sheet import Sheet, labelled, one_row, spaced
 from tui.details.task import task_state
 from tui.look.symbols import gauge, health_state, sym
@@ -81,7 +81,7 @@ def node_detail(node: Node, ctx: RenderContext, cells: int, *, full: bool = Fals
     if full:
         sheet.fact("id", node.id)
         sheet.fact("joined", ago(node.created, ctx.now))
-    reach_block(sheet, node)
+    access_block(sheet, node)
     load_block(sheet, node.key)
     _labels(sheet, node)
     _tasks(sheet, node)
@@ -197,6 +197,6 @@ def _compact(node: Node, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
         one_row("size", f"{node.nano_cpus / 1e9:g} cpu, {size(node.memory)}" if node.memory else "", cells=cells),
         one_row("tasks", spaced(counts, (trouble, "warn")), cells=cells),
         one_row("labels", labels or ("none", "muted"), cells=cells),
-        one_row("access", reached_line(node, ctx), cells=cells),
+        one_row("access", access_line(node, ctx), cells=cells),
     ]
     return tuple(row for row in rows if row)[:6]

@@ -8,7 +8,7 @@ from backends.model import Kind
 from backends.quoting import command_line, over_ssh
 from backends.state.relations import relations
 from tui.actions.exec_targets import ExecTarget
-from tui.details.machines.reach import address, reached_line
+from tui.details.machines.access import access_line, address
 from tui.details.sheet import grid
 from tui.details.task import task_state_line
 from tui.look.symbols import state, sym
@@ -28,7 +28,7 @@ def picker_rows(choice: Sequence[ExecTarget], cursor: int, ctx: RenderContext, c
                 state_of(replica, ctx),
                 ctx.snapshot.node_name(replica.node_id),
                 ((replica.address, "muted"),),
-                reached_line(node, ctx) if node is not None else state("ready", "this engine"),
+                access_line(node, ctx) if node is not None else state("ready", "this engine"),
             ]
         )
     table = grid(("SLOT", "STATE", "NODE", "ADDRESS", "ACCESS"), rows, cells - 2)
@@ -57,8 +57,8 @@ def state_of(replica: ExecTarget, ctx: RenderContext) -> Line:
 
 def equivalent_command_rows(replica: ExecTarget, ctx: RenderContext, cells: int) -> list[Line]:
     """Renders the ``docker exec`` command, over SSH if needed, that opens a shell in ``replica``."""
-    reach = ctx.reach.get(replica.node_id)
-    target = reach.link.target if reach is not None and reach.link is not None else None
+    access_status = ctx.access_status.get(replica.node_id)
+    target = access_status.link.target if access_status is not None and access_status.link is not None else None
     container = ctx.snapshot.containers.get(replica.key.id)
     task = ctx.snapshot.tasks.get(replica.key.id)
     name = container.name if container is not None else task.container_id[:12] if task is not None else replica.name

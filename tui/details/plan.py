@@ -88,7 +88,7 @@ def section(title: str, right: str, cells: int) -> list[Line]:
 def _quorum(change: QuorumChange, cells: int) -> list[Line]:
     def row(label: str, votes: ManagerCounts) -> tuple[str | Line, ...]:
         marks = sym("ok") * min(votes.managers, 9)
-        spare = str(max(0, votes.spare)) if votes.has_quorum else f"{sym('fail')} no quorum"
+        spare = str(max(0, votes.fault_tolerance)) if votes.has_quorum else f"{sym('fail')} no quorum"
         tone = "" if votes.has_quorum else "err"
         count = line((marks, "ok" if votes.has_quorum else "err"), f"  {votes.managers}")
         return (label, count, str(votes.needed), ((spare, tone),))

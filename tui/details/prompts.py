@@ -67,7 +67,7 @@ def _stopping(service: Service, desired: int, snapshot: Snapshot) -> str:
 def _capacity_rows(service: Service, more: int, snapshot: Snapshot, cells: int) -> list[Line]:
     fits = capacity(service, snapshot)
     if not fits.nodes:
-        warning = f"no node has capacity for another task: {fits.why}" if fits.node_count else "no nodes known"
+        warning = f"no node has capacity for another task: {fits.reason}" if fits.node_count else "no nodes known"
         return _warning_rows(warning, cells)
     nodes = plural(len(fits.nodes), "node") + (f" of {fits.node_count}" if len(fits.nodes) < fits.node_count else "")
     parts: list[Line] = [line(nodes)]

@@ -95,7 +95,7 @@ def _replicas(sheet: Sheet, service: Service, h: ServiceHealth) -> None:
     if not h.slots:
         sheet.head("Replicas", "none")
         return
-    shown = h.slots if sheet.full else sorted(h.slots, key=_trouble_first)[:_REPLICAS]
+    shown = h.slots if sheet.full else sorted(h.slots, key=_problems_first)[:_REPLICAS]
     rows: list[tuple[Line, ...]] = []
     for slot in _in_order(shown, snapshot):
         task = slot.current
@@ -131,7 +131,7 @@ def _in_order(slots: Iterable[SlotHealth], snapshot: Snapshot) -> list[SlotHealt
     return sorted(slots, key=sort_key)
 
 
-def _trouble_first(slot: SlotHealth) -> tuple[int, int, str]:
+def _problems_first(slot: SlotHealth) -> tuple[int, int, str]:
     return (1 if slot.word in ("running", "complete") else 0, slot.slot, slot.node_id)
 
 

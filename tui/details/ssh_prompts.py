@@ -10,7 +10,7 @@ from backends.folders import abbreviate as short_path
 from backends.model import Node
 from backends.quoting import command_line
 from backends.state.wording import listing
-from tui.details.machines.reach import address, host_label, question_of
+from tui.details.machines.access import address, host_label, question_of
 from tui.details.sheet import Sheet
 from tui.frame.line_edit import LineEdit
 from tui.look.symbols import sym
@@ -45,7 +45,11 @@ def compare_command(algorithm: str) -> str:
 def waiting_nodes(question: Question, ctx: RenderContext) -> list[Node]:
     """Returns the nodes whose SSH login is waiting for the answer to ``question``, sorted by name."""
     nodes = ctx.snapshot.nodes
-    waiting = [nodes[i] for i, reach in ctx.reach.items() if i in nodes and question_of(reach, ctx) == question]
+    waiting = [
+        nodes[i]
+        for i, access_status in ctx.access_status.items()
+        if i in nodes and question_of(access_status, ctx) == question
+    ]
     return sorted(waiting, key=lambda node: node.name)
 
 
@@ -177,7 +181,7 @@ def _fingerprint(sheet: Sheet, label: str, fingerprint: str, style: str = "stron
 
 
 def changed_key_rows(
-    node: Node, reach: NodeAccessStatus, error: HostKeyChanged, ctx: RenderContext, cells: int
+    node: Node, access_status: NodeAccessStatus, error: HostKeyChanged, ctx: RenderContext, cells: int
 ) -> list[Line]:
     """Renders the warning that a node's SSH host key has changed: both keys, possible causes and what to do."""
     sheet = Sheet(ctx, cells, label=LABEL)
@@ -193,7 +197,7 @@ def changed_key_rows(
     sheet.fact("", (f"{short_path(error.file)} line {error.line}", "muted"))
     sheet.fact("new", error.algorithm)
     _fingerprint(sheet, "", error.fingerprint)
-    target = reach.link.target if reach.link is not None else None
+    target = access_status.link.target if access_status.link is not None else None
     sheet.fact("", (address(target) if target is not None else "", "muted"))
     sheet.head("Possible causes")
     sheet.fact("harmless", "the host was reinstalled, or its address now belongs to another host")
@@ -243,15 +247,15 @@ def commands_to_copy(error: HostKeyChanged, name: str) -> str:
     return f"{compare_command(error.algorithm)}\n{forget_command(error, name)}\n"
 
 
-def known_key_rows(node: Node, reach: NodeAccessStatus | None, ctx: RenderContext, cells: int) -> list[Line]:
+def known_key_rows(node: Node, access_status: NodeAccessStatus | None, ctx: RenderContext, cells: int) -> list[Line]:
     """Renders a node's known host key, or why it was rejected."""
     sheet = Sheet(ctx, cells, label=LABEL)
     sheet.rows.append(BLANK)
-    report = reach.link if reach is not None else None
-    if reach is None or report is None:
+    report = access_status.link if access_status is not None else None
+    if access_status is None or report is None:
         sheet.text(f"{node.name} has never been connected, so its host key is unknown.")
         return list(sheet.lines)
-    error = reach.problem
+    error = access_status.problem
     sheet.fact("host", address(report.target))
     sheet.fact("known as", report.target.key_name)
     if isinstance(error, HostKeyRefused):

@@ -34,7 +34,7 @@ def trace_lines(report: TraceReport, ctx: RenderContext, cells: int) -> Sequence
             on = line(("   on ", "muted"), fault.fix_on) if fault.fix_on else line()
             copy_hint = line("   ", (ctx.hint("c"), "strong bold"), (" copy", "muted"))
             sheet.fact("fix", (fault.fix, "accent"), on, copy_hint)
-    sheet.fact("also", report.also)
+    sheet.fact("also", report.impact)
     # Skipped nodes usually explain an unknown verdict, so they are shown next to it.
     unknown = report.verdict is TraceVerdict.UNKNOWN
     if unknown:
@@ -131,4 +131,4 @@ def _tested(sheet: Sheet, report: TraceReport) -> None:
 def _skipped(sheet: Sheet, report: TraceReport) -> None:
     for node in report.nodes:
         if node.method is None:
-            sheet.fact("skipped", (f"{sheet.ctx.snapshot.node_name(node.node_id)}: {node.why}", "warn"))
+            sheet.fact("skipped", (f"{sheet.ctx.snapshot.node_name(node.node_id)}: {node.reason}", "warn"))

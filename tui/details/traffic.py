@@ -88,8 +88,8 @@ class TrafficRow(Value, frozen=True, kw_only=True):
         return _name(self.flow.caller), _name(self.flow.called), _name(self.peer)
 
 
-def _name(party: FlowEndpoint) -> str:
-    return party.name or party.address or "external"
+def _name(flow_endpoint: FlowEndpoint) -> str:
+    return flow_endpoint.name or flow_endpoint.address or "external"
 
 
 def traffic_rows(traffic: Traffic, snapshot: Snapshot, of: Key | None) -> Iterator[TrafficRow]:
@@ -118,7 +118,8 @@ def _pair(
 ) -> TrafficRow:
     # Names may be the same on several nodes.
     caller, called = (
-        party.key.id if party.key else party.address or party.name for party in (flow.caller, flow.called)
+        flow_endpoint.key.id if flow_endpoint.key else flow_endpoint.address or flow_endpoint.name
+        for flow_endpoint in (flow.caller, flow.called)
     )
     key = Key(Kind.ENGINE, f"{part}/{caller}/{called}/{flow.port}/{flow.protocol}/{flow.network}/{flow.via}")
     return TrafficRow(
@@ -251,8 +252,8 @@ def _connections_per_task(flow: Flow, ctx: RenderContext) -> tuple[Counter[str],
     if traffic is not None and Kind.SERVICE in {side.kind for side in (flow.caller.key, flow.called.key) if side}:
         pairs = _BY_SERVICE.get((traffic,), lambda: _by_service(traffic, ctx.snapshot))
         for task_flow in pairs.get(_PeerPair(flow.caller.key, flow.called.key, flow.port, flow.network, flow.via), ()):
-            for counts, party in zip(counters, (task_flow.caller, task_flow.called), strict=True):
-                counts[_name(party)] += task_flow.now
+            for counts, flow_endpoint in zip(counters, (task_flow.caller, task_flow.called), strict=True):
+                counts[_name(flow_endpoint)] += task_flow.now
     return counters
 
 
@@ -357,6 +358,6 @@ def traffic_summary(sheet: Sheet, traffic: Traffic, key: Key) -> None:
 def _counts(peers: Iterable[tuple[FlowEndpoint, int]]) -> str:
     """Formats peers with their connection counts: ``shop_web 89, observe_prometheus 8``."""
     counts = Counter[str]()
-    for party, now in peers:
-        counts["external" if party.key is None else party.name] += now
+    for flow_endpoint, now in peers:
+        counts["external" if flow_endpoint.key is None else flow_endpoint.name] += now
     return listing([f"{name} {count}" for name, count in counts.most_common()], max_items=_MAX_ROWS)

@@ -117,7 +117,7 @@ def verdict_table(placement: Placement, ctx: RenderContext, cells: int) -> list[
     rest = room - tests
     head: list[Span] = [(fit("NODE", names), "muted"), ("  ", "")]
     for title, size in zip(titles, sizes, strict=True):
-        head += [(fit(title, size, cut="m"), "muted"), ("  ", "")]
+        head += [(fit(title, size, truncate="m"), "muted"), ("  ", "")]
     head.append((fit("VERDICT", min(rest, max(reasons, 8))), "muted"))
     rows: list[Line] = [tuple(head)]
     for verdict in placement.nodes:
@@ -132,7 +132,7 @@ def verdict_table(placement: Placement, ctx: RenderContext, cells: int) -> list[
 
 
 def _verdict_row(verdict: NodeVerdict, names: int, sizes: Sequence[int], rest: int) -> Line:
-    parts: list[Span] = [*fit(line(verdict.node.name), names, cut="m"), ("  ", "")]
+    parts: list[Span] = [*fit(line(verdict.node.name), names, truncate="m"), ("  ", "")]
     for test, size in zip(verdict.tests, sizes, strict=True):
         parts += [*fit(_mark(test, size), size), ("  ", "")]
     reasons = ", ".join(verdict.reasons)
@@ -159,7 +159,9 @@ def _plain_table(placement: Placement, names: int, cells: int) -> list[Line]:
         good = verdict.fits
         mark = line((sym("check"), "ok")) if good else line((sym("fail"), "err"))
         text = ("unknown" if placement.unknown else "eligible") if good else ", ".join(verdict.reasons)
-        rows.append(fit((*fit(line(verdict.node.name), names, cut="m"), ("  ", ""), *mark, (f" {text}", "")), cells))
+        rows.append(
+            fit((*fit(line(verdict.node.name), names, truncate="m"), ("  ", ""), *mark, (f" {text}", "")), cells)
+        )
     return rows
 
 

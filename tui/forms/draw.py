@@ -85,7 +85,7 @@ def field_rows(form: Form, cells: int, *, roomy: bool) -> RenderedFields:
     for at, field in enumerate(form.group.fields):
         start = len(rows)
         active = at == form.at
-        parts = [_text_rows(form, field, active, size, roomy)] if field.shape is InputType.LINES else None
+        parts = [_text_rows(form, field, active, size, roomy)] if field.input_type is InputType.LINES else None
         for number, part in enumerate(parts or _parts(form, field, active, size)):
             positions.append(FieldPosition(len(rows), at, number))
             rows += part
@@ -141,7 +141,7 @@ def _text_rows(form: Form, field: Field, active: bool, size: _Size, roomy: bool)
 
 def _row_problem(form: Form, field: Field, number: int, texts: tuple[str, ...]) -> Diagnostic | None:
     """Returns the validation error for row ``number`` of a multi-value field that shows one value per row."""
-    if field.shape is not InputType.LIST or not form.by_rows or not texts[number]:
+    if field.input_type is not InputType.LIST or not form.by_rows or not texts[number]:
         return None
     before = sum(len(field.syntax.split(text)) for text in texts[:number])
     indices = range(before, before + len(field.syntax.split(texts[number])))
@@ -155,7 +155,7 @@ def _value(form: Form, field: Field, text: str, focused: bool, cells: int) -> Li
     bar = (sym("cursor") if focused else " ", "accent" if field.spec.fixed else f"accent {tint}")
     if field.spec.fixed:
         return line(bar, *fit(((text, "muted"),), cells))
-    if field.shape in (InputType.SWITCH, InputType.CHOICE):
+    if field.input_type in (InputType.SWITCH, InputType.CHOICE):
         return line(bar, *_chosen(field, text, focused, cells, tint))
     if field.flag is not None and field.flag.secret:
         dots = sym("ok") * _DOTS if text else ""
@@ -170,7 +170,7 @@ def _value(form: Form, field: Field, text: str, focused: bool, cells: int) -> Li
 
 def _chosen(field: Field, text: str, focused: bool, cells: int, tint: str) -> Line:
     default = field.flag.default if field.flag is not None else ""
-    if field.shape is InputType.SWITCH:
+    if field.input_type is InputType.SWITCH:
         shown = {"true": "on", "false": "off"}.get(text) or ("on" if default == "true" else "off")
     else:
         shown = text or default
@@ -201,13 +201,13 @@ def _verdict(form: Form, field: Field, active: bool, rows: int) -> Line:
     if field.required and not count:
         return (("required", "muted"),)
     if active and not field.spec.fixed:
-        if field.shape is InputType.SWITCH:
+        if field.input_type is InputType.SWITCH:
             return (("space toggles", "muted"),)
-        if field.shape is InputType.CHOICE:
+        if field.input_type is InputType.CHOICE:
             return ((f"← → {len([c for c in form.choices(field) if c.text])} choices", "muted"),)
-    if field.shape is InputType.LIST and count > 1 and rows == 1:
+    if field.input_type is InputType.LIST and count > 1 and rows == 1:
         return ((f"{count} values", "muted"),)
-    if active and field.shape is InputType.TEXT and field.flag is not None and field.flag.type.hint and not count:
+    if active and field.input_type is InputType.TEXT and field.flag is not None and field.flag.type.hint and not count:
         return ((field.flag.type.hint, "faint"),)
     return ()
 
@@ -224,7 +224,7 @@ def _suggestion_rows(suggestions: Suggestions, size: _Size) -> list[Line]:
         selected = number == at
         base = "on_sel" if selected else "on_raised"
         bar = (sym("cursor") if selected else " ", f"accent {base}")
-        name = fit(((_entry(candidate), f"{'strong bold' if selected else 'text'} {base}"),), names, cut="m")
+        name = fit(((_entry(candidate), f"{'strong bold' if selected else 'text'} {base}"),), names, truncate="m")
         detail = fit(((candidate.detail, f"muted {base}"),), max(0, room - names))
         rows.append(line(pad, bar, *((t, s or base) for t, s in (*name, *detail))))
     more = f"{len(items)} total   " if len(items) > len(shown) else ""
@@ -241,7 +241,7 @@ def _entry(candidate: Candidate) -> str:
 def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> list[Line]:
     """Draws the lines below a field: errors, a proposed replacement value, the value before editing, and help."""
     in_rows = {id(f) for (name, _), f in form.validation.rows.items() if name == field.name}
-    if field.shape is not InputType.LIST or not form.by_rows:
+    if field.input_type is not InputType.LIST or not form.by_rows:
         in_rows = set()
     findings = [f for f in form.findings if f.flag == field.name and id(f) not in in_rows]
     findings = [f for f in findings if f.severity is not Severity.NOTE or active]
@@ -257,14 +257,14 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
     if (
         active
         and not findings
-        and field.shape is InputType.LIST
+        and field.input_type is InputType.LIST
         and any(map(_TWO_IN_ONE, form.values.get(field.name, ())))
     ):
         rows += _text(size, "this is one value: separate two with a comma and a space", "muted", 2)
     if form.changed(field.name) and not field.spec.lines:
         old = form.saved.get(field.name, ())
-        was = field.syntax.join(old) if field.shape is InputType.LIST else (old[0] if old else "")
-        if field.shape is InputType.SWITCH:
+        was = field.syntax.join(old) if field.input_type is InputType.LIST else (old[0] if old else "")
+        if field.input_type is InputType.SWITCH:
             was = "on" if was == "true" else "off"
         rows += _text(size, f"was {was or 'empty'}", "muted", 2 if active else 1)
     below = field.spec.below(form.view) if (roomy or active) and not findings else None
@@ -292,8 +292,8 @@ def _finding_rows(
 ) -> list[Line]:
     symbol, style = _SEVERITY_STYLES[finding.severity]
     spans: list[Span] = [(f"{sym(symbol)} " if symbol else "", style), (finding.message.strip(), style)]
-    if finding.instead:
-        spans.append((f"   {finding.instead}", "muted"))
+    if finding.suggestion:
+        spans.append((f"   {finding.suggestion}", "muted"))
     if offer is not None:
         spans += [("   ", ""), (offer[0], "strong bold"), (offer[1], "muted")]
     room = max(20, size.value + 1 + size.verdict)
@@ -321,17 +321,17 @@ def about_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Li
         facts += [f"default {flag.default}" if flag.default else "", f"API {flag.since}" if flag.since else ""]
         texts.append((f"{flag.display_name}  {', '.join(filter(None, facts))}", "strong"))
         texts.append((f"{flag.help}.", ""))
-        if flag.type.hint and field.shape is not InputType.SWITCH and flag.type.name != "strings":
+        if flag.type.hint and field.input_type is not InputType.SWITCH and flag.type.name != "strings":
             texts.append((f"Value: {flag.type.hint}.", "muted"))
     elif not about:
         texts.append((form.spec.verb.usage, "strong"))
     if about:
         texts.append((about, "muted"))
-    if field.shape is InputType.LIST and not form.by_rows:
+    if field.input_type is InputType.LIST and not form.by_rows:
         texts.append(
             ('Separate values with a comma and a space; if a value contains them, put it in "quotes".', "muted")
         )
-    elif field.shape is InputType.LIST:
+    elif field.input_type is InputType.LIST:
         texts.append(("One value per row; enter starts a new row.", "muted"))
     pad = " " * indent
     return [line(pad, (row, style)) for text, style in texts for row in wrap(text, max(20, cells - indent))]

@@ -159,7 +159,7 @@ class Field:
     name: str
     label: str
     section: Section
-    shape: InputType
+    input_type: InputType
     spec: FieldSpec
     flag: Flag | None = None
     source: Source = Source.NONE

@@ -79,7 +79,7 @@ def type_key(form: Form, key: str, character: str | None) -> bool:
     field = form.field
     if field is None:
         return False
-    if field.shape in (InputType.SWITCH, InputType.CHOICE):
+    if field.input_type in (InputType.SWITCH, InputType.CHOICE):
         if key in ("left", "right", "space"):
             form.choose(-1 if key == "left" else 1)
         elif key in ("backspace", "delete"):

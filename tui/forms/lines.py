@@ -41,4 +41,4 @@ def heading(title: str, right: Line, cells: int) -> Line:
 def pair(name: str, text: Line, cells: int, label: int = 12) -> Line:
     """Returns a label and its value in two columns."""
     wide = max(label, min(18, cells // 3))
-    return cut_line(line(*fit(((name, ""),), wide - 1, cut="m"), " ", text), cells)
+    return cut_line(line(*fit(((name, ""),), wide - 1, truncate="m"), " ", text), cells)

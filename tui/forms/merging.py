@@ -107,7 +107,7 @@ def merge(form: Form, outcome: Outcome) -> EditMerge | None:
         return None
     target = outcome.retry.targets[0]
     now = edit.rebase(form.view, as_object(target.before), target.version)
-    lists = [field.name for field in all_fields(form.spec).values() if field.shape is InputType.LIST]
+    lists = [field.name for field in all_fields(form.spec).values() if field.input_type is InputType.LIST]
     return EditMerge(form, now, merge_rows(original.values, now.values, form.values, lists))
 
 

@@ -243,10 +243,10 @@ class Form:
         findings = self.validation.view.findings
         return (self.refused, *findings) if self.refused is not None else findings
 
-    def refuse(self, message: str, flag: str, instead: str = "") -> None:
+    def refuse(self, message: str, flag: str, suggestion: str = "") -> None:
         """Shows the engine's error at the affected field and focuses that field."""
         name = field_name(flag, all_fields(self.spec))
-        self.refused = Diagnostic(message, name, Severity.ERROR, instead)
+        self.refused = Diagnostic(message, name, Severity.ERROR, suggestion)
         if name:
             self.go(name)
 
@@ -301,7 +301,7 @@ class Form:
         empty row for the next value.
         """
         raw = self._raw.get(field.name, ())
-        if field.shape is not InputType.LIST:
+        if field.input_type is not InputType.LIST:
             return (raw[0] if raw else "",)
         if not self.by_rows:
             return (field.syntax.join(t for t in raw if t),)
@@ -361,7 +361,7 @@ class Form:
         if (
             rows
             and field is not None
-            and field.shape is InputType.LINES
+            and field.input_type is InputType.LINES
             and (edit := self.edit.to_line(by)) is not None
         ):
             self.edit = edit
@@ -375,7 +375,7 @@ class Form:
 
     def enter(self) -> None:
         """Inserts a newline in a multi-line field; otherwise goes to the next row or field."""
-        if self.field is not None and self.field.shape is InputType.LINES:
+        if self.field is not None and self.field.input_type is InputType.LINES:
             self.type(self.edit.insert_text("\n"))
         else:
             self.move(1, rows=True)
@@ -412,7 +412,7 @@ class Form:
             return
         rows = self.rows_of(field)
         self.row = len(rows) - 1 if row < 0 else min(row, len(rows) - 1)
-        self.edit = LineEdit(rows[0]) if field.shape is InputType.LINES else LineEdit.of(rows[self.row])
+        self.edit = LineEdit(rows[0]) if field.input_type is InputType.LINES else LineEdit.of(rows[self.row])
 
     # Typing
 
@@ -426,7 +426,7 @@ class Form:
         self.close_list()
         if moved_only:
             return
-        if field.shape is not InputType.LIST:
+        if field.input_type is not InputType.LIST:
             values: tuple[str, ...] = (edit.text,)
         elif not self.by_rows:
             values = field.syntax.split(edit.text)
@@ -443,10 +443,10 @@ class Form:
     def paste(self, text: str) -> None:
         """Pastes into the field; in a list field, each line becomes a value."""
         field = self.field
-        if field is None or field.shape in (InputType.SWITCH, InputType.CHOICE) or self.frozen:
+        if field is None or field.input_type in (InputType.SWITCH, InputType.CHOICE) or self.frozen:
             return
         rows = [row for row in text.replace("\r\n", "\n").replace("\r", "\n").split("\n") if row.strip()]
-        if field.shape is InputType.LIST and len(rows) > 1:
+        if field.input_type is InputType.LIST and len(rows) > 1:
             old = [value for value in self._raw.get(field.name, ()) if value]
             new = [LineEdit().insert(row.strip()).text[:MAX_FIELD_LENGTH] for row in rows]
             self.set(field.name, [*old, *(value for value in new if value)])
@@ -460,7 +460,7 @@ class Form:
 
     def _item(self, field: Field) -> ListItem:
         """Returns the value under the cursor in a multi-value field, or the whole text of any other field."""
-        if field.shape is InputType.LIST:
+        if field.input_type is InputType.LIST:
             return field.syntax.item_at(self.edit.text, self.edit.cursor)
         return ListItem(self.edit.text, 0, len(self.edit.text))
 
@@ -529,7 +529,9 @@ class Form:
             self._insert(field, self._item(field), Candidate(candidate.text.removesuffix(candidate.creates) + name))
 
     def _insert(self, field: Field, item: ListItem, chosen: Candidate) -> None:
-        text = field.syntax.join([chosen.text]) if field.shape is InputType.LIST and not chosen.more else chosen.text
+        text = (
+            field.syntax.join([chosen.text]) if field.input_type is InputType.LIST and not chosen.more else chosen.text
+        )
         whole = self.edit.text[: item.start] + text + self.edit.text[item.end :]
         self.type(LineEdit(whole, item.start + len(text)), open_list=chosen.more)
 
@@ -574,7 +576,7 @@ class Form:
         if field is None or self.frozen:
             return
         now = self._raw.get(field.name, ("",))[0]
-        if field.shape is InputType.SWITCH:
+        if field.input_type is InputType.SWITCH:
             opposite = "false" if field.flag is not None and field.flag.default == "true" else "true"
             self.set(field.name, () if now == opposite else (opposite,))
             return
@@ -616,12 +618,12 @@ class Form:
 
 
 def _candidates(field: Field, typed: str, view: FormView) -> tuple[Candidate, ...]:
-    if field.shape in (InputType.SWITCH, InputType.CHOICE, InputType.WORDS):
+    if field.input_type in (InputType.SWITCH, InputType.CHOICE, InputType.WORDS):
         return ()
     if field.spec.suggest is not None:
         return tuple(field.spec.suggest(view, typed))
     if field.flag is not None:
-        others = set(view.list(field.name)) - {typed} if field.shape is InputType.LIST else set()
+        others = set(view.list(field.name)) - {typed} if field.input_type is InputType.LIST else set()
         return tuple(one for one in value_candidates(field.flag, typed, view.completion) if one.text not in others)
     needle = typed.lower()
     fitting = [one for one in candidates(field.source, view.completion) if needle in one.text.lower()]

@@ -111,7 +111,7 @@ def _bad_values(view: FormView, fields: Mapping[str, Field]) -> Iterator[tuple[s
                 yield (
                     name,
                     number,
-                    Diagnostic(_short(problem, flag.display_name), name, Severity.ERROR, problem.instead),
+                    Diagnostic(_short(problem, flag.display_name), name, Severity.ERROR, problem.suggestion),
                 )
 
 
@@ -129,12 +129,12 @@ def _not_a_choice(field: Field, text: str) -> FlagError | None:
     flag = field.flag
     if (
         flag is None
-        or field.shape is not InputType.CHOICE
+        or field.input_type is not InputType.CHOICE
         or not flag.choices
         or {text, text.lower()} & {*flag.choices}
     ):
         return None
-    return FlagError(f"{text} is not a valid value", flag.name, instead=", ".join(flag.choices))
+    return FlagError(f"{text} is not a valid value", flag.name, suggestion=", ".join(flag.choices))
 
 
 def _without(view: FormView, values: Values, names: Iterable[str]) -> dict[str, tuple[str, ...]]:

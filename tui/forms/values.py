@@ -37,11 +37,11 @@ def build(spec: FormSpec, values: Values) -> BuildResult:
     flag_values = spec.extra.to_flags(values)
     for field in arguments(spec):
         text = flag_values.get(field.name, ("",))[0]
-        if field.shape is InputType.WORDS:
+        if field.input_type is InputType.WORDS:
             try:
                 args += command_words(text) if text else []
             except ValueError as error:
-                return BuildResult(None, (FlagError(f"{field.label}: {error}.", field.name, instead=COMMAND.hint),))
+                return BuildResult(None, (FlagError(f"{field.label}: {error}.", field.name, suggestion=COMMAND.hint),))
         elif text.strip():
             args.append(text)
         elif field.required:
@@ -62,7 +62,7 @@ def values_of(spec: FormSpec, request: Request) -> dict[str, tuple[str, ...]]:
     rest = list(request.arguments)
     for field in arguments(spec):
         if rest:
-            values[field.name] = (COMMAND.show(rest) if field.shape is InputType.WORDS else rest.pop(0),)
+            values[field.name] = (COMMAND.show(rest) if field.input_type is InputType.WORDS else rest.pop(0),)
     values = dict(spec.extra.from_flags(values))
     if request.node and any(flag.name == "node" for flag in spec.extra.flags):
         values["node"] = (request.node,)

@@ -69,7 +69,7 @@ class Chrome:
     def _header(self, ctx: RenderContext) -> None:
         screen = self._screen
         counts = self._tally.count(ctx.snapshot, ctx.now)
-        shape = screen.shape
+        shape = screen.pane_layout
         total = screen.cluster.events.total
         if shape.events or screen.location.view == "events":
             self._seen_events = total

@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from backends.model import Kind, Link, LinkState
 from backends.state.health import quorum
-from tui.details.machines.reach import logins_waiting
+from tui.details.machines.access import logins_waiting
 from tui.frame import states, tabs
 from tui.frame.states import ScreenState, state_of
 from tui.frame.tally import Counts, by_class
@@ -70,7 +70,7 @@ def header(ctx: RenderContext, session: Session | Banner, counts: Counts, width:
     base = "on_prodbar" if session.mark == "production" else "on_surf"
     status = BarItem(line(" ", connection_status(ctx, session, state), " "))
     right = [*_pending_items(ctx, wide), status]
-    essential = [item for item in (*left, *right) if not 0 < item.drop < _PROBLEM]
+    essential = [item for item in (*left, *right) if not 0 < item.drop_order < _PROBLEM]
     if len(right) > 1 and sum(line_width(item.row) for item in essential) > width:
         right = [*_pending_items(ctx, wide, short=True), status]
     return Header(tuple(left), tuple(right), base)
@@ -97,7 +97,7 @@ def _pending_items(ctx: RenderContext, wide: bool, *, short: bool = False) -> li
         live = sum(1 for link in links.values() if link.state is LinkState.LIVE)
         ratio = f"{live} of {len(links)}" if wide else f"{live}/{len(links)}"
         tone = "" if live == len(links) else "warn"
-        out.append(BarItem(line((" ssh ", "muted"), (ratio, tone), " "), "nodes", drop=1))
+        out.append(BarItem(line((" ssh ", "muted"), (ratio, tone), " "), "nodes", drop_order=1))
     return out
 
 
@@ -166,10 +166,10 @@ def _connection_problem(ctx: RenderContext, session: Session | Banner, state: Sc
 def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Counts, wide: bool) -> list[BarItem]:
     snapshot = ctx.snapshot
     gap = "   " if wide else "  "
-    out = [BarItem(row, drop=4) for row in [_local_node(ctx, wide)] if row]
+    out = [BarItem(row, drop_order=4) for row in [_local_node(ctx, wide)] if row]
     if session.demo:
         note = "simulated swarm; nothing here is real" if wide else "simulated swarm"
-        out.append(BarItem(line((note, "muted"), gap), drop=1))
+        out.append(BarItem(line((note, "muted"), gap), drop_order=1))
     if snapshot.engine is not None and not snapshot.in_swarm:
         out.append(BarItem(line((f"{sym('look')} no swarm", "warn"), gap)))
         if snapshot.containers:
@@ -270,7 +270,7 @@ def tab_items(active: str, width: int, reserved: int = 0) -> list[BarItem]:
             text = ((f" {key}", "faint"), (f" {label}" if last else f" {label} ", "muted"))
         if width >= 120 and not last:
             text = (*text, (" ", "muted"))
-        item = BarItem(text, f"tab:{view}", drop=2 if last else 0)
+        item = BarItem(text, f"tab:{view}", drop_order=2 if last else 0)
         full.append(item)
         keys_only.append(item if on else BarItem(((f" {key} ", "faint"),), item.act))
         if on:

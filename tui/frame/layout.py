@@ -137,7 +137,7 @@ def _fit(wanted: int, room: int) -> int:
     return max(0, min(wanted, room))
 
 
-def joints(areas: Mapping[str, Area]) -> dict[int, str]:
+def junctions(areas: Mapping[str, Area]) -> dict[int, str]:
     """Maps screen rows to box-drawing characters (``┬``, ``┤``) where a horizontal rule meets the vertical divider."""
     return {areas[name].y: joint for name, joint in (("rule", "┬"), ("events-rule", "┤")) if name in areas}
 

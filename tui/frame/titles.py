@@ -29,8 +29,8 @@ def path(snapshot: Snapshot, location: Location, title: str) -> Line:
     for key in location.scope:
         container = snapshot.containers.get(key.id)
         parts += [step, (container_name(container, snapshot) if container else name_of(snapshot, key), "muted")]
-    if location.also:
-        parts.append((f" and {len(location.also)} more", "muted"))
+    if location.others:
+        parts.append((f" and {len(location.others)} more", "muted"))
     return (*parts, step, (location.argument or title.lower(), ""))
 
 

@@ -108,12 +108,12 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
             plain.print_message(warning)
     if prepared.changes or not result.ok:
         _show_result(result, args)
-    elif verb_of(plan.request).prints is None:
-        _show_result(replace(result, ending=ChangeStatus.DONE, message=plan.message.rstrip(".")), args)
+    elif verb_of(plan.request).fetch_output is None:
+        _show_result(replace(result, status=ChangeStatus.DONE, message=plan.message.rstrip(".")), args)
     if result.ok and isinstance(plan.request, ContainerRun):
         progress("It runs in the background; its exit code is not checked.")
     _show_secrets(result.outcome)
-    return _CODES.get(result.ending, FAILED)
+    return _CODES.get(result.status, FAILED)
 
 
 def _confirm(plan: Plan, args: Arguments, production: bool) -> bool:
@@ -174,7 +174,7 @@ def _show_result(result: ChangeResult, args: Arguments) -> None:
     if args.json:
         plain.record(
             {
-                "outcome": result.ending.value,
+                "outcome": result.status.value,
                 "text": result.message,
                 "seconds": round(result.seconds, 1),
                 "ids": list[Json](result.outcome.ids),

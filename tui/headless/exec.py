@@ -106,7 +106,7 @@ async def run(cluster: Cluster, args: Arguments, tools_image: str = "") -> int:
         name = _title(finder, container)
     try:
         if args.tools:
-            from backends.inside.tools import has_image
+            from backends.probe.tools import has_image
             from tui.headless.probes import start_probes
 
             image_present = tools_image and await has_image(cluster, container.node_id, tools_image)

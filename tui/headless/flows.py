@@ -81,7 +81,7 @@ async def _read(cluster: Cluster, watch: ClusterWatch, limit: float, *, tasks: b
     deadline = time.monotonic() + limit
     while True:
         snapshot, left = cluster.snapshot, deadline - time.monotonic()
-        late = any(map(cluster.traffic.awaits, monitored_nodes(snapshot)))
+        late = any(map(cluster.traffic.is_pending, monitored_nodes(snapshot)))
         if not late or left <= 0 or not await watch.wait_for_change(left):
             break
     deadline = min(deadline, time.monotonic() + _DNS_TIMEOUT)

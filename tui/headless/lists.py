@@ -131,7 +131,7 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
             # Only their tasks show why replicas are missing.
             cluster.watch(Interest(kinds=need.kinds, services=short))
             result = await watch.settle(replace(need, services=short), args.timeout)
-    ctx = RenderContext(result.snapshot, time.time(), reach=_reach(cluster, result.snapshot))
+    ctx = RenderContext(result.snapshot, time.time(), access_status=_access_statuses(cluster, result.snapshot))
     every = args.all or _STATES.search(args.filter) is not None
     rows = [
         row
@@ -143,10 +143,10 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
     return 3 if result.skipped else 0
 
 
-def _reach(cluster: Cluster, snapshot: Snapshot) -> dict[str, NodeAccessStatus]:
+def _access_statuses(cluster: Cluster, snapshot: Snapshot) -> dict[str, NodeAccessStatus]:
     nodes = cluster.nodes
-    by_node = {id: nodes.reach(id) for id in snapshot.nodes} if nodes is not None else {}
-    return {id: reach for id, reach in by_node.items() if reach is not None}
+    by_node = {id: nodes.access_status(id) for id in snapshot.nodes} if nodes is not None else {}
+    return {id: access_status for id, access_status in by_node.items() if access_status is not None}
 
 
 def _degraded_services(snapshot: Snapshot) -> frozenset[str]:

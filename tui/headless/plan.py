@@ -147,7 +147,7 @@ async def _wait_for_connection(connection: ConnectedCluster, limit: float) -> No
 def _print_errors(errors: Sequence[FlagError], argv: Sequence[str]) -> int:
     line = shlex.join(argv)
     for error in locate_in_words(errors, argv):
-        plain.print_message(f"{error.message.rstrip('.')}{f'; {error.instead}' if error.instead else ''}")
+        plain.print_message(f"{error.message.rstrip('.')}{f'; {error.suggestion}' if error.suggestion else ''}")
         if error.file is not None and error.file.line <= len(error.file.text):
             plain.note(clean(f"  {error.file}"))
             _point_at(error.file.text[error.file.line - 1], error.file.column, error.file.column + 1)

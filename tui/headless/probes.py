@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from backends.api import Cluster
-from backends.inside.probes import NodeAccess
 from backends.model import Snapshot
+from backends.probe.probes import NodeAccess
 from tui.headless import plain
 from tui.headless.settle import SkippedNode
 

@@ -244,7 +244,7 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
                 mappings=config.mappings,
                 sudo=config.ssh_sudo,
                 interest=interest,
-                reach=config.ssh,
+                connect_nodes=config.ssh,
             )
         cluster.watch(interest)
         stack.push_async_callback(cluster.aclose)

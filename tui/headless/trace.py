@@ -74,8 +74,8 @@ def _print(report: TraceReport) -> None:
         rows += [("", line) for line in fault.evidence]
         if fault.fix:
             rows.append(("fix", fault.fix + (f"   on {fault.fix_on}" if fault.fix_on else "")))
-    if report.also:
-        rows.append(("also", report.also))
+    if report.impact:
+        rows.append(("also", report.impact))
     rows.append(("path", f"{first.source} → {first.target}, {report.seconds:.1f} s"))
     for label, text in rows:
         plain.write(f"{label:<9}{clean(text)}\n")

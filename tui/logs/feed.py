@@ -17,8 +17,8 @@ from backends.api import ENGINE, Cluster, LogBatch, LogLine, LogOptions
 from backends.errors import BackendError, Disconnected, NotFound, TimedOut, Unreachable
 from backends.model import Changes, Key, Kind, Task
 from tui.logs.buffer import LogBuffer
+from tui.logs.duplicates import SeenLines
 from tui.logs.outages import Outages
-from tui.logs.seen import SeenLines
 from tui.logs.unreadable import Unreadable, unreadable
 
 #: Initial and maximum retry delay for a lost log stream, in seconds.
@@ -188,7 +188,7 @@ class LogFeed:
             except BackendError as error:
                 await self._explain()
                 why = f"{error} {error.hint}" if error.hint else str(error)
-                return self._end(self.unreadable.why if self.unreadable else why, marked=self.unreadable is not None)
+                return self._end(self.unreadable.reason if self.unreadable else why, marked=self.unreadable is not None)
             finally:
                 self._reading = None
             if self._received > before:
@@ -509,6 +509,6 @@ class LogFeed:
         """Adds a note if the log is empty because its log driver cannot be read. Managers do not report this case."""
         self.unreadable = await unreadable(self._cluster, self._key)
         if self.unreadable is not None:
-            self._buffer.add_note(f"▲ {self._name}{self.unreadable.why}", "warn")
+            self._buffer.add_note(f"▲ {self._name}{self.unreadable.reason}", "warn")
             self._buffer.add_note(self.unreadable.fix)
             self._on_change()

@@ -80,7 +80,7 @@ async def fetch_last_lines(cluster: Cluster, task: Task) -> LastLogLines:
             return LastLogLines(problem=f"{node.name} does not respond: {error}".removesuffix(": "))
     if not tail.lines and not tail.problem:
         why = await unreadable(cluster, task.key)
-        return LastLogLines(problem=why.why if why else "")
+        return LastLogLines(problem=why.reason if why else "")
     return tail
 
 

@@ -14,7 +14,7 @@ from backends.state.drivers import readable
 class Unreadable(NamedTuple):
     """Why a log cannot be read and how to fix that, as one line each."""
 
-    why: str
+    reason: str
     fix: str
     """How to make future output readable."""
 

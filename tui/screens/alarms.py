@@ -148,7 +148,7 @@ class AlarmWatcher:
             "id": alarm.key.id,
             "name": alarm.name,
             "status": "critical" if alarm.severity == "err" else "warning",
-            "text": alarm.why,
+            "text": alarm.reason,
             "error": alarm.error,
             "since": stamp(alarm.since),
             "context": self._session.context,
@@ -205,7 +205,13 @@ class AlarmWatcher:
         self.notify(
             [
                 Alarm(
-                    rule="", subject_id="", key=key, name="test", severity="warn", why="this is a test alarm", since=now
+                    rule="",
+                    subject_id="",
+                    key=key,
+                    name="test",
+                    severity="warn",
+                    reason="this is a test alarm",
+                    since=now,
                 )
             ]
         )
@@ -223,6 +229,6 @@ class AlarmWatcher:
 
 def _format_alarms(alarms: Sequence[Alarm], more: int = 0) -> str:
     if len(alarms) == 1:
-        return clean(f"{alarms[0].name}: {alarms[0].why}")
+        return clean(f"{alarms[0].name}: {alarms[0].reason}")
     names = [one.name for one in alarms] + [""] * more
     return f"{len(names)} alarms: {clean(listing(names, _MAX_LISTED))}"

@@ -41,7 +41,7 @@ class Copy:
     task: asyncio.Task[None] | None = None
     outcome: str = ""
     """Result message; empty while the copy is running."""
-    good: bool = False
+    succeeded: bool = False
     destination: str = ""
     """Destination path in the container, set once the file has been copied there."""
     cancelled: bool = False
@@ -49,7 +49,9 @@ class Copy:
     def row(self, now: float, cells: int) -> Line:
         """Renders the label and the progress or result as one row."""
         if self.outcome:
-            name, tone = ("check", "ok") if self.good else ("ended", "muted") if self.cancelled else ("fail", "err")
+            name, tone = (
+                ("check", "ok") if self.succeeded else ("ended", "muted") if self.cancelled else ("fail", "err")
+            )
             mark = (f"{sym(name)} ", tone)
             return cut_line(line(mark, self.label, (f"   {self.outcome}", "muted")), cells)
         done, total = self.progress.done, self.progress.total
@@ -135,7 +137,7 @@ class Copies:
         else:
             skipped = copy.progress.skipped
             copy.outcome = size(copy.progress.done) + (f", {len(skipped)} skipped: {skipped[0]}" if skipped else "")
-            copy.good = True
+            copy.succeeded = True
             remarks = (*((f"Skipped: {listing(skipped)}.",) if skipped else ()), copy.progress.warning)
             if remark := " ".join(remarks).strip():
                 self._screen.toast.add(f"copied {copy.label}. {remark}", "warn")

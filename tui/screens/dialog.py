@@ -286,12 +286,12 @@ class DialogWidget(Widget):
             return
         screen = self._screen
         width, height = screen.size
-        top = 2 if screen.shape.tabs and not self._full_screen else 1
+        top = 2 if screen.pane_layout.tabs and not self._full_screen else 1
         max_rows = max(4, height - top - 1)
         if self._full_screen:
             x, cells = 0, width
         elif content.docked:
-            cells = max(54, screen.shape.detail_width)
+            cells = max(54, screen.pane_layout.detail_width)
             x = width - cells
         else:
             cells = min(content.width, width - 4)
@@ -357,7 +357,7 @@ class DialogWidget(Widget):
             bar.show([BarItem(hint)], base="on_surf")
         elif content is not None:
             row = line(" ", key_line(*content.all_keys()))
-            bar.show([BarItem(row)], [BarItem((("  dialog has focus ", "muted"),), drop=1)], base="on_surf")
+            bar.show([BarItem(row)], [BarItem((("  dialog has focus ", "muted"),), drop_order=1)], base="on_surf")
 
     def on_click(self, event: events.Click) -> None:
         """Presses the clicked button, or else focuses the dialog."""

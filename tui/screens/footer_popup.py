@@ -65,7 +65,7 @@ class FooterPopup(Widget):
         if not self.is_open:
             return
         width, height = self._screen.size
-        shape = self._screen.shape
+        shape = self._screen.pane_layout
         cells = width - shape.detail_width - 1 if shape.detail_width else width
         self._rows = self.rows(cells)
         self.styles.width, self.styles.height = cells, len(self._rows)

@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterable, Sequence
 
 from backends.api import Cluster
 from backends.errors import BackendError
-from backends.inside.helper import CAPABILITIES, equivalent_command, sweep
-from backends.inside.probes import NodeAccess, PrivilegeMethod
+from backends.probe.helper import CAPABILITIES, equivalent_command, sweep
+from backends.probe.probes import NodeAccess, PrivilegeMethod
 from backends.state.wording import listing, plural
 from tui.details.sheet import Sheet
 from tui.frame.input_guard import KEY_ORIGIN, KeyOrigin

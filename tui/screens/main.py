@@ -319,7 +319,7 @@ class MainScreen(Screen[None]):
         page = self.pages.get(name)
         if page is None:
             page = self.pages[name] = make_page(location, self.table_of)
-            page.shape = self._shape
+            page.pane_layout = self._shape
         return page
 
     def show_location(self) -> None:
@@ -476,7 +476,7 @@ class MainScreen(Screen[None]):
         for name in _CLASSES:
             self.set_class(name in self._shape.classes, name)
         for page in self.pages.values():
-            page.shape = self._shape
+            page.pane_layout = self._shape
         current = self.pages.get(page_id(self.nav.location))
         if current is not None and current.ready and current.display:
             current.adapt(self._shape)
@@ -488,7 +488,7 @@ class MainScreen(Screen[None]):
             self._show_state()
 
     @property
-    def shape(self) -> Layout:
+    def pane_layout(self) -> Layout:
         """The current pane sizes of the screen."""
         return self._shape
 

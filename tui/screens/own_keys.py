@@ -20,15 +20,15 @@ class OwnKeysPage(Page):
     """Base class for a page with its own key bindings, such as a form.
 
     The bindings are grouped into modes. A mode is a page state, such as "the suggestion list is open" (see
-    ``tui.actions.keys.modes``). Subclasses override ``modes``, ``acts`` and ``type_key``.
+    ``tui.actions.keys.modes``). Subclasses override ``modes``, ``action_handlers`` and ``type_key``.
     """
 
     @property
-    def acts(self) -> Mapping[str, Callable[[], object]]:
+    def action_handlers(self) -> Mapping[str, Callable[[], object]]:
         """Maps the ID of each action that this page handles to the function that runs it."""
         return {}
 
-    def wants(self, action: ActionSpec) -> bool:
+    def accepts_action(self, action: ActionSpec) -> bool:
         """Returns whether ``action``, one of this page's own key bindings, can run right now.
 
         If it cannot, the key press goes to ``type_key`` and then to the global key bindings.
@@ -54,7 +54,7 @@ class OwnKeysPage(Page):
         if keymap.is_global(event.key):
             return False
         action = keymap.mode_keys.find(event.key, self.modes)
-        if action is not None and self.wants(action):
+        if action is not None and self.accepts_action(action):
             screen.run_action_spec(action)
         elif self.typing and event.key == "escape" and not keymap.is_bound_to("escape", "back"):
             screen.back()  # "back" may be bound to a printable key, so escape must still lead out
@@ -67,7 +67,7 @@ class OwnKeysPage(Page):
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
         """Runs one of the page's own actions, triggered by a key, the palette or a click."""
-        own = self.acts.get(name)
+        own = self.action_handlers.get(name)
         if own is None:
             return super().act(name, arguments)
         own()
@@ -83,7 +83,7 @@ class OwnKeysPage(Page):
     ) -> Line:
         """Returns the footer with the key hints of the page's currently available actions."""
         screen = self.ui
-        unwanted = {action.id for action in screen.keymap.mode_keys.of(self.modes) if not self.wants(action)}
+        unwanted = {action.id for action in screen.keymap.mode_keys.of(self.modes) if not self.accepts_action(action)}
         return mode_footer(
             screen.keymap,
             screen.context(),

@@ -39,7 +39,7 @@ class Page(Widget):
 
     BLANK = True  # skips Textual's per-row styles and filters on every paint
 
-    shape: Layout = Layout()
+    pane_layout: Layout = Layout()
     """The current sizes of the screen's panes, set by :meth:`adapt`."""
 
     ready = False
@@ -100,7 +100,7 @@ class Page(Widget):
 
     def adapt(self, shape: Layout) -> None:
         """Applies a new layout after the terminal is resized or the detail pane's size is changed with ``v``."""
-        self.shape = shape
+        self.pane_layout = shape
 
     # Queried by the screen
 

@@ -133,4 +133,4 @@ class PromptPane(FooterPopup):
         if self.prompt is not None:
             row = line(" ", key_line(*self.prompt.keys()))
             leave = key_line(("esc", f"{self.prompt.escape_label()} "))
-            bar.show([BarItem(row)], [BarItem(leave, drop=1)], base="on_surf")
+            bar.show([BarItem(row)], [BarItem(leave, drop_order=1)], base="on_surf")

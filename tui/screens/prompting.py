@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from tui.details.machines.reach import question_of
+from tui.details.machines.access import question_of
 from tui.frame.input_guard import KEY_ORIGIN, KeyOrigin
 from tui.frame.questions import QuestionQueue
 from tui.screens.dialog import Dialog
@@ -234,7 +234,7 @@ class PromptScheduler:
         self.screen.cancel_shell()
 
     def _question_for(self, node_id: str) -> Question | None:
-        question = question_of(self.ctx.reach.get(node_id), self.ctx)
+        question = question_of(self.ctx.access_status.get(node_id), self.ctx)
         return question if question in self.waiting else None
 
     def _is_expected(self, question: Question) -> bool:

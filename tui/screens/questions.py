@@ -143,8 +143,12 @@ class HostKeysDialog(Dialog):
 
     @property
     def _changed(self) -> HostKeyChanged | None:
-        reach = self._screen.ctx.reach.get(self._node.id)
-        return reach.problem if reach is not None and isinstance(reach.problem, HostKeyChanged) else None
+        access_status = self._screen.ctx.access_status.get(self._node.id)
+        return (
+            access_status.problem
+            if access_status is not None and isinstance(access_status.problem, HostKeyChanged)
+            else None
+        )
 
     def title(self) -> str:
         name = self._node.name
@@ -155,10 +159,10 @@ class HostKeysDialog(Dialog):
         return "not connected" if self._changed is not None else ""
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        reach, changed = ctx.reach.get(self._node.id), self._changed
-        if reach is not None and changed is not None:
-            return ssh_prompts.changed_key_rows(self._node, reach, changed, ctx, cells)
-        return ssh_prompts.known_key_rows(self._node, reach, ctx, cells)
+        access_status, changed = ctx.access_status.get(self._node.id), self._changed
+        if access_status is not None and changed is not None:
+            return ssh_prompts.changed_key_rows(self._node, access_status, changed, ctx, cells)
+        return ssh_prompts.known_key_rows(self._node, access_status, ctx, cells)
 
     def buttons(self) -> Sequence[Button]:
         """Returns the dialog's buttons. There is deliberately none to accept a changed host key."""
@@ -183,8 +187,8 @@ class HostKeysDialog(Dialog):
         if act != "copy":
             self._screen.dialog.close()
             return
-        reach, changed = self._screen.ctx.reach.get(self._node.id), self._changed
-        report = reach.link if reach is not None else None
+        access_status, changed = self._screen.ctx.access_status.get(self._node.id), self._changed
+        report = access_status.link if access_status is not None else None
         if changed is not None:
             name = report.target.key_name if report is not None else self._node.name
             self._screen.copy(ssh_prompts.commands_to_copy(changed, name), "2 lines")

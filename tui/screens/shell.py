@@ -126,8 +126,8 @@ async def _tools(app: DnetApp, node_id: str) -> tuple[str, str]:
     Returns the image, or an empty string for the node, and a description to print when the shell opens. If access to
     the node needs a privileged container, asks the user first. Raises ``_Cancelled`` if the user declines.
     """
-    from backends.inside.probes import PrivilegeMethod
-    from backends.inside.tools import has_image
+    from backends.probe.probes import PrivilegeMethod
+    from backends.probe.tools import has_image
     from tui.screens.helper_consent import prepare_node_access
 
     screen, image = app.main, app.session_factory.tools_image

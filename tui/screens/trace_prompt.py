@@ -33,7 +33,7 @@ class TraceSuggestion:
     """A source or target to suggest for a connectivity trace: the text to insert, and why it is suggested."""
 
     text: str
-    why: str
+    reason: str
 
 
 def suggest_targets(snapshot: Snapshot, key: Key) -> list[TraceSuggestion]:
@@ -149,7 +149,7 @@ class TracePrompt(Prompt):
             selected = number == self._at and not (self._edit.text and self._at == 0)
             name = (suggestion.text.ljust(names), "strong bold" if selected else "")
             out.append(
-                cut_line(line(("▌ " if selected else "  ", "accent"), name, "  ", (suggestion.why, "muted")), cells)
+                cut_line(line(("▌ " if selected else "  ", "accent"), name, "  ", (suggestion.reason, "muted")), cells)
             )
         return out
 

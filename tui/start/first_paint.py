@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from tui.frame import states, titles
 from tui.frame.header import Banner, header, tab_items
-from tui.frame.layout import WIDE, Area, Layout, joints, layout, list_areas, overview_areas
+from tui.frame.layout import WIDE, Area, Layout, junctions, layout, list_areas, overview_areas
 from tui.frame.tally import Tally
 from tui.locations import Location
 from tui.look.tokens import Palette
@@ -96,7 +96,7 @@ def _page(
             _PaneRow(line, base, ("▕", "line") if y - 1 in thumb else None) for y, (line, base) in enumerate(lines)
         ],
         "rule": [_PaneRow(rule_line(title, () if notice else counts, area.width, True, False, {}))],
-        "line": [_PaneRow(((joints(areas).get(y, "│"), "line"),)) for y in range(height)],
+        "line": [_PaneRow(((junctions(areas).get(y, "│"), "line"),)) for y in range(height)],
     }
     if "events" in areas:
         panes["events-rule"] = _rule(titles.events(areas["events"].height), areas["events-rule"])

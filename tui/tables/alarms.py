@@ -57,7 +57,7 @@ def _detail(alarm: Alarm, alarms: Alarms, ctx: RenderContext, cells: int) -> Det
         fired = "no (its rule sends no notifications)"
     sheet.fact("fired", fired)
     sheet.head("Reason")
-    sheet.verbatim(alarm.why)
+    sheet.verbatim(alarm.reason)
     sheet.verbatim(alarm.error, alarm.severity)
     if alarm.fired_at is not None:
         sheet.head("Notified by")
@@ -79,7 +79,7 @@ def _detail(alarm: Alarm, alarms: Alarms, ctx: RenderContext, cells: int) -> Det
         sheet.head("For external monitoring", line((ctx.hint("c"), "strong bold"), (" copy", "muted")))
         sheet.text(command)
     compact = (
-        *wrap_line(line(alarm.why, (f"   {alarm.error}" if alarm.error else "", "muted")), cells)[:4],
+        *wrap_line(line(alarm.reason, (f"   {alarm.error}" if alarm.error else "", "muted")), cells)[:4],
         one_row("rule", f"{rule.id}: {_condition(rule)}", cells=cells),
         one_row("fired", fired, cells=cells),
     )
@@ -150,8 +150,8 @@ def alarms_table(alarms: Callable[[], Alarms]) -> TableSpec[Alarm]:
                 keep=True,
                 sort_key="S",
             ),
-            text_column("what", "NAME", 20, lambda a, m: a.name, cut="m", keep=True, sort_key="N", narrow=16),
-            text_column("why", "REASON", 0, lambda a, m: a.why, cut="w", keep=True),
+            text_column("what", "NAME", 20, lambda a, m: a.name, truncate="m", keep=True, sort_key="N", narrow=16),
+            text_column("why", "REASON", 0, lambda a, m: a.reason, truncate="w", keep=True),
             Column(
                 "for",
                 "FOR",
@@ -169,7 +169,7 @@ def alarms_table(alarms: Callable[[], Alarms]) -> TableSpec[Alarm]:
             "rule": lambda a, m: a.rule,
             "name": lambda a, m: a.name,
         },
-        haystack=lambda a, m: f"{a.name}\n{a.rule}\n{a.why}\n{a.error}",
+        haystack=lambda a, m: f"{a.name}\n{a.rule}\n{a.reason}\n{a.error}",
         fault=lambda a, m: a.resolved_at is None,
         style=lambda a, m: "muted" if a.resolved_at is not None else "",
         detail=lambda a, m, cells: _detail(a, alarms(), m, cells),

@@ -173,8 +173,8 @@ def capture_table(
         affected=lambda _, __, ___: (),
         columns=(
             Column("time", "TIME", 12, _time, lambda p, m: (p.time, p.number), keep=True),
-            text_column("from", "FROM", 16, lambda p, m: p.source, cut="m", keep=True, narrow=9),
-            text_column("to", "TO", 16, lambda p, m: p.target, cut="m", keep=True, narrow=9),
+            text_column("from", "FROM", 16, lambda p, m: p.source, truncate="m", keep=True, narrow=9),
+            text_column("to", "TO", 16, lambda p, m: p.target, truncate="m", keep=True, narrow=9),
             Column("what", "INFO", 0, _what, keep=True),
             Column("bytes", "BYTES", 6, lambda p, m: number(p.head.size) if p.data else "", align="r", narrow=0),
             Column("arrived", "ARRIVED", 7, lambda p, m: (_delivery(p),), keep=True),
@@ -194,7 +194,7 @@ def capture_table(
         detail=detail,
         footer=lambda m, _, cells: _footer(capture(), m, cells),
         empty=("No packets yet.", "Packets that the containers send and receive appear here."),
-        live=False,
+        shows_ages=False,
     )
 
 

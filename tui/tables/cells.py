@@ -9,7 +9,7 @@ from backends.state.severity import rank
 from tui.tables.spec import Column, RenderContext
 from tui.text.ago import age
 from tui.text.fit import image_line
-from tui.text.span import Align, Cut, Line
+from tui.text.span import Align, Line, Truncation
 
 R = TypeVar("R")
 
@@ -18,9 +18,9 @@ class ColumnOptions(TypedDict, total=False):
     """Optional fields of ``Column``."""
 
     align: Align
-    cut: Cut
+    truncate: Truncation
     keep: bool
-    drop: int
+    drop_order: int
     wide: bool
     sort_key: str
     descending: bool
@@ -94,13 +94,13 @@ def node_column(width: int, node_id: Callable[[R], str], none: str = "", **optio
     def sort(row: R, ctx: RenderContext) -> str:
         return ctx.snapshot.node_name(node_id(row))
 
-    options = {"cut": "m", "keep": True, "sort_key": "O", **options}
+    options = {"truncate": "m", "keep": True, "sort_key": "O", **options}
     return Column("node", "NODE", width, cell, sort, **options)
 
 
 def image_column(width: int, image: Callable[[R], str], **options: Unpack[ColumnOptions]) -> Column[R]:
     """Returns the IMAGE column of a table, which shows image references without their digests."""
-    options.setdefault("cut", "l")
+    options.setdefault("truncate", "l")
     return Column("image", "IMAGE", width, lambda r, m: image_line(image(r)), lambda r, m: image(r), **options)
 
 

@@ -198,12 +198,12 @@ def _record(row: ContainerRow, ctx: RenderContext) -> Record:
 
 
 _COLUMNS: tuple[Column[ContainerRow], ...] = (
-    Column("name", "NAME", 24, _name, lambda r, m: r.name, cut="m", keep=True, sort_key="N", narrow=18),
+    Column("name", "NAME", 24, _name, lambda r, m: r.name, truncate="m", keep=True, sort_key="N", narrow=18),
     node_column(10, lambda r: r.container.node_id),
     state_column(16, _state, _status, narrow=14),
     *load_columns(lambda r: r.key, shown=4),
-    image_column(24, lambda r: r.container.image, drop=2, sort_key="I", narrow=18),
-    text_column("addresses", "ADDRESSES", 20, _addresses, "muted", drop=1, sort_key="Y"),
+    image_column(24, lambda r: r.container.image, drop_order=2, sort_key="I", narrow=18),
+    text_column("addresses", "ADDRESSES", 20, _addresses, "muted", drop_order=1, sort_key="Y"),
     text_column("command", "COMMAND", 24, lambda r, m: redacted_text(r.container.command), "muted", wide=True),
     text_column("ports", "PORTS", 12, lambda r, m: _ports(r), wide=True, sort_key="P"),
     Column("id", "ID", 12, lambda r, m: muted(r.container.id[:12]), lambda r, m: r.container.id, wide=True),

@@ -7,7 +7,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from tui.actions.line.near import nearest
+from tui.actions.line.spelling import nearest
 from tui.tables.cells import text_column
 from tui.tables.spec import Column, RenderContext, TableSpec
 
@@ -25,7 +25,8 @@ def with_columns(table: TableSpec[Any], specs: Sequence[str]) -> TableSpec[Any]:
     columns = [_column(table, text) for text in specs]
     last = len(columns)
     shown = tuple(
-        replace(column, keep=at == 0, drop=last - at, wide=False, narrow=None) for at, column in enumerate(columns)
+        replace(column, keep=at == 0, drop_order=last - at, wide=False, narrow=None)
+        for at, column in enumerate(columns)
     )
     ids = {column.id for column in shown}
     order = tuple(id for id in table.order if id in ids) or (shown[0].id,)

@@ -44,7 +44,7 @@ def _amount(id: str, title: str, width: int, of: Callable[[DiskUse], int], drop:
         lambda r, m: of(r),
         align="r",
         keep=drop == 99,
-        drop=drop,
+        drop_order=drop,
         descending=True,
     )
 
@@ -124,8 +124,10 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
     size of the node's disk are omitted.
     """
     disk_columns: tuple[Column[DiskUse], ...] = (
-        Column("disk", "DISK", 13, lambda r, m: _gauge(r, 13), lambda r, m: (-_used_fraction(r), -r.total), drop=2),
-        Column("used", "USED", 12, lambda r, m: _used(r), lambda r, m: -_used_fraction(r), align="r", drop=3),
+        Column(
+            "disk", "DISK", 13, lambda r, m: _gauge(r, 13), lambda r, m: (-_used_fraction(r), -r.total), drop_order=2
+        ),
+        Column("used", "USED", 12, lambda r, m: _used(r), lambda r, m: -_used_fraction(r), align="r", drop_order=3),
     )
     return TableSpec(
         id="disk",
@@ -134,7 +136,7 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
         rows=lambda _, __: [one for one in uses() or () if not one.problem],
         affected=lambda _, __, ___: (),
         columns=(
-            text_column("name", "NODE", 12, lambda r, m: r.node, cut="m", keep=True, sort_key="N"),
+            text_column("name", "NODE", 12, lambda r, m: r.node, truncate="m", keep=True, sort_key="N"),
             *(disk_columns if disks else ()),
             _amount("images", "IMAGES", 7, lambda r: r.images),
             _amount("containers", "CONTAINERS", 10, lambda r: r.containers, 1),
@@ -151,7 +153,7 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
         footer=lambda m, p, cells: _footer(uses() or (), cells),
         empty=("No node could be measured.", "Press ^r to retry."),
         needs=frozenset({Kind.IMAGE, Kind.VOLUME, Kind.CONTAINER, Kind.SERVICE}),
-        live=False,
+        shows_ages=False,
     )
 
 

@@ -79,7 +79,7 @@ class DoctorResult(Value, frozen=True, kw_only=True):
     @property
     def unprobed(self) -> dict[str, str]:
         """Maps each node where the diagnostic script could not run to a message with the reason and the fix."""
-        return {name: one.why for name, one in self.report.nodes.items() if one.method is None}
+        return {name: one.reason for name, one in self.report.nodes.items() if one.method is None}
 
     def _history_summary(self) -> str:
         if not self.runs:
@@ -214,19 +214,19 @@ def doctor_table(get_result: Callable[[], DoctorResult | None]) -> TableSpec[Doc
                 "",
                 0,
                 lambda r, m: ((r.text, "" if r.fault is not None else "muted"),),
-                cut="w",
+                truncate="w",
                 keep=True,
                 wraps=True,
             ),
         ),
         order=("cause",),
-        under=lambda *_: (),
+        extra_lines=lambda *_: (),
         haystack=lambda r, m: f"{r.label}\n{r.text}",
         fault=lambda r, m: r.fault is not None,
         detail=detail,
         empty=("No checks run yet.", "Press r to check the networks of all nodes."),
         cursor_stays_on_top=True,
-        live=False,
+        shows_ages=False,
     )
 
 

@@ -251,8 +251,8 @@ def events_table(log: EventLog) -> TableSpec[EventRow]:
                 9,
                 lambda r, m: _dash(r, 9, muted(event_node(r.event, m.snapshot))),
                 lambda r, m: event_node(r.event, m.snapshot),
-                cut="m",
-                drop=2,
+                truncate="m",
+                drop_order=2,
                 sort_key="O",
             ),
             Column(
@@ -261,7 +261,7 @@ def events_table(log: EventLog) -> TableSpec[EventRow]:
                 10,
                 lambda r, m: _dash(r, 10, muted(r.event.type)),
                 lambda r, m: r.event.type,
-                drop=1,
+                drop_order=1,
                 sort_key="Y",
             ),
             Column(
@@ -270,7 +270,7 @@ def events_table(log: EventLog) -> TableSpec[EventRow]:
                 19,
                 lambda r, m: _dash(r, 19, line(event_object(r.event))),
                 lambda r, m: event_object(r.event),
-                cut="m",
+                truncate="m",
                 keep=True,
                 sort_key="N",
             ),
@@ -303,7 +303,7 @@ def events_table(log: EventLog) -> TableSpec[EventRow]:
         detail=rows.detail,
         footer=_footer,
         empty=("No events since dnet-tui started.", "docker events --since shows earlier ones."),
-        live=False,
+        shows_ages=False,
     )
 
 

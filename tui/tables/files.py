@@ -90,18 +90,18 @@ def files_table(
         subject=lambda _: None,
         affected=lambda _, __, ___: (),
         columns=(
-            Column("name", "NAME", 0, _name, _order, cut="m", keep=True, sort_key="N"),
+            Column("name", "NAME", 0, _name, _order, truncate="m", keep=True, sort_key="N"),
             Column(
                 "size", "SIZE", 9, lambda e, m: muted(_size(e)), lambda e, m: e.size, "r", sort_key="Z", descending=True
             ),
-            text_column("owner", "OWNER", 10, lambda e, m: e.owner, "muted", drop=1, sort_key="O"),
+            text_column("owner", "OWNER", 10, lambda e, m: e.owner, "muted", drop_order=1, sort_key="O"),
             text_column(
-                "mode", "MODE", 4, lambda e, m: f"{stat.S_IMODE(e.mode):04o}" if e.owner else "", "muted", drop=2
+                "mode", "MODE", 4, lambda e, m: f"{stat.S_IMODE(e.mode):04o}" if e.owner else "", "muted", drop_order=2
             ),
             Column(
                 *("changed", "MODIFIED", 12, lambda e, m: muted(clock(e.changed, m.now) if e.changed else "")),
                 lambda e, m: e.changed,
-                drop=3,
+                drop_order=3,
                 sort_key="B",
                 descending=True,
             ),
@@ -112,7 +112,7 @@ def files_table(
         detail=lambda e, m, cells: _detail(e, m, cells, content(e)),
         footer=lambda m, _, cells: footer(m, cells),
         empty=("This directory is empty.", "Press i to copy a file into it."),
-        live=False,
+        shows_ages=False,
     )
 
 

@@ -73,11 +73,11 @@ def forwards_table(forwards: Callable[[], Iterable[Forward]]) -> TableSpec[Forwa
         affected=lambda _, __, ___: (),
         columns=(
             text_column("here", "LOCAL", 22, lambda f, m: f.listen_address, keep=True, sort_key="L"),
-            text_column("name", "CONTAINER", 20, lambda f, m: f.name, cut="m", keep=True, sort_key="N"),
+            text_column("name", "CONTAINER", 20, lambda f, m: f.name, truncate="m", keep=True, sort_key="N"),
             Column("port", "PORT", 5, lambda f, m: str(f.port), lambda f, m: f.port, align="r", keep=True),
-            node_column(12, lambda f: f.node_id, drop=3),
+            node_column(12, lambda f: f.node_id, drop_order=3),
             Column("state", "STATE", 15, lambda f, m: _state(f), lambda f, m: -f.active, keep=True, sort_key="S"),
-            Column("sent", "SENT", 9, lambda f, m: muted(size(f.sent)), lambda f, m: f.sent, align="r", drop=2),
+            Column("sent", "SENT", 9, lambda f, m: muted(size(f.sent)), lambda f, m: f.sent, align="r", drop_order=2),
             Column(
                 "received",
                 "RECEIVED",
@@ -85,15 +85,15 @@ def forwards_table(forwards: Callable[[], Iterable[Forward]]) -> TableSpec[Forwa
                 lambda f, m: muted(size(f.received)),
                 lambda f, m: f.received,
                 align="r",
-                drop=2,
+                drop_order=2,
             ),
-            text_column("way", "ROUTE", 0, lambda f, m: f.route, "muted", drop=1),
+            text_column("way", "ROUTE", 0, lambda f, m: f.route, "muted", drop_order=1),
         ),
         order=("here",),
         fault=lambda f, m: bool(f.problem),
         detail=_detail,
         empty=("No port forwards.", "Press F on a container to forward one of its ports to this machine."),
-        live=False,
+        shows_ages=False,
     )
 
 

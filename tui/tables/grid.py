@@ -44,7 +44,7 @@ GRID: TableSpec[Node] = replace(
     id="grid",
     title="Grid",
     columns=tuple(replace(column, wide=False) for column in NODES.columns if column.id in _COLUMN_IDS),
-    under=_tasks,
+    extra_lines=_tasks,
     depends=frozenset({Kind.TASK, Kind.SERVICE}),
     record=None,
     cli_columns="",

@@ -137,13 +137,13 @@ def journal_table(entries: Callable[[], Iterable[JournalEntry]], where: str) -> 
                 sort_key="B",
                 descending=True,
             ),
-            text_column("context", "CONTEXT", 10, lambda e, m: e.context, "muted", cut="m", drop=2),
-            text_column("name", "NAME", 20, lambda e, m: _name(e), cut="m", keep=True, sort_key="N", narrow=14),
+            text_column("context", "CONTEXT", 10, lambda e, m: e.context, "muted", truncate="m", drop_order=2),
+            text_column("name", "NAME", 20, lambda e, m: _name(e), truncate="m", keep=True, sort_key="N", narrow=14),
             Column("change", "CHANGE", 0, lambda e, m: _line(e), lambda e, m: e.line, keep=True, narrow=21),
             Column(
                 "outcome", "OUTCOME", 11, lambda e, m: outcome_line(e), lambda e, m: e.outcome, keep=True, sort_key="S"
             ),
-            Column("took", "TOOK", 6, lambda e, m: muted(_took(e)), lambda e, m: e.seconds, align="r", drop=1),
+            Column("took", "TOOK", 6, lambda e, m: muted(_took(e)), lambda e, m: e.seconds, align="r", drop_order=1),
         ),
         order=("time",),
         filters={"outcome": lambda e, m: e.outcome, "context": lambda e, m: e.context, "name": lambda e, m: e.what},
@@ -153,7 +153,7 @@ def journal_table(entries: Callable[[], Iterable[JournalEntry]], where: str) -> 
         detail=_detail,
         footer=_footer(where),
         empty=("No changes yet.", "Changes made with dnet-tui, in the UI or by dnet-tui do, are listed here."),
-        live=False,
+        shows_ages=False,
     )
 
 

@@ -28,7 +28,11 @@ _METRICS: tuple[tuple[str, int, Callable[[Load], Line], Callable[[Load], float]]
 
 
 def load_columns(
-    key: Callable[[R], Key], *, shown: int = 0, drop: int = 3, ids: Sequence[str] = ("cpu", "memory", "net", "disk")
+    key: Callable[[R], Key],
+    *,
+    shown: int = 0,
+    drop_order: int = 3,
+    ids: Sequence[str] = ("cpu", "memory", "net", "disk"),
 ) -> tuple[Column[R], ...]:
     """Returns the table columns for CPU, memory, network and disk usage, in that order, with the IDs in ``ids``.
 
@@ -47,7 +51,7 @@ def load_columns(
             align="r",
             descending=True,
             wide=at >= shown,
-            drop=drop + 4 - at,
+            drop_order=drop_order + 4 - at,
             group=LOAD,
             narrow=width - 1 if at < 2 else None,
         )

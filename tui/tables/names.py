@@ -90,7 +90,7 @@ def names_table(names: Callable[[], DnsReport | None]) -> TableSpec[NameComparis
         empty=("Not on any network with DNS.", "Only user-defined overlay and bridge networks have DNS."),
         empty_override=empty,
         needs=frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK, Kind.CONTAINER}),
-        live=False,
+        shows_ages=False,
     )
 
 

@@ -170,15 +170,27 @@ def _record(n: Network, ctx: RenderContext) -> Record:
 
 
 _COLUMNS: tuple[Column[Network], ...] = (
-    text_column("name", "NAME", 17, lambda r, m: r.name, cut="m", keep=True, sort_key="N"),
-    text_column("driver", "DRIVER", 8, lambda r, m: r.driver, "muted", drop=3, sort_key="I"),
+    text_column("name", "NAME", 17, lambda r, m: r.name, truncate="m", keep=True, sort_key="N"),
+    text_column("driver", "DRIVER", 8, lambda r, m: r.driver, "muted", drop_order=3, sort_key="I"),
     Column(
-        "subnet", "SUBNET", 16, lambda r, m: muted(_subnet(r) or "none"), lambda r, m: _subnet(r), drop=4, sort_key="B"
+        "subnet",
+        "SUBNET",
+        16,
+        lambda r, m: muted(_subnet(r) or "none"),
+        lambda r, m: _subnet(r),
+        drop_order=4,
+        sort_key="B",
     ),
     count_column("used", "USED", 11, _used_fraction, _used, keep=True, sort_key="U"),
-    count_column("endpoints", "ENDPTS", 6, lambda r, m: endpoint_count(r, m.snapshot), drop=2, sort_key="P"),
+    count_column("endpoints", "ENDPTS", 6, lambda r, m: endpoint_count(r, m.snapshot), drop_order=2, sort_key="P"),
     count_column(
-        "services", "SVCS", 4, lambda r, m: len(relations(m.snapshot).services_on(r)), _services, drop=1, sort_key="S"
+        "services",
+        "SVCS",
+        4,
+        lambda r, m: len(relations(m.snapshot).services_on(r)),
+        _services,
+        drop_order=1,
+        sort_key="S",
     ),
     Column("flags", "FLAGS", 21, _flags, lambda r, m: flags(r), keep=True, sort_key="L", narrow=14),
     Column("gateway", "GATEWAY", 14, lambda r, m: muted(", ".join(filter(None, _gateways(r)))), wide=True),

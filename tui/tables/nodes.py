@@ -9,7 +9,7 @@ from backends.model import Changes, Key, Kind, LinkState, Node, Snapshot
 from backends.state.grouping import Memo
 from backends.state.health import node_health
 from tui.details.load import metric_line
-from tui.details.machines.reach import reached_line, reached_text
+from tui.details.machines.access import access_line, access_text
 from tui.details.node import availability_line, node_detail, node_state_line, role_line, running_on, tasks_known
 from tui.locations import Location
 from tui.tables.cells import count_column, labels_text, muted, state_column, text_column
@@ -121,25 +121,33 @@ def _record(n: Node, ctx: RenderContext) -> Record:
         "labels": dict(n.labels),
         "reached": "self" if own else "no" if link is None else link.state.value,
         "reached_by": link.endpoint if link and (own or link.state is LinkState.LIVE) else "",
-        "reached_how": reached_text(n, ctx),
+        "reached_how": access_text(n, ctx),
         "problem": "" if own or link is None else link.problem,
         "hint": "" if own or link is None else link.hint,
     }
 
 
 _COLUMNS: tuple[Column[Node], ...] = (
-    text_column("name", "NAME", 10, lambda r, m: r.name, cut="m", keep=True, sort_key="N"),
+    text_column("name", "NAME", 10, lambda r, m: r.name, truncate="m", keep=True, sort_key="N"),
     Column("role", "ROLE", 8, lambda r, m: role_line(r), _order, keep=True, sort_key="O"),
     state_column(10, node_state_line, lambda r, m: node_health(r).word),
     Column(
-        "availability", "AVAIL", 7, lambda r, m: availability_line(r), lambda r, m: r.availability, drop=4, sort_key="V"
+        "availability",
+        "AVAIL",
+        7,
+        lambda r, m: availability_line(r),
+        lambda r, m: r.availability,
+        drop_order=4,
+        sort_key="V",
     ),
-    count_column("tasks", "TASKS", 5, lambda r, m: len(running_on(r.id, m.snapshot)), _tasks, drop=3, sort_key="C"),
-    *load_columns(lambda r: r.key, shown=2, drop=1, ids=("cpu-used", "memory-used", "net")),
-    Column("disk", "FREE DISK", 11, _disk_free, _disk_left, align="r", drop=1, wide=True, group=LOAD),
-    Column("engine", "ENGINE", 7, _engine, lambda r, m: r.engine_version, drop=2, sort_key="P"),
-    text_column("address", "ADDRESS", 15, lambda r, m: r.address, "muted", drop=1, sort_key="I"),
-    Column("reached", "ACCESS", 24, reached_line, lambda r, m: plain(reached_line(r, m)), keep=True),
+    count_column(
+        "tasks", "TASKS", 5, lambda r, m: len(running_on(r.id, m.snapshot)), _tasks, drop_order=3, sort_key="C"
+    ),
+    *load_columns(lambda r: r.key, shown=2, drop_order=1, ids=("cpu-used", "memory-used", "net")),
+    Column("disk", "FREE DISK", 11, _disk_free, _disk_left, align="r", drop_order=1, wide=True, group=LOAD),
+    Column("engine", "ENGINE", 7, _engine, lambda r, m: r.engine_version, drop_order=2, sort_key="P"),
+    text_column("address", "ADDRESS", 15, lambda r, m: r.address, "muted", drop_order=1, sort_key="I"),
+    Column("reached", "ACCESS", 24, access_line, lambda r, m: plain(access_line(r, m)), keep=True),
     count_column("cpu", "CORES", 5, lambda r, m: r.nano_cpus, lambda r, m: _cores(r), wide=True, sort_key="U"),
     count_column("memory", "SIZE", 9, lambda r, m: r.memory, lambda r, m: _memory(r), wide=True, sort_key="Y"),
     text_column("platform", "PLATFORM", 14, lambda r, m: _platform(r), "muted", wide=True),

@@ -72,11 +72,11 @@ PORTS: TableSpec[PortRow] = TableSpec(
             26,
             lambda r, m: line(r.port.name, (f":{r.port.target}", "muted")),
             lambda r, m: r.port.name,
-            cut="m",
+            truncate="m",
             keep=True,
             sort_key="N",
         ),
-        text_column("mode", "MODE", 9, lambda r, m: r.port.mode, "muted", drop=1, sort_key="O"),
+        text_column("mode", "MODE", 9, lambda r, m: r.port.mode, "muted", drop_order=1, sort_key="O"),
         text_column("where", "WHERE", 16, lambda r, m: port_nodes_text(r.port, m), keep=True, sort_key="W"),
         Column(
             "conflict", "CONFLICT", 0, _conflict, lambda r, m: r.port.conflict, keep=True, sort_key="C", descending=True

@@ -35,19 +35,19 @@ PROJECTS: TableSpec[Project] = TableSpec(
     rows=lambda s, p: projects(s).values(),
     depends=frozenset({Kind.CONTAINER}),
     columns=(
-        text_column("name", "NAME", 20, lambda r, m: r.name, cut="m", keep=True, sort_key="N"),
+        text_column("name", "NAME", 20, lambda r, m: r.name, truncate="m", keep=True, sort_key="N"),
         Column("state", "STATE", 28, project_state_line, _worst, keep=True, sort_key="S"),
-        count_column("services", "SERVICES", 8, lambda r, m: len(r.services), drop=3, sort_key="C"),
+        count_column("services", "SERVICES", 8, lambda r, m: len(r.services), drop_order=3, sort_key="C"),
         count_column("tasks", "CONTAINERS", 10, lambda r, m: len(r.containers), _running, keep=True, sort_key="O"),
         count_column(
             "networks",
             "NETWORKS",
             8,
             lambda r, m: len({a.network for one in r.containers for a in one.networks}),
-            drop=2,
+            drop_order=2,
             sort_key="W",
         ),
-        age_column("age", "AGE", 4, _created, drop=1, sort_key="B"),
+        age_column("age", "AGE", 4, _created, drop_order=1, sort_key="B"),
     ),
     order=("name",),
     filters={

@@ -174,12 +174,12 @@ _COLUMNS: tuple[Column[AttemptRow], ...] = (
     ),
     Column("step", "STEP", 11, _step, _step_sort, keep=True, sort_key="S"),
     node_column(12, lambda r: r.task.node_id, "none yet", narrow=10),
-    Column("image", "IMAGE", 14, _image, lambda r, m: r.task.image, cut="m", keep=True, sort_key="I", narrow=10),
+    Column("image", "IMAGE", 14, _image, lambda r, m: r.task.image, truncate="m", keep=True, sort_key="I", narrow=10),
     Column(
         "state", "STATE", 13, lambda r, m: task_state_line(r.task, m), lambda r, m: task_state(r.task, m), keep=True
     ),
     Column("since", "FOR", 5, lambda r, m: age_cell(r.task.since, m), lambda r, m: -(r.task.since or 0.0), align="r"),
-    Column("health", "HEALTH", 12, _health, drop=1),
+    Column("health", "HEALTH", 12, _health, drop_order=1),
 )
 
 
@@ -229,7 +229,7 @@ def rollout_table(run_of: Callable[[Snapshot, str], Rollout | None]) -> TableSpe
         affected=affected,
         columns=_COLUMNS,
         order=("slot",),
-        under=_under,
+        extra_lines=_under,
         style=lambda r, m: "faint" if r.task.is_over and not r.task.failed and r.step == "failed" else "",
         filters={
             "slot": lambda r, m: str(r.slot),

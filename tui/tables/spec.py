@@ -17,7 +17,7 @@ from msgspec import Struct
 from backends.model import Changes, Key, Kind, Snapshot
 from backends.model.load import Load
 from tui.locations import Location
-from tui.text.span import Align, Cut, Line
+from tui.text.span import Align, Line, Truncation
 
 if TYPE_CHECKING:
     from backends.api import Json
@@ -49,7 +49,7 @@ class RenderContext:
     """Maps default keys to the user's remapped keys, for key hints: ``{"l": "L"}``."""
     ssh_enabled: bool = False
     """Whether other nodes can be reached over SSH."""
-    reach: Mapping[str, NodeAccessStatus] = field(default_factory=dict)
+    access_status: Mapping[str, NodeAccessStatus] = field(default_factory=dict)
     """SSH state of other nodes, by node ID; absent until a node is first needed."""
     ssh_prompts: tuple[tuple[Question, int], ...] = ()
     """Open SSH prompts, each with the number of logins waiting on it."""
@@ -84,10 +84,10 @@ class Column(Struct, Generic[R], frozen=True):
     """Renders a row's cell. The table truncates text that is too long."""
     sort: Callable[[R, RenderContext], SortKey] | None = None
     align: Align = "l"
-    cut: Cut = "r"
+    truncate: Truncation = "r"
     keep: bool = False
     """Whether the column is kept even when space runs out."""
-    drop: int = 99
+    drop_order: int = 99
     """Order in which columns are dropped when space runs out; 1 is dropped first."""
     wide: bool = False
     """Whether the column is shown only in wide mode (``^w``, or from 200 columns)."""
@@ -104,7 +104,8 @@ class Column(Struct, Generic[R], frozen=True):
     lack of space.
     """
     wraps: bool = False
-    """Whether text that does not fit continues below the row. Requires ``cut="w"`` and ``TableSpec.under``."""
+    """Whether text that does not fit continues below the row. Requires ``truncate="w"`` and ``TableSpec.extra_lines``.
+    """
 
 
 class Detail(Struct, frozen=True):
@@ -154,12 +155,12 @@ class TableSpec(Struct, Generic[R], frozen=True):
     """Returns a row's group heading, or (sort position, heading). Plain headings sort alphabetically, the empty one
     first.
     """
-    under: Callable[[R, RenderContext, int], Sequence[Line]] | None = None
+    extra_lines: Callable[[R, RenderContext, int], Sequence[Line]] | None = None
     """Returns extra lines below a row, such as full errors, given the width in cells."""
     expanded: Callable[[R, RenderContext, int], Sequence[Line]] | None = None
     """Returns the extra lines below the selected row in panes narrower than 100 cells.
 
-    In such panes it is used instead of ``under``, and the other rows show no extra lines.
+    In such panes it is used instead of ``extra_lines``, and the other rows show no extra lines.
     """
     style: Callable[[R, RenderContext], str] | None = None
     """Returns a style for the whole row, such as ``faint`` for replaced tasks, or an empty string."""
@@ -202,7 +203,7 @@ class TableSpec(Struct, Generic[R], frozen=True):
 
     If false, the cursor stays on the first row only until the data has loaded.
     """
-    live: bool = True
+    shows_ages: bool = True
     """Whether rows show ages, so that visible cells must be refreshed as time passes."""
     fixed_columns: bool = False
     """Whether column widths are fixed instead of fitted to the content, because the user configured them."""

@@ -75,13 +75,15 @@ STACKS: TableSpec[Stack] = TableSpec(
     affected=_affected,
     depends=frozenset({Kind.SERVICE, Kind.TASK, Kind.NODE}),
     columns=(
-        text_column("name", "NAME", 20, lambda r, m: r.name, cut="m", keep=True, sort_key="N"),
+        text_column("name", "NAME", 20, lambda r, m: r.name, truncate="m", keep=True, sort_key="N"),
         Column("state", "STATE", 28, stack_state_line, _worst, keep=True, sort_key="S"),
-        count_column("services", "SERVICES", 8, lambda r, m: len(stack_services(r, m.snapshot)), drop=3, sort_key="C"),
-        count_column("tasks", "TASKS", 9, lambda r, m: stack_tasks(r, m)[1], _tasks, drop=4, sort_key="O"),
-        count_column("networks", "NETWORKS", 8, lambda r, m: len(r.networks), drop=2, sort_key="W"),
-        age_column("age", "AGE", 4, lambda r: r.created, drop=1, sort_key="B"),
-        *load_columns(lambda r: r.key, shown=2, drop=0),
+        count_column(
+            "services", "SERVICES", 8, lambda r, m: len(stack_services(r, m.snapshot)), drop_order=3, sort_key="C"
+        ),
+        count_column("tasks", "TASKS", 9, lambda r, m: stack_tasks(r, m)[1], _tasks, drop_order=4, sort_key="O"),
+        count_column("networks", "NETWORKS", 8, lambda r, m: len(r.networks), drop_order=2, sort_key="W"),
+        age_column("age", "AGE", 4, lambda r: r.created, drop_order=1, sort_key="B"),
+        *load_columns(lambda r: r.key, shown=2, drop_order=0),
         text_column("maker", "DEPLOYED BY", 20, _deployed_by, "muted", wide=True),
     ),
     order=("name",),

@@ -275,18 +275,18 @@ def _record(row: TaskRow, ctx: RenderContext) -> Record:
 _SHARED: tuple[Column[TaskRow], ...] = (
     state_column(14, lambda r, m: task_state_line(r.task, m), lambda r, m: task_state(r.task, m), narrow=11),
     node_column(10, lambda r: r.task.node_id, "none yet"),
-    text_column("desired", "DESIRED", 9, lambda r, m: r.task.desired_state, "muted", drop=1, sort_key="W"),
-    age_column("since", "SINCE", 6, lambda r: r.task.since, drop=4, sort_key="B"),
+    text_column("desired", "DESIRED", 9, lambda r, m: r.task.desired_state, "muted", drop_order=1, sort_key="W"),
+    age_column("since", "SINCE", 6, lambda r: r.task.since, drop_order=4, sort_key="B"),
     Column(
         "container",
         "CONTAINER",
         13,
         lambda r, m: muted(r.task.container_id[:12] or "-"),
         lambda r, m: r.task.container_id,
-        drop=2,
+        drop_order=2,
         sort_key="C",
     ),
-    *load_columns(lambda r: r.key, shown=2, drop=0),
+    *load_columns(lambda r: r.key, shown=2, drop_order=0),
     image_column(24, lambda r: r.task.image, wide=True),
     text_column("addresses", "ADDRESSES", 20, _addresses, "muted", wide=True),
     Column(
@@ -311,12 +311,12 @@ TASKS: TableSpec[TaskRow] = TableSpec(
     affected=_affected,
     depends=frozenset({Kind.SERVICE, Kind.NODE}),
     columns=(
-        Column("task", "TASK", 22, lambda r, m: r.name, _name_sort, cut="m", keep=True, sort_key="N", narrow=18),
+        Column("task", "TASK", 22, lambda r, m: r.name, _name_sort, truncate="m", keep=True, sort_key="N", narrow=18),
         *_SHARED,
     ),
     order=("task", "since"),
     group=_group,
-    under=_under,
+    extra_lines=_under,
     style=lambda r, m: "faint" if r.past else "",
     measures=load_measures(lambda r: r.key),
     filters={

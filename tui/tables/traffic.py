@@ -85,12 +85,16 @@ def _affected(_: Snapshot, __: Location, changes: Changes) -> Iterable[Key] | No
 def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *, pairs: bool) -> TableSpec[TrafficRow]:
     """Builds the traffic table. With ``pairs``, it has CLIENT and SERVER columns; otherwise a single PEER column."""
     first: tuple[Column[TrafficRow], ...] = (
-        Column("caller", "PEER", 24, _peer, lambda r, m: r.names[2], cut="m", keep=True, sort_key="N", narrow=22),
+        Column("caller", "PEER", 24, _peer, lambda r, m: r.names[2], truncate="m", keep=True, sort_key="N", narrow=22),
     )
     if pairs:
         first = (
-            text_column("caller", "CLIENT", 18, lambda r, m: r.names[0], cut="m", keep=True, sort_key="N", narrow=14),
-            text_column("called", "SERVER", 21, lambda r, m: r.names[1], cut="m", keep=True, sort_key="I", narrow=14),
+            text_column(
+                "caller", "CLIENT", 18, lambda r, m: r.names[0], truncate="m", keep=True, sort_key="N", narrow=14
+            ),
+            text_column(
+                "called", "SERVER", 21, lambda r, m: r.names[1], truncate="m", keep=True, sort_key="I", narrow=14
+            ),
         )
     return TableSpec(
         id="traffic",
@@ -130,9 +134,17 @@ def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *,
                 keep=True,
             ),
             text_column(
-                "over", "NETWORK", 16, lambda r, m: r.flow.network, "muted", cut="m", drop=2, sort_key="W", narrow=12
+                "over",
+                "NETWORK",
+                16,
+                lambda r, m: r.flow.network,
+                "muted",
+                truncate="m",
+                drop_order=2,
+                sort_key="W",
+                narrow=12,
             ),
-            text_column("how", "DETAILS", 0, lambda r, m: r.via_text, "muted", drop=1),
+            text_column("how", "DETAILS", 0, lambda r, m: r.via_text, "muted", drop_order=1),
         ),
         order=("recent", "caller", "called"),
         group=lambda r, m: r.section,
@@ -152,7 +164,7 @@ def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *,
         empty=("No connections yet.", "Each node is polled every few seconds while this page is open."),
         empty_override=_empty,
         cursor_stays_on_top=True,
-        live=False,
+        shows_ages=False,
     )
 
 

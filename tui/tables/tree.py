@@ -119,7 +119,7 @@ TREE: TableSpec[TreeRow] = TableSpec(
             0,
             lambda r, m: ((f"{'   ' * (len(r.position) - 1)}{_name(r, m)}", "bold" if len(r.position) == 1 else ""),),
             lambda r, m: r.position,
-            cut="m",
+            truncate="m",
             keep=True,
         ),
         text_column("kind", "KIND", 10, lambda r, m: r.object_key.kind.value, "muted", keep=True),

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 
 from backends.model import Kind, LinkState, Snapshot
 from backends.state.relations import relations
-from tui.details.machines.reach import is_stale, missing_line
+from tui.details.machines.access import is_stale, missing_line
 from tui.locations import Location
 from tui.tables.spec import RenderContext
 from tui.text.ago import plural

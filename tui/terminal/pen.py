@@ -141,11 +141,11 @@ class Pen:
         if self._at is not None:
             down, right = y - self._at[0], x - self._at[1]
             if not down and right > 0:
-                move = _sideways(right)
+                move = _move_horizontally(right)
             elif self._width and down > 0:
-                move = min(move, _NEXT_LINE * down + _sideways(x - 1), key=len)
+                move = min(move, _NEXT_LINE * down + _move_horizontally(x - 1), key=len)
                 if self._at[1] <= self._width:
-                    move = min(move, _DOWN * down + _sideways(right), key=len)
+                    move = min(move, _DOWN * down + _move_horizontally(right), key=len)
         self._out.append(move)
         self._at = (y, x)
 
@@ -159,6 +159,6 @@ class Pen:
             self._style = style
 
 
-def _sideways(right: int) -> str:
+def _move_horizontally(right: int) -> str:
     """Returns the sequence that moves the cursor ``right`` columns; negative moves left."""
     return f"\x1b[{abs(right) if abs(right) > 1 else ''}{'C' if right > 0 else 'D'}" if right else ""

@@ -16,7 +16,7 @@ class BarItem(Struct, frozen=True):
     row: Line
     act: str = ""
     """Action for a click on the item, reported in ``Bar.Clicked``."""
-    drop: int = 0
+    drop_order: int = 0
     """Drop order when space runs out: 1 goes first; 0 is never dropped, only truncated."""
 
 
@@ -31,12 +31,12 @@ class PlacedItem(Struct, frozen=True):
 def place_items(left: Sequence[BarItem], right: Sequence[BarItem], width: int) -> list[PlacedItem]:
     """Positions the ``left`` and ``right`` items at the two ends of a one-line bar, ``width`` cells wide.
 
-    If they do not fit, optional items are dropped in the order given by ``BarItem.drop``. If that is not enough, the
-    left items are truncated first, then the right ones.
+    If they do not fit, optional items are dropped in the order given by ``BarItem.drop_order``. If that is not enough,
+    the left items are truncated first, then the right ones.
     """
     sizes = {id(item): line_width(item.row) for item in (*left, *right)}
     visible = [*left, *right]
-    for item in sorted((item for item in visible if item.drop), key=lambda item: item.drop):
+    for item in sorted((item for item in visible if item.drop_order), key=lambda item: item.drop_order):
         if sum([sizes[id(one)] for one in visible]) <= width:
             break
         visible.remove(item)

@@ -9,7 +9,7 @@ from typing import overload
 from rich.cells import cell_len, chop_cells, get_character_cell_size
 
 from tui.text.clean import clean, clean_lines
-from tui.text.span import Align, Cut, Line, Span
+from tui.text.span import Align, Line, Span, Truncation
 
 ELLIPSIS = "…"
 
@@ -53,10 +53,10 @@ def tail(text: str, cells: int) -> str:
     return text
 
 
-def cut_text(text: str, cells: int, cut: Cut = "r") -> str:
+def cut_text(text: str, cells: int, truncate: Truncation = "r") -> str:
     """Shortens ``text`` to ``cells`` columns, marking the cut with ``…``. The text must be sanitized.
 
-    ``cut`` says which part is dropped: ``r`` the end, ``w`` the end but only at a word boundary, ``m`` the middle,
+    ``truncate`` says which part is dropped: ``r`` the end, ``w`` the end but only at a word boundary, ``m`` the middle,
     ``l`` the start. With ``l``, a path is cut at a slash, and an image reference loses its name before it loses its
     tag.
     """
@@ -66,11 +66,11 @@ def cut_text(text: str, cells: int, cut: Cut = "r") -> str:
         return ""
     if cells == 1:
         return ELLIPSIS
-    if cut == "r":
+    if truncate == "r":
         return head(text, cells - 1) + ELLIPSIS
-    if cut == "w":
+    if truncate == "w":
         return words_within(text, cells - 1) + ELLIPSIS
-    if cut == "m":
+    if truncate == "m":
         front = cells // 2
         return head(text, front) + ELLIPSIS + tail(text, cells - 1 - front)
     return _cut_path(text, cells)
@@ -125,18 +125,18 @@ def image_line(image: str) -> Line:
 
 
 @overload
-def fit(row: str, cells: int, align: Align = "l", cut: Cut = "r") -> str: ...
+def fit(row: str, cells: int, align: Align = "l", truncate: Truncation = "r") -> str: ...
 @overload
-def fit(row: Line, cells: int, align: Align = "l", cut: Cut = "r") -> Line: ...
-def fit(row: str | Line, cells: int, align: Align = "l", cut: Cut = "r") -> str | Line:
+def fit(row: Line, cells: int, align: Align = "l", truncate: Truncation = "r") -> Line: ...
+def fit(row: str | Line, cells: int, align: Align = "l", truncate: Truncation = "r") -> str | Line:
     """Returns ``row`` sanitized, and truncated or padded with spaces to exactly ``cells`` terminal cells."""
     if isinstance(row, str):
         if len(row) <= cells and row.isascii() and row.isprintable():
             return row.rjust(cells) if align == "r" else row.ljust(cells)
-        text = cut_text(clean(row), cells, cut)
+        text = cut_text(clean(row), cells, truncate)
         pad = " " * (cells - width(text))
         return pad + text if align == "r" else text + pad
-    spans = cut_line(row, cells, cut)
+    spans = cut_line(row, cells, truncate)
     missing = cells - sum([width(text) for text, _ in spans])
     if missing <= 0:
         return spans
@@ -144,16 +144,16 @@ def fit(row: str | Line, cells: int, align: Align = "l", cut: Cut = "r") -> str 
     return (pad_span, *spans) if align == "r" else (*spans, pad_span)
 
 
-def cut_line(row: Line, cells: int, cut: Cut = "r") -> Line:
+def cut_line(row: Line, cells: int, truncate: Truncation = "r") -> Line:
     """Returns ``row`` sanitized and truncated to at most ``cells``; ``…`` takes the style of the text it replaces."""
     spans = tuple([(clean(text), style) for text, style in row])
     if sum([width(text) for text, _ in spans]) <= cells:
         return spans
     if len(spans) == 1:
-        return ((cut_text(spans[0][0], cells, cut), spans[0][1]),)
+        return ((cut_text(spans[0][0], cells, truncate), spans[0][1]),)
     whole = "".join([text for text, _ in spans])
-    shorter = cut_text(whole, cells, cut)
-    mark = shorter.find(ELLIPSIS) if cut not in ("r", "w") else len(shorter) - 1
+    shorter = cut_text(whole, cells, truncate)
+    mark = shorter.find(ELLIPSIS) if truncate not in ("r", "w") else len(shorter) - 1
     front, back = shorter[:mark], shorter[mark + 1 :]
     if not shorter or whole[: len(front)] != front or not whole.endswith(back):
         return ((shorter, spans[-1][1]),)

@@ -8,11 +8,11 @@ from tui.text.fit import cut_line, line_width
 from tui.text.span import Line, Span
 
 
-def rule_line(left: Line, right: Line, width: int, active: bool, warn: bool, joints: Mapping[int, str]) -> Line:
+def rule_line(left: Line, right: Line, width: int, active: bool, warn: bool, junctions: Mapping[int, str]) -> Line:
     """Renders a pane's title bar, such as ``━━ Services ━━━━━ 12 ━━``, ``width`` cells wide.
 
-    The left text is truncated first; the right text is dropped if there is not enough room. ``joints`` maps columns to
-    junction characters such as ``┬``.
+    The left text is truncated first; the right text is dropped if there is not enough room. ``junctions`` maps columns
+    to junction characters such as ``┬``.
     """
     char, rule_style = ("━", "warn" if warn else "accent") if active else ("─", "warn" if warn else "line")
     title_style = "strong bold" if active else "muted"
@@ -31,20 +31,20 @@ def rule_line(left: Line, right: Line, width: int, active: bool, warn: bool, joi
     out.append((char * fill, rule_style))
     if second:
         out += [(" ", ""), *second, (" ", ""), (char * 2, rule_style)]
-    return _joined(tuple(out), joints, "warn" if warn and not active else "line") if joints else tuple(out)
+    return _joined(tuple(out), junctions, "warn" if warn and not active else "line") if junctions else tuple(out)
 
 
-def _joined(row: Line, joints: Mapping[int, str], style: str) -> Line:
-    """Inserts junction characters such as ``┬`` into a title bar at the columns in ``joints``, never over text."""
+def _joined(row: Line, junctions: Mapping[int, str], style: str) -> Line:
+    """Inserts junction characters such as ``┬`` into a title bar at the columns in ``junctions``, never over text."""
     out: list[Span] = []
     at = 0
     for text, span_style in row:
-        columns = [x for x in sorted(joints) if at <= x < at + len(text)] if text.strip("━─") == "" and text else []
+        columns = [x for x in sorted(junctions) if at <= x < at + len(text)] if text.strip("━─") == "" and text else []
         start = 0
         for x in columns:
             if x - at > start:
                 out.append((text[start : x - at], span_style))
-            out.append((joints[x], style))
+            out.append((junctions[x], style))
             start = x - at + 1
         if start < len(text):
             out.append((text[start:], span_style))

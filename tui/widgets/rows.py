@@ -82,7 +82,7 @@ def place_columns(
     """Returns the table columns that fit into a width of ``cells``, with their positions and widths.
 
     If space is short, the extra columns of ``wide`` mode are dropped first. The others follow in the order of
-    ``Column.drop``. As a last resort, the remaining columns shrink.
+    ``Column.drop_order``. As a last resort, the remaining columns shrink.
 
     ``first`` is the ID of the sort column. Columns with the same ``Column.group`` as that one are dropped last.
 
@@ -104,7 +104,7 @@ def place_columns(
 
     victims = [column for column in reversed(spec.columns) if column.wide and not column.keep]
     victims += sorted(
-        (column for column in spec.columns if not column.wide and not column.keep), key=lambda column: column.drop
+        (column for column in spec.columns if not column.wide and not column.keep), key=lambda column: column.drop_order
     )
     if group:
         victims.sort(key=lambda column: (column.group == group, column.id == first))
@@ -137,7 +137,7 @@ def _stretch(columns: Sequence[Column[Any]], sizes: list[int], spare: int) -> li
     image, which grow to at most twice their width.
     """
     rest = [index for index, column in enumerate(columns) if column.width == 0]
-    soft = [index for index, column in enumerate(columns) if column.cut != "r" and column.width]
+    soft = [index for index, column in enumerate(columns) if column.truncate != "r" and column.width]
     if spare > 0 and rest:
         sizes[rest[0]] += spare
         return sizes
@@ -176,7 +176,7 @@ def _widen_names(
         for at, one in enumerate(columns)
         if (not one.keep if one.width else one.wraps or one.id not in content.filled)
     ]
-    names = [at for at, column in enumerate(columns) if column.cut in ("m", "l")]
+    names = [at for at, column in enumerate(columns) if column.truncate in ("m", "l")]
     for at in sorted(names, key=lambda at: not columns[at].keep):
         optional = [donor for donor in unused if not columns[donor[0]].keep]
         for donor, floor in (*unused, *stretched) if columns[at].keep else optional:
@@ -207,7 +207,7 @@ class RenderedRow(Struct, frozen=True, dict=True):
     """A rendered table row: its cells, each fitted to its column, and any extra lines below it."""
 
     cells: tuple[Line, ...]
-    under: tuple[Line, ...]
+    extra_lines: tuple[Line, ...]
     truncated: tuple[tuple[str, int], ...] = ()
     """Column ID and full width of each cell that does not fit."""
     expanded: RenderedRow | None = None
@@ -237,7 +237,7 @@ def under_lines(
     spec: TableSpec[Any], row: Any, ctx: RenderContext, slots: Sequence[PlacedColumn], cells: int
 ) -> tuple[Line, ...]:
     """Returns the extra lines shown below a table row, such as a full error. Long lines are wrapped."""
-    render_under = spec.expanded if expands_on_cursor(spec, cells) else spec.under
+    render_under = spec.expanded if expands_on_cursor(spec, cells) else spec.extra_lines
     if render_under is None:
         return ()
     start, room = under_room(spec, slots, cells)
@@ -302,16 +302,16 @@ def render(
         value = column.cell(row, ctx)
         line: Line
         if isinstance(value, str):
-            line = ((fit(value, size, column.align, column.cut), ""),)
+            line = ((fit(value, size, column.align, column.truncate), ""),)
         else:
-            line = fit(value, size, column.align, column.cut)
+            line = fit(value, size, column.align, column.truncate)
         for text, _ in line:
             if ELLIPSIS in text and column.align != "r" and (full := line_width(_cell(column, row, ctx))) > size:
                 truncated.append((column.id, full))
                 wrapped = len(out) if column.wraps else wrapped
         out.append(restyle(line, style) if style else line)
     if measured is not None:
-        return RenderedRow(tuple(out), measured.under, measured.truncated, measured.expanded)
+        return RenderedRow(tuple(out), measured.extra_lines, measured.truncated, measured.expanded)
     under = under_lines(spec, row, ctx, slots, cells)
     if style:
         under = tuple([restyle(line, style) for line in under])

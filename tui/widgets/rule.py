@@ -19,7 +19,7 @@ class _Title(Struct, frozen=True):
     right: Line = ()
     active: bool = False
     warn: bool = False
-    joints: tuple[tuple[int, str], ...] = ()
+    junctions: tuple[tuple[int, str], ...] = ()
 
 
 class TitleRule(CachedWidget):
@@ -48,12 +48,12 @@ class TitleRule(CachedWidget):
         *,
         active: bool | None = None,
         warn: bool | None = None,
-        joints: Mapping[int, str] | None = None,
+        junctions: Mapping[int, str] | None = None,
     ) -> None:
         """Updates the title bar, leaving any part passed as ``None`` unchanged.
 
         ``active`` means that its pane has the focus. ``warn`` draws the line in the warning colour, for stale data.
-        ``joints`` maps columns to junction characters, as in ``{104: "┬"}``.
+        ``junctions`` maps columns to junction characters, as in ``{104: "┬"}``.
         """
         old = self._title
         title = _Title(
@@ -61,7 +61,7 @@ class TitleRule(CachedWidget):
             old.right if right is None else right,
             old.active if active is None else active,
             old.warn if warn is None else warn,
-            old.joints if joints is None else tuple(sorted(joints.items())),
+            old.junctions if junctions is None else tuple(sorted(junctions.items())),
         )
         if title != self._title:
             self._title = title
@@ -74,7 +74,7 @@ class TitleRule(CachedWidget):
 
     def render_line(self, y: int) -> Strip:
         title, width = self._title, self.size.width
-        row = rule_line(title.left, title.right, width, title.active, title.warn, dict(title.joints))
+        row = rule_line(title.left, title.right, width, title.active, title.warn, dict(title.junctions))
         return painter_of(self).strip(row, width)
 
     def on_click(self) -> None:
@@ -90,13 +90,13 @@ class VLine(CachedWidget):
         super().__init__(id=id)
         self._joints: dict[int, str] = {}
 
-    def show(self, joints: Mapping[int, str]) -> None:
+    def show(self, junctions: Mapping[int, str]) -> None:
         """Sets the junction characters where horizontal title bars meet this vertical line.
 
-        ``joints`` maps row numbers to characters, as in ``{0: "┬", 12: "┤"}``.
+        ``junctions`` maps row numbers to characters, as in ``{0: "┬", 12: "┤"}``.
         """
-        if joints != self._joints:
-            self._joints = dict(joints)
+        if junctions != self._joints:
+            self._joints = dict(junctions)
             self.refresh()
 
     def render_line(self, y: int) -> Strip:

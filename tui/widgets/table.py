@@ -316,7 +316,7 @@ class ResourceTable(Scrolled, can_focus=True):
             by = lines_for_step(step, table.scroll.height)
             if by is None:
                 raise LookupError(step)
-            if table.spec.under is not None and abs(by) > 1:
+            if table.spec.extra_lines is not None and abs(by) > 1:
                 by = self._lines_as_rows(by)
         table.model.move(by)
         self._moved()

@@ -151,7 +151,7 @@ class TableLayout:
                 if block is not None:
                     self._before[key] = block
                 self._pace.pop(key, None)
-        if delta.everything or delta.moved or self._taller(delta):
+        if delta.everything or delta.moved or self._height_changed(delta):
             self.relayout(anchor)
             if self.first and not self.scroll.top:
                 self.reveal()
@@ -162,7 +162,7 @@ class TableLayout:
         """Recomputes the rows' line positions, keeping the ``anchor`` row on its screen line if possible."""
         model, spec = self.model, self.spec
         self._pin_foot()
-        spaced = self.width >= SPACED_HEADINGS_WIDTH and spec.under is not None
+        spaced = self.width >= SPACED_HEADINGS_WIDTH and spec.extra_lines is not None
         self._headings = {at: rows.heading_lines(text, spaced and at > 0) for at, text in model.headings()}
         self._end = ()
         gone = self._placeholder_lines()
@@ -197,9 +197,9 @@ class TableLayout:
             self.lost = f"{name or 'the row'} {fate}"
         return ((("▌", "muted"), (" ", ""), (self.lost, "muted")),) if self.model.order else ()
 
-    def _taller(self, delta: Delta) -> bool:
+    def _height_changed(self, delta: Delta) -> bool:
         """True if a changed row now has a different number of lines."""
-        if self.spec.under is None:
+        if self.spec.extra_lines is None:
             return False
         line_counts = self._under
         before = {key: line_counts.pop(key, None) for key in delta.rows}
@@ -218,7 +218,7 @@ class TableLayout:
 
     def _sizes(self) -> list[int] | None:
         """Returns the line count of each row, or ``None`` if all rows have one line."""
-        if self.spec.under is None:
+        if self.spec.extra_lines is None:
             return None
         line_counts, order = self._under, self.model.order
         for key in order:
@@ -341,8 +341,8 @@ class TableLayout:
                 step = min(step * 2, MAX_TICK_INTERVAL)
             else:
                 differs, step = True, 1.0
-                if len(new.under) != len(old.under):
-                    self._under[key] = len(new.under)
+                if len(new.extra_lines) != len(old.extra_lines):
+                    self._under[key] = len(new.extra_lines)
                     taller = True
             if measured is not None:
                 continue
@@ -417,7 +417,7 @@ class TableLayout:
                     base,
                 )
             )
-            for line in block.under if self._is_open(key) else ():
+            for line in block.extra_lines if self._is_open(key) else ():
                 lines.append(((bar, (shift[1:], ""), *line), base))
             out += lines[first_line - self.row_lines.start(index) :] if not out else lines
         return [*out, *((line, "") for line in self._end)]

@@ -64,12 +64,12 @@ def check_values(options: OptionSet, table: FlagTable, api_version: str) -> Iter
 
 
 def check_api_version(
-    feature: str, since: str, api_version: str, flag: str, instead: str = "leave it out"
+    feature: str, since: str, api_version: str, flag: str, suggestion: str = "leave it out"
 ) -> Iterator[Diagnostic]:
     """Yields the docker CLI's error if ``feature`` needs API version ``since`` and the engine is older."""
     if requires_newer_api(since, api_version):
         message = f'"{feature}" requires API version {since}, but the Docker daemon API version is {api_version}'
-        yield error(message, flag, f"{instead}, or use a newer engine")
+        yield error(message, flag, f"{suggestion}, or use a newer engine")
 
 
 def _versions(options: OptionSet, table: FlagTable, api_version: str) -> Iterator[Diagnostic]:

@@ -38,7 +38,7 @@ class FlagError:
     start: int = -1
     """Start offset in the command line; -1 if there is no position, as for a form or a missing argument."""
     end: int = -1
-    instead: str = ""
+    suggestion: str = ""
     """The suggested fix, as a sentence fragment: ``such as 10s, 1m30s or 2h``."""
     file: FilePosition | None = None
     """Position in a file that the command refers to."""
@@ -76,9 +76,9 @@ class BadCommand(Exception):
         self.errors = errors
 
 
-def refuse(message: str, flag: str = "", instead: str = "") -> BadCommand:
-    """Builds a ``BadCommand`` with a single error, for the caller to raise. ``instead`` is the fix to suggest."""
-    return BadCommand(FlagError(message, flag, instead=instead))
+def refuse(message: str, flag: str = "", suggestion: str = "") -> BadCommand:
+    """Builds a ``BadCommand`` with a single error, for the caller to raise. ``suggestion`` is the fix to suggest."""
+    return BadCommand(FlagError(message, flag, suggestion=suggestion))
 
 
 def did_you_mean(name: str, candidates: Iterable[str]) -> str:

@@ -158,8 +158,8 @@ def _invalid(flag: Flag, value: str, reason: BadValue) -> FlagError:
         value, detail = f"{value[:_TRUNCATED_LENGTH]}…", detail.replace(value, f"{value[:_TRUNCATED_LENGTH]}…")
     detail = detail if len(detail) <= 2 * _MAX_QUOTED else f"{detail[: 2 * _MAX_QUOTED]}…"
     message = f'invalid argument {quoted(value)} for "{flag.display_name}" flag: {escape_unprintable(detail)}'
-    return FlagError(message, flag.name, instead=flag.type.hint)
+    return FlagError(message, flag.name, suggestion=flag.type.hint)
 
 
-def _error_at(message: str, flag: str, word: Word, instead: str = "") -> BadCommand:
-    return BadCommand(FlagError(message, flag, word.start, word.end, instead))
+def _error_at(message: str, flag: str, word: Word, suggestion: str = "") -> BadCommand:
+    return BadCommand(FlagError(message, flag, word.start, word.end, suggestion))

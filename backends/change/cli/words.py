@@ -125,7 +125,7 @@ def line_words(text: str) -> tuple[Word, ...] | FlagError:
             f"{len(commands)} commands were given, but only one is allowed here.",
             start=commands[1][0].start,
             end=commands[-1][-1].end,
-            instead="keep the first, and paste the others one by one",
+            suggestion="keep the first, and paste the others one by one",
         )
     return tuple(commands[0]) if commands else ()
 
@@ -161,7 +161,7 @@ def words_from_argv(words: Sequence[str]) -> tuple[Word, ...]:
 def _read(text: str) -> _Splitter | FlagError:
     for match in re.finditer(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f]", text):
         message = f"A control character (0x{ord(match[0]):02x}) is not allowed in a command line."
-        return FlagError(message, start=match.start(), end=match.end(), instead="remove it")
+        return FlagError(message, start=match.start(), end=match.end(), suggestion="remove it")
     splitter = _Splitter(text)
     try:
         splitter.split()
@@ -337,8 +337,8 @@ class _Splitter:
         text, start = self._text, self._at
         end = min((at for at in (text.find(c, start + 1) for c in _TYPOGRAPHIC[quote]) if at >= 0), default=-1)
         if end < 0 or not (end + 1 == len(text) or text[end + 1].isspace()):
-            instead = "use ' or \", or quote it as a literal"
-            raise _error_at(f"{quote} is not a shell quote.", start, start + 1, instead)
+            suggestion = "use ' or \", or quote it as a literal"
+            raise _error_at(f"{quote} is not a shell quote.", start, start + 1, suggestion)
         self._add(_with_breaks(text[start + 1 : end]))
         self._at = end + 1
 
@@ -359,8 +359,8 @@ class _Splitter:
                     message = f"{match[0]} has no value: the directory or user no longer exists."
                     raise _error_at(message, self._at, match.end(), "enter the value itself") from None
         if match := _REPLACED.match(self._text, self._at):
-            instead = "enter its value, or put it in single quotes to keep it"
-            raise _error_at(f"{match[0]} is not expanded here.", self._at, match.end(), instead)
+            suggestion = "enter its value, or put it in single quotes to keep it"
+            raise _error_at(f"{match[0]} is not expanded here.", self._at, match.end(), suggestion)
         return None
 
     def _tilde(self) -> tuple[str, int] | None:
@@ -381,8 +381,8 @@ class _Splitter:
         if then is None or not (self.words or self._parts):
             run = re.compile(rf"[{re.escape(_OPERATORS)}]+").match(self._text, self._at)
             assert run is not None
-            instead = "put it in quotes if it belongs to a value, or remove it and the rest"
-            raise _error_at(f"{run[0]} is a shell operator and is not supported here.", self._at, run.end(), instead)
+            suggestion = "put it in quotes if it belongs to a value, or remove it and the rest"
+            raise _error_at(f"{run[0]} is a shell operator and is not supported here.", self._at, run.end(), suggestion)
         self._end_command()
         self._at = then.end()
         self._skip_prompt()
@@ -446,8 +446,10 @@ class _Splitter:
             foreign = named is not None and named.end() < len(line)
             output = in_output or named or _OUTPUT.fullmatch(line) or self._repeats(line)
             if foreign or not (output or line.startswith("#")):
-                instead = "end the previous line with a backslash, or paste it by itself"
-                raise _error_at("One command at a time: a second one starts here.", start, len(text.rstrip()), instead)
+                suggestion = "end the previous line with a backslash, or paste it by itself"
+                raise _error_at(
+                    "One command at a time: a second one starts here.", start, len(text.rstrip()), suggestion
+                )
             in_output = in_output or not line.startswith("#")
             self._at = end
 
@@ -483,8 +485,8 @@ _COMMANDS: Mapping[str, Callable[[], str]] = {
 }
 
 
-def _error_at(message: str, start: int, end: int, instead: str) -> BadCommand:
-    return BadCommand(FlagError(message, "", start, end, instead))
+def _error_at(message: str, start: int, end: int, suggestion: str) -> BadCommand:
+    return BadCommand(FlagError(message, "", start, end, suggestion))
 
 
 def _open_quote(start: int, end: int, quote: str) -> BadCommand:

@@ -20,10 +20,12 @@ _POLICY = re.compile(r"(?:no|always|unless-stopped|on-failure(?::\d+)?)?\Z")
 _MIN_MEMORY = 6 << 20
 
 
-def state_check(invalid_states: frozenset[str] = frozenset(), instead: str = "") -> Callable[..., Iterator[Diagnostic]]:
+def state_check(
+    invalid_states: frozenset[str] = frozenset(), suggestion: str = ""
+) -> Callable[..., Iterator[Diagnostic]]:
     """Returns a function that validates a command's containers before the command is sent.
 
-    It reports an error for each container that does not exist or is in one of ``invalid_states``. ``instead`` is the
+    It reports an error for each container that does not exist or is in one of ``invalid_states``. ``suggestion`` is the
     advice shown for an invalid state.
     """
 
@@ -31,7 +33,7 @@ def state_check(invalid_states: frozenset[str] = frozenset(), instead: str = "")
         yield from unknown(request.names, snapshot, Kind.CONTAINER)
         for container in containers(request.names, snapshot):
             if container.state in invalid_states:
-                yield error(f"{container.name} is {container.state}.", "CONTAINER", instead)
+                yield error(f"{container.name} is {container.state}.", "CONTAINER", suggestion)
 
     return check
 

@@ -24,7 +24,7 @@ from backends.change.container.requests import (
 from backends.change.container.run_verbs import NEW
 from backends.change.names import find_container, node_of
 from backends.change.plan_summary import UNDO_RECREATE, Undo
-from backends.change.pruning import check_filters, complete, delete_each, prunes
+from backends.change.pruning import check_filters, delete_each, fetch_inputs, prunes
 from backends.change.request import Request
 from backends.change.steps import Compiled, Lookup
 from backends.change.verb import Verb
@@ -143,7 +143,7 @@ VERBS = (
         _NAMES,
         accepts_candidate=_in("running", "paused", "restarting"),
         check=check.state_check(),
-        prints=_exit_codes,
+        fetch_output=_exit_codes,
         done="has stopped",
         **_COMMON,
     ),
@@ -188,7 +188,7 @@ VERBS = (
         undo=lambda *_: Undo(note=UNDO_RECREATE),
         needs=frozenset({Kind.CONTAINER}),
         check=check_filters,
-        complete=complete,
+        fetch_inputs=fetch_inputs,
         steps=delete_each("containers", lambda *now: (one.id for one in plan.pruned(*now))),
         needs_target_node_only=True,
         done="pruned",

@@ -239,8 +239,8 @@ def check_remove(request: ImageRemove, snapshot: Snapshot, context: CheckContext
         for text, image in _named_images(request, snapshot).items():
             present = image.platforms
             if present is not None and (missing := [p for p in request.platforms if platform_name(p) not in present]):
-                instead = f"it has {listing(present, 10)}" if present else "remove it without --platform"
-                yield error(f"{text} has no content for {listing(missing)}.", "platform", instead)
+                suggestion = f"it has {listing(present, 10)}" if present else "remove it without --platform"
+                yield error(f"{text} has no content for {listing(missing)}.", "platform", suggestion)
         return
     forced = image_removal(request.names, snapshot, force=True)
     for text, reason in _removal(request, snapshot).refused.items():

@@ -145,7 +145,7 @@ def needs_engine(request: ImagePrune, snapshot: Snapshot) -> bool:
     return "until" in request.filters and uses_containerd(snapshot)
 
 
-async def complete(
+async def fetch_inputs(
     request: ImagePrune, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment
 ) -> tuple[ImagePrune, Snapshot]:
     """Fetches the data needed to plan ``docker image prune``, and returns the updated request and snapshot.
@@ -154,7 +154,7 @@ async def complete(
     So the engine is asked which tags are old enough. An image with a newer tag must not be pruned. To exclude it, its
     creation time is set to ``None`` in the snapshot.
     """
-    request, snapshot = await pruning.complete(request, snapshot, lookup, env)
+    request, snapshot = await pruning.fetch_inputs(request, snapshot, lookup, env)
     if not needs_engine(request, snapshot):
         return request, snapshot
     listed = await Recorder(lookup).list(f"/images/json{query(filters=filters(until=[*request.filters['until']]))}")

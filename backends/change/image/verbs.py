@@ -11,7 +11,7 @@ from backends.change.image import plan, prune, requests
 from backends.change.image.requests import BuilderPrune, ImagePrune, ImagePull, ImageRemove, ImageTag
 from backends.change.names import node_of
 from backends.change.plan_summary import Undo
-from backends.change.pruning import check_filters, complete, prunes
+from backends.change.pruning import check_filters, fetch_inputs, prunes
 from backends.change.verb import Verb
 from backends.model import Kind
 from backends.state.wording import plural
@@ -41,7 +41,7 @@ VERBS = (
         "IMAGE [IMAGE...]",
         (Source.IMAGE,),
         check=plan.check_remove,
-        complete=plan.read_platforms,
+        fetch_inputs=plan.read_platforms,
         undo=plan.undo_remove,
         **_COMMON,
         node=lambda request, snapshot: node_of(snapshot, Kind.IMAGE, request.names),
@@ -67,7 +67,7 @@ VERBS = (
         plan.prune,
         undo=lambda *_: Undo(note="none: each has to be pulled or built again"),
         check=check_filters,
-        complete=prune.complete,
+        fetch_inputs=prune.fetch_inputs,
         steps=prune.steps,
         **_COMMON,
         done=lambda _, compiled: f"pruned: {plural(len(compiled.writes), 'reference')} removed",
@@ -80,7 +80,7 @@ VERBS = (
         plan.prune_builds,
         undo=lambda *_: Undo(note="none: the next build recreates it"),
         check=check_filters,
-        complete=complete,
+        fetch_inputs=fetch_inputs,
         done="cache pruned",
         since="1.39",
         **_COMMON,

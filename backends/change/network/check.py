@@ -358,8 +358,10 @@ def _addresses(request: NetworkConnect, network: Network, snapshot: Snapshot) ->
             yield error(problem, flag, hint)
         elif text in held:
             following = free_addresses(network, snapshot, version, 1)
-            instead = f"{following[0]}, the next free address" if following else "omit it to get the next free address"
-            yield error(f"Address already in use: {text} is {held[text]}.", flag, instead)
+            suggestion = (
+                f"{following[0]}, the next free address" if following else "omit it to get the next free address"
+            )
+            yield error(f"Address already in use: {text} is {held[text]}.", flag, suggestion)
         elif default:
             yield error("On the default bridge network, the engine assigns the addresses.", flag, "leave it empty")
     for text in list_values(options, "link-local-ip"):

@@ -189,7 +189,7 @@ def prune(request: NetworkPrune, snapshot: Snapshot, compiled: Compiled | None =
             retained = reason_to_keep(network, snapshot)
             lines.append(
                 f"Keeps {network.name} ({network.driver}), "
-                f"{retained.why.rstrip('.') if retained else 'kept by the filter'}."
+                f"{retained.reason.rstrip('.') if retained else 'kept by the filter'}."
             )
     title = f"Remove {plural(len(removed), 'unused network')}"
     return PlanSummary(title, tuple(lines))

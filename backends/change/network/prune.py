@@ -25,7 +25,7 @@ class UnusedNetwork:
     network: Network
     node: str
     """Hostname of the network's node, or ``swarm`` for a swarm-scoped network."""
-    why: str
+    reason: str
     marked: bool = True
     """Whether the network is selected for removal; the user can deselect it."""
 
@@ -35,7 +35,7 @@ class KeptNetwork:
     """A network, or a group of similar networks, that the prune keeps."""
 
     name: str
-    why: str
+    reason: str
     driver: str = ""
     node: str = ""
     at_risk: bool = False

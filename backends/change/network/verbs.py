@@ -17,7 +17,7 @@ from backends.change.network.requests import (
 )
 from backends.change.network.users import PREDEFINED
 from backends.change.plan_summary import UNDO_RECREATE, Undo
-from backends.change.pruning import check_filters, complete, delete_each, prunes
+from backends.change.pruning import check_filters, delete_each, fetch_inputs, prunes
 from backends.change.verb import Verb
 from backends.model import Kind, Snapshot
 
@@ -77,7 +77,7 @@ VERBS = (
         check=check.connect,
         undo=lambda request, *_: Undo(NetworkDisconnect(network=request.network, container=request.container)),
         needs=frozenset({Kind.CONTAINER}),
-        probe=compile.verify_write,
+        check_applied=compile.verify_write,
         is_local=lambda *_: True,
         node=_node_of_container,
         done=lambda request, _: f"connected to {request.network}",
@@ -93,7 +93,7 @@ VERBS = (
         check=check.disconnect,
         undo=plan.undo_disconnect,
         needs=frozenset({Kind.CONTAINER}),
-        probe=compile.verify_write,
+        check_applied=compile.verify_write,
         is_local=lambda *_: True,
         node=_node_of_container,
         done=lambda request, _: f"disconnected from {request.network}",
@@ -122,7 +122,7 @@ VERBS = (
         undo=lambda *_: Undo(note=UNDO_RECREATE),
         needs=frozenset({Kind.CONTAINER}),
         check=check_filters,
-        complete=complete,
+        fetch_inputs=fetch_inputs,
         steps=delete_each("networks", lambda *now: (network.id for network in plan.pruned(*now))),
         is_local=lambda *_: True,
         done="pruned",

@@ -27,13 +27,13 @@ class ManagerCounts:
         return self.managers // 2 + 1
 
     @property
-    def spare(self) -> int:
+    def fault_tolerance(self) -> int:
         """Number of further manager failures that are tolerated; negative without quorum."""
         return self.reachable - self.needed
 
     @property
     def has_quorum(self) -> bool:
-        return self.managers > 0 and self.spare >= 0
+        return self.managers > 0 and self.fault_tolerance >= 0
 
     def __str__(self) -> str:
         up = f"{self.reachable} of {plural(self.managers, 'manager')} up"
@@ -41,7 +41,7 @@ class ManagerCounts:
             return "no manager"
         if not self.has_quorum:
             return f"{up}, {self.needed} needed: no quorum"
-        return f"{up}, {self.needed} needed, can lose {self.spare or 'none'}"
+        return f"{up}, {self.needed} needed, can lose {self.fault_tolerance or 'none'}"
 
 
 @dataclass(frozen=True, slots=True)

@@ -113,7 +113,7 @@ class PredictedEffect:
     """For a task replaced by an update or rollback, the ``UpdateConfig`` or ``RollbackConfig`` that applies."""
 
     @property
-    def danger(self) -> RiskLevel:
+    def risk_level(self) -> RiskLevel:
         if self.action is Action.REMOVE:
             if self.kind == "task":  # an entry of the task history; its volumes are effects of their own
                 return RiskLevel.NONE
@@ -154,7 +154,7 @@ class PredictedEffect:
             "certain": self.certain,
             "delayed": self.delayed,
             "note": self.note,
-            "risk": self.danger.name.lower(),
+            "risk": self.risk_level.name.lower(),
         }
 
 
@@ -171,7 +171,7 @@ _ADDING = frozenset(
 
 def danger_of(effects: Iterable[PredictedEffect]) -> RiskLevel:
     """Returns the highest risk level among the effects."""
-    return max((effect.danger for effect in effects), default=RiskLevel.NONE)
+    return max((effect.risk_level for effect in effects), default=RiskLevel.NONE)
 
 
 def changed_fields(before: Json, after: Json, prefix: str = "") -> tuple[str, ...]:

@@ -36,14 +36,14 @@ def node_updated(before: Node, after: Node) -> Iterator[PredictedEffect]:
         yield PredictedEffect(action, "node", before.name, before.id)
 
 
-def weakened(nodes: list[Node], snapshot: Snapshot) -> Iterator[PredictedEffect]:
+def quorum_risks(nodes: list[Node], snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """Yields a warning effect if promoting ``nodes`` makes the managers' quorum fragile.
 
     That is the case if the promotion lowers the number of manager failures that the swarm can survive to zero, or loses
     the quorum.
     """
     change: QuorumChange = promoting(nodes, snapshot)
-    if nodes and change.after.spare <= 0 and change.after.spare < change.before.spare:
+    if nodes and change.after.fault_tolerance <= 0 and change.after.fault_tolerance < change.before.fault_tolerance:
         yield PredictedEffect(Action.WEAKEN, "quorum", note=str(change.after))
 
 

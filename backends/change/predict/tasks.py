@@ -151,7 +151,7 @@ def _deleted(tasks: Sequence[Task], service: Service, snapshot: Snapshot) -> Ite
         yield _effect(Action.STOP if _is_active(task) else Action.REMOVE, task, service, snapshot, delayed=False)
 
 
-def _maybe(effects: Iterator[PredictedEffect]) -> Iterator[PredictedEffect]:
+def _as_uncertain(effects: Iterator[PredictedEffect]) -> Iterator[PredictedEffect]:
     return (replace(effect, certain=False) for effect in effects)
 
 
@@ -181,7 +181,7 @@ def _reaped(slot: _ReplicaSlot, snapshot: Snapshot) -> Iterator[PredictedEffect]
     # The reaper goes by the time of the last status, which a task that is still pending gets once more.
     times = sorted(task.since or 0.0 for task in past if task.state != "pending")
     cutoff = times[excess - 1] + _STATUS_DELAY if excess <= len(times) else float("inf")
-    yield from _maybe(_deleted([task for task in past if (task.since or 0.0) <= cutoff], slot.service, snapshot))
+    yield from _as_uncertain(_deleted([task for task in past if (task.since or 0.0) <= cutoff], slot.service, snapshot))
 
 
 def _replaced(
@@ -292,7 +292,7 @@ def _rolled(
     if not clean:
         yield from _replaced(slot, survivor, service, snapshot, moves=bool(survivor.node_id) and not fits[survivor.id])
     elif dirty[survivor.id] is None:
-        yield from _maybe(_replaced(slot, survivor, service, snapshot, moves=False))
+        yield from _as_uncertain(_replaced(slot, survivor, service, snapshot, moves=False))
     elif len(tasks) > 1:
         yield from _reaped(slot, snapshot)
 
@@ -317,7 +317,9 @@ def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) 
             yield from _deleted([task for task in slot.tasks if _is_active(task)], old, snapshot)
             # Finished tasks of a replicated job stay as history.
             finished = [task for task in slot.tasks if not _is_active(task)]
-            yield from _maybe(_deleted(finished, old, snapshot)) if old.mode.is_global else _reaped(slot, snapshot)
+            yield from (
+                _as_uncertain(_deleted(finished, old, snapshot)) if old.mode.is_global else _reaped(slot, snapshot)
+            )
         yield from created(new, snapshot)
     elif old.mode is Mode.GLOBAL:
         yield from _global(slots, holder, rolled, new, snapshot)
@@ -328,19 +330,19 @@ def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) 
         undecided = _is_undecided(ranked, replicas)
         for position, (rank, slot, task) in enumerate(ranked):
             if undecided and rank == ranked[replicas][0]:
-                yield from _maybe(_deleted(slot.tasks, old, snapshot))
-                yield from _maybe(rolled(slot, task))
+                yield from _as_uncertain(_deleted(slot.tasks, old, snapshot))
+                yield from _as_uncertain(rolled(slot, task))
             elif position < replicas:
                 yield from rolled(slot, task)
             else:
                 yield from _deleted((task,), old, snapshot)
-                yield from _maybe(_deleted([past for past in slot.tasks if past is not task], old, snapshot))
+                yield from _as_uncertain(_deleted([past for past in slot.tasks if past is not task], old, snapshot))
         yield from _started(new, replicas - len(occupied))
         if replicas and not occupied and len(placement(new, snapshot).fitting) > 1:  # its data may be on any node
             yield from _abandoned(local_data(new, snapshot), new.name, "", certain=False)
         for slot in slots:
             if holder(slot) is None:
-                yield from _maybe(_deleted(slot.tasks, old, snapshot))
+                yield from _as_uncertain(_deleted(slot.tasks, old, snapshot))
         if old.replicas and not replicas:
             yield PredictedEffect(Action.STOP, "service", old.name, old.id)
 
@@ -456,12 +458,12 @@ def node_changed(
                 yield from _reaped(slot, snapshot) if slot.tasks[0].node_id == node.id else ()
         elif node.takes_tasks and fits and not (before.takes_tasks and matches(service, before)):
             pending = sum(task is not None and task.state == "pending" for task in (slot.active for slot in slots))
-            yield from _maybe(_started(service, 1 if service.mode is Mode.GLOBAL_JOB else pending, node.name))
+            yield from _as_uncertain(_started(service, 1 if service.mode is Mode.GLOBAL_JOB else pending, node.name))
         if node.takes_tasks and fits and service.mode.is_global:
             for slot in node_slots:
                 effects = list(_reconciled(slot, current.get(service.id), after, resumed=not before.takes_tasks))
                 effects = with_capacity(effects, service, after)
-                yield from _maybe(iter(effects)) if node == before else effects
+                yield from _as_uncertain(iter(effects)) if node == before else effects
 
 
 def _reconciled(
@@ -477,7 +479,7 @@ def _reconciled(
     yield from effects
     doubtful = resumed and spec is not None and spec.ports_changed  # the API does not show a task's ports
     if doubtful and all(effect.id != task.id for effect in effects):
-        yield from _maybe(_replaced(slot, task, service, snapshot, moves=False))
+        yield from _as_uncertain(_replaced(slot, task, service, snapshot, moves=False))
 
 
 def update_resumed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
@@ -516,7 +518,7 @@ def job_reconciled(service: Service, snapshot: Snapshot) -> Iterator[PredictedEf
     covered = {task.node_id for task in current}
     for node in eligible_nodes(service, snapshot):
         if node.id not in covered:
-            yield from _maybe(_started(service, node=node.name))
+            yield from _as_uncertain(_started(service, node=node.name))
 
 
 def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
@@ -533,7 +535,7 @@ def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     elif not will_restart(service):
         yield replace(_effect(Action.STOP, task, service, snapshot, delayed=True), certain=False)
     elif task.holds_resources:
-        yield from _maybe(_replaced(slot, task, service, snapshot, moves=False))
+        yield from _as_uncertain(_replaced(slot, task, service, snapshot, moves=False))
     else:
         yield replace(_effect(Action.RENEW, task, service, snapshot, delayed=True), certain=False)
     yield from _history_lost(slot, snapshot)
@@ -558,7 +560,9 @@ def _history_lost(slot: _ReplicaSlot, snapshot: Snapshot) -> Iterator[PredictedE
     nothing for jobs, whose history is unlimited.
     """
     if not slot.service.is_job and _history_limit(slot.service, snapshot) >= 0:
-        yield from _maybe(_deleted([task for task in slot.tasks if not _is_active(task)], slot.service, snapshot))
+        yield from _as_uncertain(
+            _deleted([task for task in slot.tasks if not _is_active(task)], slot.service, snapshot)
+        )
 
 
 def forgotten(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
@@ -585,4 +589,4 @@ def container_ended(task_id: str, snapshot: Snapshot) -> Iterator[PredictedEffec
         yield from with_capacity(list(_replaced(slot, task, service, snapshot, moves=False)), service, snapshot)
     else:  # it depends on the exit code
         yield _effect(Action.STOP, task, service, snapshot, delayed=True)
-        yield from _maybe(_replaced(slot, task, service, snapshot, moves=False))
+        yield from _as_uncertain(_replaced(slot, task, service, snapshot, moves=False))

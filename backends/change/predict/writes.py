@@ -271,7 +271,7 @@ class _Predictor:
         return [
             *swarm.node_updated(node, after),
             *tasks.node_changed(after, snapshot, current),
-            *swarm.weakened(self._promoted, self._inspector.snapshot),
+            *swarm.quorum_risks(self._promoted, self._inspector.snapshot),
         ]
 
     async def _swarm(self, act: str, params: Mapping[str, str], body: Spec) -> list[PredictedEffect]:

@@ -244,7 +244,7 @@ def _paused(prepared: Prepared, result: ChangeResult, now: Snapshot) -> bool:
     Their replacements need not be running, because the service may have been broken already. Tasks on nodes that are
     down are ignored.
     """
-    if result.ending is ChangeStatus.DONE or result.outcome.state is not OutcomeState.DONE:
+    if result.status is ChangeStatus.DONE or result.outcome.state is not OutcomeState.DONE:
         return result.ok
     old = {task.id for task in prepared.snapshot.tasks.values()}
     up = {node.id for node in now.nodes.values() if node.state == "ready"}

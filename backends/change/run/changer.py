@@ -323,7 +323,7 @@ class Changer:
                 other_tasks=self._with_other_tasks,
             )
         except NotFound as error:
-            return (FlagError(str(error), instead=error.hint),)
+            return (FlagError(str(error), suggestion=error.hint),)
         if not isinstance(result, Plan):
             return result
         prepared = self._prepared(result, snapshot)
@@ -388,7 +388,7 @@ class Changer:
                 hint = "; ".join(plan.refusal.alternatives)
                 return Outcome(plan.request, OutcomeState.REFUSED, plan.refusal.message, hint=hint)
             error = plan.errors[0]
-            return Outcome(plan.request, OutcomeState.REFUSED, error.message, finding=error, hint=error.instead)
+            return Outcome(plan.request, OutcomeState.REFUSED, error.message, finding=error, hint=error.suggestion)
         if self.tracker is None and len(prepared.compiled.writes) > 1:
             with self.operation(plan.title, (prepared,)) as operation:
                 return await replace(self, tracker=operation.part(0)).submit(
@@ -405,7 +405,7 @@ class Changer:
             pull=lambda step: pull(self.engine, step, on_progress),
             observer=WriteRecorder(self.tracker, prepared, self.now, self.engine.api_version) if self.tracker else None,
         )
-        remember = verb_of(plan.request).remember
+        remember = verb_of(plan.request).on_success
         if remember is not None and outcome.state is OutcomeState.DONE:
             await remember(plan.request, self.engine, self.environment)
         if self.tracker is not None:
@@ -442,7 +442,7 @@ class Changer:
         last_text = ""
         # Nodes are never hurried: draining several at once would take their services down.
         hurries = self.tracker is not None and not any(isinstance(goal, NodeWatch) for goal in goals)
-        until = self.tracker.operation.running.hurry if self.tracker is not None and hurries else None
+        until = self.tracker.operation.running.skip_waiting if self.tracker is not None and hurries else None
         check = OverwriteCheck(prepared.compiled, outcome, self.engine, lambda: self.cluster.snapshot)
         try:
             async with contextlib.aclosing(
@@ -527,7 +527,7 @@ class Changer:
     def _close(self, prepared: Prepared, result: ChangeResult) -> None:
         entry = with_outcome(result.outcome.entry or prepared.entry, result.outcome)
         with contextlib.suppress(OSError):  # the start is journaled; a full disk does not undo the change
-            self.journal.append(entry.ended(result.ending, result.message, result.seconds))
+            self.journal.append(entry.ended(result.status, result.message, result.seconds))
 
 
 async def _with_tasks_of(service_ids: Sequence[str], snapshot: Snapshot, manager: Engine) -> Snapshot:

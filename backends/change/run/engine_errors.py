@@ -170,13 +170,13 @@ def explain_error(engine_error: BackendError, known_flags: frozenset[str] = froz
     if isinstance(engine_error, Unreachable):
         # Raised by the client; the engine did not reject anything.
         return error(str(engine_error), "", engine_error.hint)
-    for pattern, flag, message, instead in _TABLE:
+    for pattern, flag, message, suggestion in _TABLE:
         match = re.search(pattern, engine_error.original, re.IGNORECASE | re.DOTALL)
         if match is None:
             continue
         groups = match.groupdict()
         text = message or (_single_line(groups["text"]) if groups.get("text") else str(engine_error))
-        return error(text, _flag(flag, known_flags), instead or engine_error.hint)
+        return error(text, _flag(flag, known_flags), suggestion or engine_error.hint)
     return error(str(engine_error), "", engine_error.hint)
 
 

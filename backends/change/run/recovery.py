@@ -394,7 +394,7 @@ class RecoveryPlan(AtomicBatch):
     ) -> list[str]:
         failures: list[str] = []
         written: set[str] = set()
-        for wave in _waves([command for command, _ in self.planned]):
+        for wave in _batches([command for command, _ in self.planned]):
             step = self.planned[wave[0]][0].step
             if not step.parallel and (step.collection == "networks" or not recovery.undo):
                 await self._wait_for_rollouts(operation, on_progress)
@@ -430,7 +430,7 @@ class RecoveryPlan(AtomicBatch):
         for step in operation.record.steps:
             if (step.action, step.collection) != ("update", "services"):
                 continue
-            while clock.monotonic() < end and not operation.running.hurry.is_set():
+            while clock.monotonic() < end and not operation.running.skip_waiting.is_set():
                 try:
                     if not await _is_rolling_out(self.changer, step.id):
                         break
@@ -450,7 +450,7 @@ async def _is_rolling_out(changer: Changer, service_id: str) -> bool:
     return not rollback_left_open(service, tasks, changer.cluster.snapshot.nodes)
 
 
-def _waves(commands: Sequence[RecoveryCommand]) -> list[list[int]]:
+def _batches(commands: Sequence[RecoveryCommand]) -> list[list[int]]:
     """Groups command indexes into batches that are sent together.
 
     Consecutive commands share a batch if their steps are ``parallel`` and target different objects.

@@ -20,7 +20,7 @@ from backends.state.wording import listing, plural
 class ChangeResult:
     """The result of a change: the engine's response and what was observed afterwards."""
 
-    ending: ChangeStatus
+    status: ChangeStatus
     message: str
     """Text for the user, without a trailing period on success: ``webapp1 scaled from 3 to 5 in 4 s``."""
     outcome: Outcome
@@ -39,7 +39,7 @@ class ChangeResult:
     @property
     def ok(self) -> bool:
         """True if the change has taken full effect, or was accepted by the engine and continues in the background."""
-        return self.ending in (ChangeStatus.DONE, ChangeStatus.ACCEPTED)
+        return self.status in (ChangeStatus.DONE, ChangeStatus.ACCEPTED)
 
 
 _BAD = (
@@ -58,7 +58,7 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
         message = outcome.message if name in outcome.message else f"{name}: {outcome.message}"
         return ChangeResult(ChangeStatus(outcome.state.value), message, outcome, hint=outcome.hint)
     bad = next((status for status in statuses if status.progress in _BAD), None)
-    seconds = max((status.took for status in statuses), default=0.0)
+    seconds = max((status.duration for status in statuses), default=0.0)
     if bad is not None:
         done_for = bad.progress in (ConvergenceState.ROLLED_BACK, ConvergenceState.GONE, ConvergenceState.OVERWRITTEN)
         rolled = done_for or not any(map(_restarts, compiled.targets))

@@ -103,7 +103,7 @@ async def send(
             ended = entry.ended(ChangeStatus.REFUSED, "Refused: the session is read-only.")
             raise ReadOnly(readonly)
         outcome = await sender.send()
-        ended = with_outcome(_with_new_objects(entry, outcome), outcome).ended(_ending(outcome), outcome.message)
+        ended = with_outcome(_with_new_objects(entry, outcome), outcome).ended(_status(outcome), outcome.message)
     finally:
         # The start is already journaled, and a full disk does not undo the change.
         with contextlib.suppress(OSError):
@@ -138,7 +138,7 @@ def _with_new_objects(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
     return replace(entry, objects=entry.objects or tuple(f"{kind}/{id}" for kind, id in created))
 
 
-def _ending(outcome: Outcome) -> ChangeStatus:
+def _status(outcome: Outcome) -> ChangeStatus:
     if outcome.state is OutcomeState.DONE:
         return ChangeStatus.ACCEPTED if is_watched(outcome.request) else ChangeStatus.DONE
     return ChangeStatus(outcome.state.value)
@@ -191,11 +191,11 @@ class _Sender:
     async def send(self) -> Outcome:
         """Sends all API requests, then fetches the output that the docker CLI would print, such as a join token."""
         outcome = await self._send_all()
-        prints, stays = verb_of(self._request).prints, verb_of(self._request).stays
+        prints, stays = verb_of(self._request).fetch_output, verb_of(self._request).describe_leftovers
         if outcome.finding is not None and outcome.done and stays is not None:
             leftovers = await stays(outcome.responses, self._engine)
             message = f"{outcome.finding.message} {leftovers}".strip()
-            return replace(outcome, message=message, hint=outcome.finding.instead)
+            return replace(outcome, message=message, hint=outcome.finding.suggestion)
         if outcome.state is not OutcomeState.DONE or prints is None:
             return outcome
         try:
@@ -305,7 +305,7 @@ class _Sender:
         if _JOIN_TIMED_OUT in error.original:
             finding = explain_error(error)
             return self._outcome(
-                OutcomeState.UNKNOWN, finding.message, error=error, finding=finding, hint=finding.instead
+                OutcomeState.UNKNOWN, finding.message, error=error, finding=finding, hint=finding.suggestion
             )
         self._errors.append(error)
         independent = len(self._request.subjects) > 1 or all(one.method == "DELETE" for one in self._compiled.writes)
@@ -319,7 +319,7 @@ class _Sender:
         """
         flags = frozenset(verb_of(self._request).table)
         finding = explain_error(error, flags)
-        message, hint = finding.message, finding.instead
+        message, hint = finding.message, finding.suggestion
         if self._done:
             message = f"{self._so_far(names=not independent)}{message}"
             hint = hint or ("" if independent else "Fix that and run it again; completed steps are kept.")

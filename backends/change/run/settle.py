@@ -56,7 +56,7 @@ async def poll_for_effect(
     request: Request, step: ApiCall, target: SpecChange | None, engine: Lookup, reconnect: Reconnect, clock: Clock
 ) -> WriteResult:
     """Polls the engine for up to half a minute to see whether a request without a response was applied."""
-    probe, result = verb_of(request).probe, WriteResult.UNSURE
+    probe, result = verb_of(request).check_applied, WriteResult.UNSURE
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(_TIMEOUT):
             for pause in _POLL_DELAYS:

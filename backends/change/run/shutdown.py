@@ -17,7 +17,7 @@ class RunningChange:
     """A multi-step change in progress."""
 
     title: str
-    hurry: asyncio.Event = field(default_factory=asyncio.Event)
+    skip_waiting: asyncio.Event = field(default_factory=asyncio.Event)
     """Set when the remaining steps are to be sent without waiting for rollouts."""
     finished: asyncio.Event = field(default_factory=asyncio.Event)
     """Set once the change has no more API requests to send."""
@@ -57,4 +57,4 @@ async def finish_changes() -> None:
                 return
         except TimeoutError:
             for change in changes:
-                change.hurry.set()
+                change.skip_waiting.set()

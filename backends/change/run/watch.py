@@ -189,7 +189,7 @@ class ChangeWatcher:
             full = self._since.get("full", now) if status.progress is ConvergenceState.CONVERGED else now
             if isinstance(self.target, Watch) and not self.target.written:
                 status = replace(status, hint=_retry_hint(self.target.name, status.progress))
-            self._ended = status = replace(status, took=full - self._started, wait=None)
+            self._ended = status = replace(status, duration=full - self._started, wait=None)
         return status
 
     def _evaluate(self, snapshot: Snapshot, now: float) -> Convergence:

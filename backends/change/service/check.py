@@ -119,8 +119,8 @@ def _ports(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
         for other in others:
             if (other.port, other.protocol) == (port.published, port.protocol):
                 free = next_free_port(other.port, other.protocol, others)
-                instead = f"{free} is free" if free else "another port"
-                yield from _port_conflict(checked.service, port.mode, shown, other, snapshot, flag, instead)
+                suggestion = f"{free} is free" if free else "another port"
+                yield from _port_conflict(checked.service, port.mode, shown, other, snapshot, flag, suggestion)
 
 
 def taken_ports(spec: Spec, others: Mapping[str, Spec]) -> Iterator[Diagnostic]:
@@ -135,18 +135,18 @@ def taken_ports(spec: Spec, others: Mapping[str, Spec]) -> Iterator[Diagnostic]:
 
 
 def _port_conflict(
-    service: Service, mode: str, shown: str, other: PublishedAt, snapshot: Snapshot, flag: str, instead: str
+    service: Service, mode: str, shown: str, other: PublishedAt, snapshot: Snapshot, flag: str, suggestion: str
 ) -> Iterator[Diagnostic]:
     nodes = [snapshot.nodes[i].name for i in other.node_ids if i in snapshot.nodes]
     where = f" on {listing(nodes, 3)}" if nodes else ""
     if other.mode == "container":
-        yield warning(f"Port {shown} is in use by container {other.name}{where}.", flag, instead)
+        yield warning(f"Port {shown} is in use by container {other.name}{where}.", flag, suggestion)
     elif mode == "ingress" or other.mode == "ingress":
         how = " in host mode" if other.mode == "host" else ""
-        yield error(f"{shown} is published by {other.name}{how}", flag, instead)
+        yield error(f"{shown} is published by {other.name}{how}", flag, suggestion)
     elif service.mode.is_global or len(nodes) + (service.replicas or 1) > len(snapshot.nodes):
         message = f"Port {shown} is in use by {other.name} in host mode{where}: tasks would wait for a free node."
-        yield warning(message, flag, instead)
+        yield warning(message, flag, suggestion)
 
 
 def _networks(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:

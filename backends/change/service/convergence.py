@@ -89,7 +89,7 @@ class Convergence:
     """Why a new task cannot be scheduled; empty if none is pending."""
     wait: float | None = None
     """Seconds until the next evaluation even if nothing changes; ``None`` means only re-evaluate on a change."""
-    took: float = 0.0
+    duration: float = 0.0
     """Seconds from sending the change until all tasks were running, excluding the update's monitor period."""
     completed: int = 0
     """Number of replicas that exited with 0 and are not restarted; they count as ``running``."""

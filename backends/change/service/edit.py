@@ -114,14 +114,14 @@ def update_of(
         elif old == new or flag.name in _PAIRS:
             continue
         elif flag.name in FIXED:
-            errors.append(FlagError(FIXED[flag.name], flag.name, instead="leave it unchanged"))
+            errors.append(FlagError(FIXED[flag.name], flag.name, suggestion="leave it unchanged"))
         elif flag.name == "publish":
             errors += _ports(old, new, flag_values)
         elif flag.name in LISTED:
             flag_values[f"{flag.name}-rm"], flag_values[f"{flag.name}-add"] = _list_diff(flag.name, old, new)
         elif flag.name == "memory-swap" and not new:  # 0 would mean no swap at all
             message = "docker service update cannot unset the swap limit."
-            errors.append(FlagError(message, flag.name, instead="set a size, or -1 for unlimited"))
+            errors.append(FlagError(message, flag.name, suggestion="set a size, or -1 for unlimited"))
         else:
             flag_values[flag.name] = [new[-1] if new else _unset(flag)]
     _health(original, edited, flag_values)
@@ -194,7 +194,7 @@ def _ports(old: Iterable[str], new: Iterable[str], flag_values: dict[str, list[s
                     "docker service update removes ports by target port, "
                     f"so removing {show_port(port)} would also remove {show_port(other)}."
                 )
-                return [FlagError(message, "publish", instead="change one at a time")]
+                return [FlagError(message, "publish", suggestion="change one at a time")]
     flag_values["publish-rm"] = [_removal(port) for port in removed]
     flag_values["publish-add"] = [show_port(port) for port in after if port not in before]
     return []
@@ -231,7 +231,7 @@ def _log(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, 
     if not edited.options.text("log-driver"):
         flag = "log-driver" if old[0] else "log-opt"
         message = "docker service update cannot remove the log driver." if old[0] else "--log-opt needs --log-driver."
-        return [FlagError(message, flag, instead="name the driver to use, such as json-file")]
+        return [FlagError(message, flag, suggestion="name the driver to use, such as json-file")]
     flag_values["log-driver"], flag_values["log-opt"] = map(list, new)
     return []
 

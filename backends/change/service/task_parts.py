@@ -192,8 +192,8 @@ def _resources(texts: Sequence[str]) -> list[Spec]:
     return list(by_kind.values())
 
 
-def _bad_resource(message: str, instead: str = "KIND=NUMBER, such as gpu=2") -> BadCommand:
-    return refuse(message, "generic-resource", instead)
+def _bad_resource(message: str, suggestion: str = "KIND=NUMBER, such as gpu=2") -> BadCommand:
+    return refuse(message, "generic-resource", suggestion)
 
 
 GENERIC_RESOURCES = GenericResourcePart()

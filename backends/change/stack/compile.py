@@ -219,8 +219,8 @@ async def _record_writes(
                     text or f"{kind} {name}{' already exists with different content' if changed else f': {objection}'}"
                 )
                 located = locate_cli_error(text, files)
-                instead = located.instead or ("" if kind == "service" else "give it a new name in the file")
-                raise BadCommand(_redacted(replace(located, instead=instead)))
+                suggestion = located.suggestion or ("" if kind == "service" else "give it a new name in the file")
+                raise BadCommand(_redacted(replace(located, suggestion=suggestion)))
         write = after != before or _is_job(before)
         if kind == "service" and not write and _has_credentials(call):
             # Stored credentials cannot be read, and missing ones may be why the service is not running.
@@ -292,7 +292,7 @@ def _check_ports(request: StackDeploy, body: Spec, services: Mapping[str, Spec],
     """
     name = str(body["Name"]).removeprefix(f"{request.name}_")
     errors = [
-        replace(locate_cli_error(f"service {name}: {conflict.message}", files), instead=conflict.instead)
+        replace(locate_cli_error(f"service {name}: {conflict.message}", files), suggestion=conflict.suggestion)
         for conflict in taken_ports(body, services)
     ]
     if errors:
@@ -330,7 +330,7 @@ async def swarm_id(lookup: Recorder) -> str:
     return str(nested(await lookup.get("/info"), "Swarm", "Cluster", "ID") or "")
 
 
-async def remember(request: StackDeploy | StackRemove, engine: Lookup, env: CommandEnvironment) -> None:
+async def remember_deploy(request: StackDeploy | StackRemove, engine: Lookup, env: CommandEnvironment) -> None:
     """Saves a record of a finished deploy, so that the next deploy can detect manual changes. For ``stack rm``, deletes
     that record.
     """

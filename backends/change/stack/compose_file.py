@@ -120,8 +120,8 @@ def locate_cli_error(message: str, files: Sequence[ComposeFile], environ: Mappin
             mark = error.problem_mark or error.context_mark
             if mark is not None and "yaml" in text:
                 position = file.at(mark.line + 1, mark.column)
-                summary, instead = _unquoted_secret(position) or (_clean_message(text), _syntax(error, file))
-                return FlagError(summary, "compose-file", instead=instead, file=position)
+                summary, suggestion = _unquoted_secret(position) or (_clean_message(text), _syntax(error, file))
+                return FlagError(summary, "compose-file", suggestion=suggestion, file=position)
             continue
         except yaml.YAMLError:
             continue
@@ -137,11 +137,11 @@ def locate_cli_error(message: str, files: Sequence[ComposeFile], environ: Mappin
             node = _node(root, named, file)
             if node is not None:
                 return FlagError(
-                    _clean_message(text), "compose-file", instead=_hint(named, text), file=file.position(node)
+                    _clean_message(text), "compose-file", suggestion=_hint(named, text), file=file.position(node)
                 )
             if "line" in named:
                 return FlagError(_clean_message(text), "compose-file", file=file.at(int(named["line"])))
-    return FlagError(_clean_message(text), "compose-file", instead=_hint({}, text))
+    return FlagError(_clean_message(text), "compose-file", suggestion=_hint({}, text))
 
 
 def _bad_volume(message: str, root: yaml.Node | None, environ: Mapping[str, str]) -> yaml.Node | None:
@@ -192,7 +192,7 @@ def _dollar_in_secret(message: str, root: yaml.Node | None, file: ComposeFile) -
     for key, node, shown in _values(section, name.value if isinstance(name.value, str) else ""):
         if shown != node.value and "$" in _VARIABLE.sub(lambda use: "" if _is_complete(use) else "$", node.value):
             text = f"The value of {key} has a $ that does not start a variable"
-            return FlagError(text, "compose-file", instead=_ESCAPE_DOLLAR, file=file.position(node))
+            return FlagError(text, "compose-file", suggestion=_ESCAPE_DOLLAR, file=file.position(node))
     return None
 
 
@@ -233,7 +233,7 @@ def blame_missing_variables(error: FlagError, environ: Mapping[str, str]) -> Fla
         return error
     how = "empty" if all(name in environ for name in names) else "not set"
     message = f"{listing(names)} {'is' if len(names) == 1 else 'are'} {how}"
-    return replace(error, message=message, instead=required[2] if required else "")
+    return replace(error, message=message, suggestion=required[2] if required else "")
 
 
 def _clean_message(text: str) -> str:

@@ -65,8 +65,8 @@ def check_referenced_files(file: ComposeFile, folder: str) -> None:
             if info.st_size > MAX_FILE_BYTES or (device and not os.path.samefile(path, os.devnull)):
                 limit = f"{MAX_FILE_BYTES >> 20} MiB"
                 message = f"{node.value} is {'a device' if device else f'larger than {limit}'}"
-                instead = f"use a file of at most {limit}"
-                raise BadCommand(FlagError(message, "compose-file", instead=instead, file=file.position(node)))
+                suggestion = f"use a file of at most {limit}"
+                raise BadCommand(FlagError(message, "compose-file", suggestion=suggestion, file=file.position(node)))
 
 
 def _measure(file: ComposeFile, environ: Mapping[str, str]) -> None:
@@ -122,6 +122,6 @@ def _check_totals(file: ComposeFile, event: yaml.Event, total: _Extent, depth: i
         raise _refusal(file, event.start_mark, message, "use fewer aliases, or split the stack")
 
 
-def _refusal(file: ComposeFile, mark: Any, message: str, instead: str) -> BadCommand:
+def _refusal(file: ComposeFile, mark: Any, message: str, suggestion: str) -> BadCommand:
     position = file.at(mark.line + 1, mark.column) if mark is not None else None
-    return BadCommand(FlagError(message, "compose-file", instead=instead, file=position))
+    return BadCommand(FlagError(message, "compose-file", suggestion=suggestion, file=position))

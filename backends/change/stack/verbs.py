@@ -41,7 +41,7 @@ VERBS = (
         needs=frozenset({Kind.SERVICE, Kind.TASK}),
         is_watched=lambda request: not request.options.flag("detach"),
         done=plan.deployed,
-        remember=compile.remember,
+        on_success=compile.remember_deploy,
         since="1.25",
     ),
     Verb(
@@ -55,7 +55,7 @@ VERBS = (
         undo=lambda *_: Undo(note="none: deploy its file again"),
         needs=frozenset({Kind.SERVICE, Kind.TASK, Kind.SECRET, Kind.CONFIG}),
         done="removed",
-        remember=compile.remember,
+        on_success=compile.remember_deploy,
         since="1.25",
     ),
 )

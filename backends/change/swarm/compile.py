@@ -195,7 +195,7 @@ async def ca(request: SwarmCa, recorder: Recorder, env: CommandEnvironment) -> N
     _update(swarm, spec, recorder)
 
 
-async def probe(step: ApiCall, engine: Lookup) -> WriteResult:
+async def check_applied(step: ApiCall, engine: Lookup) -> WriteResult:
     """Checks whether a ``swarm init``, ``join``, ``leave`` or ``unlock`` with a lost response took effect.
 
     The answer comes from the node's swarm state in ``/info``.

@@ -30,7 +30,7 @@ def _rotated(what: str) -> Callable[[Request, Compiled], str]:
 
 
 #: Options shared by the commands that change this engine's swarm membership.
-_OWN: Mapping[str, Any] = MappingProxyType({"probe": compile.probe, "is_local": lambda *_: True})
+_OWN: Mapping[str, Any] = MappingProxyType({"probe": compile.check_applied, "is_local": lambda *_: True})
 
 VERBS = (
     Verb(
@@ -40,7 +40,7 @@ VERBS = (
         plan.init,
         check=check.init,
         undo=plan.undo_init,
-        prints=output.init,
+        fetch_output=output.init,
         **_OWN,
         done=lambda request, _: (
             "recreated with this manager only" if plan.forces_new_cluster(request) else "initialized"
@@ -54,7 +54,7 @@ VERBS = (
         "HOST:PORT",
         check=check.join,
         undo=lambda *_: Undo(SwarmLeave()),
-        prints=output.join,
+        fetch_output=output.join,
         **_OWN,
         done="joined",
     ),
@@ -75,7 +75,7 @@ VERBS = (
         compile.update,
         plan.update,
         check=check.update,
-        prints=output.update,
+        fetch_output=output.update,
         done="updated",
     ),
     Verb(
@@ -86,7 +86,7 @@ VERBS = (
         "(worker|manager)",
         (Source.CHOICES,),
         undo=plan.undo_rotation,
-        prints=output.join_token,
+        fetch_output=output.join_token,
         done=_rotated("join token"),
     ),
     Verb(
@@ -103,7 +103,7 @@ VERBS = (
         compile.unlock_key,
         plan.unlock_key,
         undo=plan.undo_rotation,
-        prints=output.unlock_key,
+        fetch_output=output.unlock_key,
         done=_rotated("unlock key"),
     ),
     Verb(
@@ -112,7 +112,7 @@ VERBS = (
         compile.ca,
         plan.ca,
         undo=plan.undo_rotation,
-        prints=output.ca,
+        fetch_output=output.ca,
         since="1.30",
         done=_rotated("root certificate"),
     ),

@@ -16,7 +16,7 @@ from backends.change.image.plan import on_node
 from backends.change.image.removal import container_users
 from backends.change.names import find_volume, node_of, not_found
 from backends.change.plan_summary import PlanSummary, Undo
-from backends.change.pruning import PRUNE, Prune, PruneFilter, check_filters, complete, delete_each, matcher, prunes
+from backends.change.pruning import PRUNE, Prune, PruneFilter, check_filters, delete_each, fetch_inputs, matcher, prunes
 from backends.change.request import MultiTargetRequest, Request
 from backends.change.spec import Spec, assign, mapping
 from backends.change.steps import Compiled, Recorder, removes
@@ -239,7 +239,7 @@ VERBS = (
         _plan_prune,
         undo=lambda *_: Undo(note="none: the data is deleted"),
         check=check_filters,
-        complete=complete,
+        fetch_inputs=fetch_inputs,
         steps=delete_each("volumes", lambda *now: (volume.name for volume in pruned(*now))),
         done=lambda _, compiled: f"pruned: {len(compiled.writes)} removed",
         since="1.25",

@@ -10,7 +10,7 @@ from backends.fake.api import Api, route
 from backends.fake.endpoints import endpoint_index
 from backends.fake.engine_json import Obj, hex_id
 from backends.fake.http import Hijack, HttpError, HttpRequest, HttpResponse, head, json_response
-from backends.fake.inside import pings
+from backends.fake.probe import pings
 from backends.fake.profiles import profile_of
 from backends.fake.shell.commands import COMMANDS, ShellState
 from backends.fake.shell.files import Files

@@ -108,8 +108,8 @@ class Feed:
         self._retry.wake()
 
     @property
-    def budget(self) -> RequestStats:
-        return self.engine.budget
+    def request_stats(self) -> RequestStats:
+        return self.engine.request_stats
 
     async def aclose(self) -> None:
         """Cancels the background asyncio tasks and closes the engine connection.

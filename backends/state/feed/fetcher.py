@@ -161,7 +161,7 @@ class Fetcher:
         async with self._gate:
             limit = _SWARM_TIMEOUT + self._schedule.size_of(query.kind) / _MIN_RATE
             try:
-                async with clock_timeout(self._clock, limit, lambda: self._engine.budget.transfer_seconds):
+                async with clock_timeout(self._clock, limit, lambda: self._engine.request_stats.transfer_seconds):
                     await self._send(query)
             except TimeoutError as error:
                 raise TimedOut(f"The engine did not list its {query.kind.value}s in time.") from error
@@ -278,7 +278,7 @@ class Fetcher:
         self._store.apply(inputs)
 
     def _bytes(self) -> int:
-        return self._engine.budget.bytes
+        return self._engine.request_stats.bytes
 
 
 def _describe_query(query: EngineQuery) -> str:

@@ -163,7 +163,7 @@ class PollState:
     """Number of events between the last two requests; ``event_count`` counts those since the last request."""
     busy: bool = False
     size: int = 0
-    took: float = 0.0
+    duration: float = 0.0
     """Duration of the last request in seconds."""
     failures: int = 0
     not_before: float = NEVER

@@ -186,7 +186,7 @@ class QuerySchedule:
                 continue
             crowded = len(kind.dirty) > BACKLOG and not kind.needs_full
             gap = GAP if not crowded else LONG_GAP if kind.previous_event_count > LARGE_BACKLOG else BACKLOG_GAP
-            floor = max(kind.sent_at + max(gap, GAP_FACTOR * kind.took), kind.not_before)
+            floor = max(kind.sent_at + max(gap, GAP_FACTOR * kind.duration), kind.not_before)
             if floor > now + _SLACK and (crowded or (name is Kind.TASK and self.tasks.backlogged)):
                 candidates.append((floor, EngineQuery(name)))  # the exact query is determined when it is due
                 continue
@@ -346,13 +346,13 @@ class QuerySchedule:
             if query.kind is Kind.SERVICE:
                 self._visible_counted_at = now
 
-    def on_response(self, query: EngineQuery, sent_at: float, size: int, count: int, took: float = 0.0) -> None:
-        """Records a response with ``count`` objects after ``took`` seconds.
+    def on_response(self, query: EngineQuery, sent_at: float, size: int, count: int, duration: float = 0.0) -> None:
+        """Records a response with ``count`` objects after ``duration`` seconds.
 
         ``size`` is in bytes, or 0 if it could not be measured.
         """
         kind = self._endpoints if query.network else self._kinds[query.kind]
-        kind.took = took
+        kind.duration = duration
         kind.busy, kind.failures, kind.not_before = False, 0, NEVER
         if query.scope is None and not query.network:
             kind.full_at = sent_at

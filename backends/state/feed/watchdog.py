@@ -74,7 +74,7 @@ class EngineWatchdog:
         return self.problem == SLOW
 
     def _received(self) -> _Received:
-        budget, shared = self._engine.budget, self._engine.shared
+        budget, shared = self._engine.request_stats, self._engine.shared
         return _Received(budget.bytes, budget.parts, shared.received if shared is not None else 0)
 
     async def ping(self, limit: float = PING_TIMEOUT) -> bool:

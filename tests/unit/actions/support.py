@@ -102,7 +102,7 @@ def swarm() -> Snapshot:
 
 class _Cluster:
     nodes = None
-    budget = RequestStats(requests=1234, bytes=3_100_000, by_path={"/services": 40, "/tasks": 2})
+    request_stats = RequestStats(requests=1234, bytes=3_100_000, by_path={"/services": 40, "/tasks": 2})
 
 
 @dataclass

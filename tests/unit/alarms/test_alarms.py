@@ -86,7 +86,7 @@ def test_alarm_fires_once_after_delay_and_resolves() -> None:
     # THEN it fires once, after ten seconds, with the Overview's message
     assert watch.fired == [("node-down", "w1", 30)]
     (alarm,) = watch.state.listed
-    assert alarm.why == findings(world("w1"), NOW)[0].message
+    assert alarm.reason == findings(world("w1"), NOW)[0].message
     assert alarm.resolved_at is None
     # WHEN it is back THEN that stays in the list
     watch.at(60, world())
@@ -175,7 +175,7 @@ def test_only_a_different_leader_fires() -> None:
     watch.at(60, world(leader="m3"))
     assert watch.fired == [("leader", "m3", 60)]
     (alarm,) = watch.state.listed
-    assert (alarm.why, alarm.resolved_at) == ("is the new leader, replacing m1", NOW + 60)
+    assert (alarm.reason, alarm.resolved_at) == ("is the new leader, replacing m1", NOW + 60)
 
 
 def test_oom_kill_suppresses_the_replicas_alarm() -> None:
@@ -340,7 +340,7 @@ async def test_unread_alarms_are_counted_with_bounded_storage() -> None:
     screen.toast.show_message.side_effect = lambda text, _: setattr(screen.toast, "text", text)
     watch = AlarmWatcher(screen)
     watch.state = Alarms()
-    alarm = Alarm(rule="leader", subject_id="", key=Key(Kind.NODE, ""), name="", severity="warn", why="", since=NOW)
+    alarm = Alarm(rule="leader", subject_id="", key=Key(Kind.NODE, ""), name="", severity="warn", reason="", since=NOW)
     for n in range(20):
         watch.notify([replace(alarm, name=f"n{n}", severity="err" if n == 10 else "warn")])
     assert screen.toast.text.startswith("20 alarms: n0, n1, n2 and 17 more")

@@ -74,7 +74,7 @@ def test_line_rejected_at_compile_time(typed: str, flag: str, mark: str, message
     assert (typed[error.start : error.end] if error.start >= 0 else "") == mark
     assert error.message == message
     assert "\n" not in error.message
-    assert error.instead or typed.startswith("service create --env-file BAD")
+    assert error.suggestion or typed.startswith("service create --env-file BAD")
     # and nothing has been changed
     assert all(method == "GET" for method, _, _ in stand_in.log)
 

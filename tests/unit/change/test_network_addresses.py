@@ -108,7 +108,7 @@ def _findings(line: str, snapshot: Snapshot) -> list[tuple[str, str, str, str]]:
     request = parse_line(f"docker network {line}")
     assert isinstance(request, Request), request
     findings = check(request, snapshot, env=CommandEnvironment(environ={}))
-    return [(f.severity.name, f.flag, f.message, f.instead) for f in findings]
+    return [(f.severity.name, f.flag, f.message, f.suggestion) for f in findings]
 
 
 @pytest.mark.parametrize(

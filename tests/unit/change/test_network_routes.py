@@ -217,7 +217,7 @@ def test_overlay_overlapping_the_node_network_is_refused() -> None:
     def findings(line: str) -> list[str]:
         request = parse_line(f"docker network create {line}")
         assert isinstance(request, Request), request
-        return [f"{f.severity.name} {f.message} {f.instead}" for f in check(request, snapshot, routes=routes)]
+        return [f"{f.severity.name} {f.message} {f.suggestion}" for f in check(request, snapshot, routes=routes)]
 
     # WHEN an overlay overlaps it THEN it is refused, with free subnets suggested
     over = findings("-d overlay --subnet 10.20.3.0/24 n")

@@ -156,7 +156,7 @@ def test_config_only_network_is_used_by_derived_networks() -> None:
     assert [(h.kind, h.name) for h in network_users(config_only, snapshot)] == [(UsageKind.NETWORK, "made")]
     pruning = plan_pruning(snapshot, {"mgr"}, now=NOW)
     assert [g.network.name for g in pruning.unused] == ["made"]
-    assert any(s.name == "plan" and s.why == "made is created from it" for s in pruning.kept)
+    assert any(s.name == "plan" and s.reason == "made is created from it" for s in pruning.kept)
 
 
 def test_duplicate_network_name_falls_back_to_the_id() -> None:
@@ -193,14 +193,14 @@ def test_prune_lists_removed_and_kept_networks_with_reasons() -> None:
     # GIVEN two nodes that were queried, and one that was not
     pruning = plan_pruning(_idle(), {"mgr", "w1"}, [("w2", "host key changed")], now=NOW)
     # THEN unused networks are listed, and recent ones are not marked
-    assert [(g.network.name, g.node, g.why, g.marked) for g in pruning.unused] == [
+    assert [(g.network.name, g.node, g.reason, g.marked) for g in pruning.unused] == [
         ("left", "swarm", "nothing in its stack gone uses it", True),
         ("shop", "mgr", "its compose project has no container", True),
         ("build", "w1", "no container uses it", True),
         ("fresh", "w1", "created less than 1 h ago", False),
     ]
     # THEN kept networks have a reason, starting with the one that docker would remove
-    stays = [(s.name, s.node, s.why) for s in pruning.kept]
+    stays = [(s.name, s.node, s.reason) for s in pruning.kept]
     assert stays[0] == (
         "report",
         "w1",
@@ -218,7 +218,7 @@ def test_prune_filters_by_age_and_label() -> None:
     label = plan_pruning(_idle(), {"mgr", "w1"}, now=NOW, label="ci=yes")
     # THEN the other networks are listed as kept
     assert [g.network.name for g in older.unused] == ["left", "shop", "build"]
-    assert any(s.name == "fresh" and "also unused" in s.why for s in older.kept)
+    assert any(s.name == "fresh" and "also unused" in s.reason for s in older.kept)
     assert [g.network.name for g in label.unused] == ["build"]
     assert plan_pruning(_idle(), {"mgr"}, now=NOW, label="ci=no").unused == ()
 

@@ -55,11 +55,11 @@ from tests.unit.change.world import by_id, network, world
         ("secret rm db_pass", RiskLevel.LOSES),
     ],
 )
-def test_each_change_has_its_danger_level(line: str, danger: RiskLevel) -> None:
+def test_each_change_has_its_danger_level(line: str, risk_level: RiskLevel) -> None:
     # WHEN it is planned
     change_plan = planned(line)
     # THEN it has a danger level, a title and the equivalent command
-    assert change_plan.danger is danger
+    assert change_plan.risk_level is risk_level
     assert change_plan.title
     assert change_plan.command == render(request_of(line))
     assert all(message.endswith((".", ":")) or ": " in message for message in change_plan.lines)
@@ -75,7 +75,7 @@ def test_rollback_of_a_rollback_has_a_caution(state) -> None:
     change_plan = planned("service rollback web", snapshot)
     # THEN the plan warns that this reapplies the reverted change, and Cancel is the default
     assert "web is already rolled back: this reapplies the reverted change." in change_plan.cautions
-    assert change_plan.danger is RiskLevel.LOSES
+    assert change_plan.risk_level is RiskLevel.LOSES
 
 
 def test_create_plan_lists_nodes_networks_and_ports() -> None:
@@ -140,7 +140,7 @@ def test_a_plan_with_errors_is_refused_and_still_shows_its_requests() -> None:
     # THEN the plan is refused unless overridden, and still lists its requests
     assert change_plan.verdict is ConfirmationLevel.REFUSE
     assert change_plan.errors[0].flag == "publish"
-    assert change_plan.errors[0].instead == "8081 is free"
+    assert change_plan.errors[0].suggestion == "8081 is free"
     assert len(change_plan.requests) == 2
 
 
@@ -184,7 +184,7 @@ def test_prune_lists_removed_and_kept_networks() -> None:
         ("DELETE", "/networks/n-broken"),
         ("DELETE", "/networks/n-idle"),
     ]
-    assert change_plan.danger is RiskLevel.LOSES
+    assert change_plan.risk_level is RiskLevel.LOSES
 
 
 @pytest.mark.parametrize(

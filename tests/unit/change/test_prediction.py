@@ -72,7 +72,7 @@ def test_rejected_task_has_volumes_too() -> None:
 def test_volumes_on_an_unreachable_node_come_from_spec_and_image() -> None:
     mounts = MountSpec(target="/scratch"), MountSpec(source="kept", target="/var/lib/mysql/")
     effects, _ = _removal_of_db(["/var/lib/mysql", "/var/log"], *mounts)
-    assert [(v.name, v.path, v.node, v.danger) for v in lost_volumes(effects)] == [
+    assert [(v.name, v.path, v.node, v.risk_level) for v in lost_volumes(effects)] == [
         ("", "/scratch", "w1", RiskLevel.LOSES),
         ("", "/var/log", "w1", RiskLevel.LOSES),
     ]
@@ -93,7 +93,7 @@ def test_node_is_queried_unless_the_image_has_a_digest(image, queried) -> None:
 def test_unknown_write_counts_as_a_loss(path) -> None:
     compiled = Compiled(request_of("service rm db"), (ApiCall("POST", path),))
     (effect,) = asyncio.run(predicted(compiled, Inspector(world(), Manager(None)))).effects
-    assert (effect.action, effect.danger) == (Action.UNKNOWN, RiskLevel.LOSES)
+    assert (effect.action, effect.risk_level) == (Action.UNKNOWN, RiskLevel.LOSES)
 
 
 def _scaled(count, wanted):
@@ -227,10 +227,10 @@ def _with_dbdata(holders, *, on="", tasks=(), unreadable="", mode=None, options=
         ("", {"unreadable": "w1", "on": "w1"}, "", RiskLevel.NONE),
     ],
 )
-def test_a_new_service_may_miss_the_data_of_an_existing_volume(holders, given, warning, danger) -> None:
+def test_a_new_service_may_miss_the_data_of_an_existing_volume(holders, given, warning, risk_level) -> None:
     effects = _with_dbdata(holders, **given)
     assert [text[: len(warning)] for text in warnings(effects)] == ([warning] if warning else [])
-    assert danger_of(effects) is danger
+    assert danger_of(effects) is risk_level
 
 
 def test_nfs_mount_misses_an_existing_local_volume(monkeypatch) -> None:

@@ -34,7 +34,7 @@ from tests.unit.change.world import by_id, managers, node, task, world
     ],
 )
 def test_majority_arithmetic(votes: ManagerCounts, needed: int, spare: int, held: bool) -> None:
-    assert (votes.needed, votes.spare, votes.has_quorum) == (needed, spare, held)
+    assert (votes.needed, votes.fault_tolerance, votes.has_quorum) == (needed, spare, held)
 
 
 def test_demoting_one_of_three_loses_fault_tolerance() -> None:
@@ -46,7 +46,7 @@ def test_demoting_one_of_three_loses_fault_tolerance() -> None:
     assert (change.before, change.after, change.lost) == (ManagerCounts(3, 3), ManagerCounts(2, 2), False)
     assert "odd number" in change.alternatives[0]
     change_plan = planned("node demote m3", snapshot)
-    assert change_plan.danger is RiskLevel.LOSES
+    assert change_plan.risk_level is RiskLevel.LOSES
     assert change_plan.refusal is None
 
 
@@ -73,7 +73,7 @@ def test_removing_the_last_manager_is_refused() -> None:
         change_plan = planned(line)
         assert change_plan.verdict is ConfirmationLevel.REFUSE
         assert change_plan.refusal is not None
-        assert change_plan.danger is RiskLevel.LOSES
+        assert change_plan.risk_level is RiskLevel.LOSES
 
 
 def test_losing_the_quorum_has_no_undo() -> None:
@@ -107,7 +107,7 @@ def test_forced_leave_still_counts_for_quorum() -> None:
     change_plan = planned("swarm leave --force", three)
     assert any("demote it first" in line for line in change_plan.lines)
     assert change_plan.refusal is None
-    assert change_plan.danger is RiskLevel.LOSES
+    assert change_plan.risk_level is RiskLevel.LOSES
 
 
 def test_promoting_to_an_even_count_is_a_warning() -> None:

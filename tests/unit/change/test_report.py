@@ -25,7 +25,7 @@ def _replicas(count: int) -> Any:
     return {"Mode": {"Replicated": {"Replicas": count}}}
 
 
-CONVERGED = Convergence(ConvergenceState.CONVERGED, "web converged.", took=4.2)
+CONVERGED = Convergence(ConvergenceState.CONVERGED, "web converged.", duration=4.2)
 
 
 @pytest.mark.parametrize(
@@ -44,7 +44,7 @@ CONVERGED = Convergence(ConvergenceState.CONVERGED, "web converged.", took=4.2)
 def test_converged_change_message(line: str, message: str) -> None:
     compiled = _compiled(line)
     end = build_result(compiled, Outcome(compiled.request, OutcomeState.DONE, "Done."), (CONVERGED,))
-    assert (end.ending, end.message, end.ok) == (ChangeStatus.DONE, message, True)
+    assert (end.status, end.message, end.ok) == (ChangeStatus.DONE, message, True)
 
 
 @pytest.mark.parametrize(
@@ -62,16 +62,16 @@ def test_converged_change_message(line: str, message: str) -> None:
 def test_unwatched_change_message(line: str, message: str) -> None:
     compiled = _compiled(line, SpecChange("service", "s", "web", 1, _replicas(3), _replicas(5)))
     end = build_result(compiled, Outcome(compiled.request, OutcomeState.DONE, "Done."))
-    assert (end.ending, end.message) == (ChangeStatus.DONE, message)
+    assert (end.status, end.message) == (ChangeStatus.DONE, message)
 
 
 def test_failed_rollout_reports_reason_and_hint() -> None:
     # GIVEN a rollout that paused
     image = [{"TaskTemplate": {"ContainerSpec": {"Image": name}}} for name in ("shop", "nosuch")]
     compiled = _compiled("service update --image nosuch web", SpecChange("service", "s", "web", 1, *image))
-    paused = Convergence(ConvergenceState.PAUSED, "The update of web paused. No such image: nosuch", took=9.0)
+    paused = Convergence(ConvergenceState.PAUSED, "The update of web paused. No such image: nosuch", duration=9.0)
     end = build_result(compiled, Outcome(compiled.request, OutcomeState.DONE, "Done."), (paused,))
-    assert (end.ending, end.ok, end.seconds) == (ChangeStatus.FAILING, False, 9.0)
+    assert (end.status, end.ok, end.seconds) == (ChangeStatus.FAILING, False, 9.0)
     assert end.message == paused.message
     assert "rollback" in end.hint
 
@@ -84,7 +84,7 @@ def test_detached_change_is_only_accepted() -> None:
         Outcome(compiled.request, OutcomeState.DONE, "Done."),
         (Convergence(ConvergenceState.WORKING, "3 of 5"),),
     )
-    assert (end.ending, end.message) == (
+    assert (end.status, end.message) == (
         ChangeStatus.ACCEPTED,
         "web scaled from 3 to 5; it continues in the background",
     )
@@ -97,8 +97,8 @@ def test_lost_response_or_engine_gives_an_unknown_result() -> None:
     unreachable = Convergence(ConvergenceState.LOST, "Its progress is unknown: no answer.")
     gone = build_result(compiled, Outcome(compiled.request, OutcomeState.DONE, "Done."), (unreachable,))
     # THEN both results are unknown
-    assert (lost.ending, lost.message, lost.hint) == (ChangeStatus.UNKNOWN, "web: No answer.", "Look at it.")
-    assert (gone.ending, gone.ok) == (ChangeStatus.UNKNOWN, False)
+    assert (lost.status, lost.message, lost.hint) == (ChangeStatus.UNKNOWN, "web: No answer.", "Look at it.")
+    assert (gone.status, gone.ok) == (ChangeStatus.UNKNOWN, False)
     assert gone.message.startswith("web restarted. Its progress is unknown")
 
 

@@ -58,7 +58,7 @@ def test_cli_error_is_mapped_to_its_line(cli_error: str, line: int, instead: str
     error = locate_cli_error(cli_error, [FILE])
     # THEN the error has its line and a suggestion
     assert (error.file.line if error.file is not None else 0) == line
-    assert error.instead == instead
+    assert error.suggestion == instead
 
 
 def test_tab_is_reported_and_values_are_redacted() -> None:
@@ -67,7 +67,7 @@ def test_tab_is_reported_and_values_are_redacted() -> None:
         "yaml: line 3: found a tab", [ComposeFile("a.yaml", "services:\n  web:\n\timage: nginx\n")]
     )
     assert error.file is not None
-    assert (error.file.line, error.instead) == (3, "indent with spaces, not tabs")
+    assert (error.file.line, error.suggestion) == (3, "indent with spaces, not tabs")
     # WHEN an error repeats a value, THEN that is left out
     assert "hunter2" not in locate_cli_error('invalid value: parsing "hunter2": invalid syntax', [FILE]).message
 
@@ -92,7 +92,7 @@ def test_a_missing_variable_is_named(cli_error: str, message: str, instead: str 
     # WHEN the CLI rejects the result THEN the missing variables are named; other errors are unchanged
     error = blame_missing_variables(locate_cli_error(cli_error, [file]), {"NAME": "web"})
     assert error.message == message
-    assert instead is None or (error.instead, error.file and error.file.line) == (instead, 3)
+    assert instead is None or (error.suggestion, error.file and error.file.line) == (instead, 3)
 
 
 def test_unset_and_inherited_variables_are_warnings() -> None:
@@ -155,7 +155,7 @@ def test_intentional_variable_is_named(value: str, name: str) -> None:
 def test_an_error_in_a_secret_names_key_and_fix(value: str, message: str, expected: str, fix: str) -> None:
     error = locate_cli_error(message, [service_with(f"environment:\n      DB_PW: {value}")])
     assert (error.message, error.file and error.file.line) == (f"The value of DB_PW {expected}", 5)
-    assert fix in error.instead
+    assert fix in error.suggestion
 
 
 def test_an_unknown_anchor_outside_secrets_is_named() -> None:

@@ -415,7 +415,7 @@ async def test_duration_excludes_the_monitor_period() -> None:
     cluster.pass_time(5.0)
     convergence = watcher.evaluate(_world(*NEW_TASKS))
     # THEN these do not count
-    assert (convergence.progress, convergence.took) == (ConvergenceState.CONVERGED, 3.0)
+    assert (convergence.progress, convergence.duration) == (ConvergenceState.CONVERGED, 3.0)
 
 
 async def test_completed_update_needs_no_extra_monitoring() -> None:

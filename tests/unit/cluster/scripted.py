@@ -197,7 +197,7 @@ class ScriptedEngine:
         return "1.41"
 
     @property
-    def budget(self) -> RequestStats:
+    def request_stats(self) -> RequestStats:
         return RequestStats(len(self.calls), self._bytes, {}, parts=self._parts)
 
     async def _record(self, what: str, detail: Any = None) -> None:

@@ -213,9 +213,9 @@ async def test_idle_on_a_large_swarm_keeps_the_budget() -> None:
     engine.put(*(Task(id=f"u{i}", service_id=f"x{i % 3}", slot=i, state="running") for i in range(6)))
     engine.put(*(container(f"c{i}") for i in range(1000)))
     async with running(engine, seconds=60.0) as cluster:
-        before = cluster.budget
+        before = cluster.request_stats
         await engine.clock.advance(300.0)
-        after = cluster.budget
+        after = cluster.request_stats
         # WHEN nothing happens for five minutes THEN at most 1 request and 100 kB a second
         assert after.requests - before.requests <= 300
         assert after.bytes - before.bytes <= 300 * 100_000

@@ -58,8 +58,8 @@ def test_findings_are_sorted_by_severity_with_suggestions() -> None:
     assert order == sorted(order, key=["err", "warn", "chg"].index)
     # AND the failing service shows its full error and suggested keys
     failing = next(row for row in rows if row.finding.name == "shop_worker")
-    assert FINDINGS.under is not None
-    text = " ".join(" ".join(plain(line) for line in FINDINGS.under(failing, render_context(), 144)).split())
+    assert FINDINGS.extra_lines is not None
+    text = " ".join(" ".join(plain(line) for line in FINDINGS.extra_lines(failing, render_context(), 144)).split())
     assert 'exec: "/app/worker": permission denied: unknown' in text
     assert "try l logs enter tasks ^l roll back to shop/worker:1.9" in text
 

@@ -149,10 +149,10 @@ def test_error_is_shown_once_below_its_attempt() -> None:
         (2, "failed", 1, True),
         (2, "retrying", 2, False),
     ]
-    assert ROLLOUT.under is not None
-    assert [plain(row) for row in ROLLOUT.under(rows[0], ctx, 90)] == [REJECTED]
-    assert [plain(row) for row in ROLLOUT.under(rows[2], ctx, 90)] == ["same error as slot 1"]
-    assert "attempt 2" in plain(ROLLOUT.under(rows[1], ctx, 90)[0])
+    assert ROLLOUT.extra_lines is not None
+    assert [plain(row) for row in ROLLOUT.extra_lines(rows[0], ctx, 90)] == [REJECTED]
+    assert [plain(row) for row in ROLLOUT.extra_lines(rows[2], ctx, 90)] == ["same error as slot 1"]
+    assert "attempt 2" in plain(ROLLOUT.extra_lines(rows[1], ctx, 90)[0])
 
 
 def test_attempt_detail_shows_last_log_lines_and_policy() -> None:

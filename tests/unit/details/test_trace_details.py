@@ -2,8 +2,8 @@
 
 import pytest
 
-from backends.inside.probes import NodeAccess
 from backends.model import Snapshot
+from backends.probe.probes import NodeAccess
 from backends.trace.report import HopResult, TracedPath, TraceHop, TraceReport
 from tui.details.trace import trace_lines
 from tui.tables.spec import RenderContext

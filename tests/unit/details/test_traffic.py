@@ -59,14 +59,20 @@ def shop() -> Snapshot:
 def flow(caller: str, called: str, now: int, network: str, port: int = 80, via: Via = Via.VIP) -> Flow:
     """Connections between services, or between tasks such as ``shop_web-1``; an address is outside."""
 
-    def party(name: str) -> FlowEndpoint:
+    def flow_endpoint(name: str) -> FlowEndpoint:
         if name[0].isdigit():
             return FlowEndpoint(address=name)
         kind = Kind.TASK if name[-1].isdigit() else Kind.SERVICE
         return FlowEndpoint(key=Key(kind, name), name=name.replace("-", "."))
 
     return Flow(
-        caller=party(caller), called=party(called), port=port, now=now, recent=3 * now, network=network, via=via
+        caller=flow_endpoint(caller),
+        called=flow_endpoint(called),
+        port=port,
+        now=now,
+        recent=3 * now,
+        network=network,
+        via=via,
     )
 
 

@@ -10,8 +10,8 @@ from backends.doctor.connectivity import faults
 from backends.doctor.measure import Measurements
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.faults.view import NetworkState
-from backends.inside import responses
 from backends.model import Network, Node, Snapshot
+from backends.probe import responses
 
 DATA, GOSSIP = "4789 udp", ("7946 udp", "7946 tcp")
 NODES = ("one", "two", "three")

@@ -157,10 +157,10 @@ async def test_chunked_response_is_read_completely() -> None:
 
 async def test_requests_and_bytes_are_counted() -> None:
     async with engine_double() as double, double.engine() as engine:
-        before = engine.budget
+        before = engine.request_stats
         double.replies("GET /nodes/n1", b'{"ID":"n1"}')
         await engine.inspect(Key(Kind.NODE, "n1"))
-        budget = engine.budget
+        budget = engine.request_stats
         assert budget.requests == before.requests + 1
         assert budget.bytes == before.bytes + 11
         assert budget.by_path["/nodes/{id}"] == 1

@@ -114,7 +114,7 @@ _UNRESOLVED = 'failed to resolve reference "registry.example/app:9": '
 def test_errors_get_a_hint(text: str, flag: str, hint: str) -> None:
     finding = explain_error(ApiError(text, status=500))
     assert finding.flag == flag
-    assert hint in finding.instead
+    assert hint in finding.suggestion
 
 
 def test_a_task_that_cannot_resolve_its_image_is_explained() -> None:

@@ -140,7 +140,7 @@ def test_socket_timeout_is_extended_during_transfers(monkeypatch: pytest.MonkeyP
         assert client.recv_into(buffer) == 4
         assert client.gettimeout() == 0.01
         other.close()
-    assert counter.budget.parts == 1
+    assert counter.request_stats.parts == 1
 
 
 def test_transfer_time_excludes_overlaps_and_engine_delays(

@@ -60,7 +60,7 @@ async def test_prefetched_response_is_used_once() -> None:
             await engine.info()
             await engine.list(Kind.CONTAINER)
             assert len(double.requests) == request_count == 3
-            assert engine.budget.requests == 3
+            assert engine.request_stats.requests == 3
             await engine.list(Kind.CONTAINER)
             assert double.requests[3:] == [f"GET /v1.45{LISTING}"]
 

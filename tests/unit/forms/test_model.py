@@ -495,7 +495,7 @@ def test_hostile_values_validate_and_render_in_every_field(number: int) -> None:
         filled.go(name)
         validation = filled.validation
         # THEN it is validated, the command round-trips, and no row is too wide
-        if validation.request is not None and field.shape is not InputType.SWITCH:
+        if validation.request is not None and field.input_type is not InputType.SWITCH:
             back = parse_line(validation.line)
             assert back == validation.request or not isinstance(back, ServiceCreate)
         for row in field_rows(filled, 78, roomy=False).lines:

@@ -16,11 +16,11 @@ from backends.errors import Disconnected
 from backends.model import Changes, Key, Kind, Snapshot
 from tui.logs.ansi import spans, strip
 from tui.logs.buffer import LogBuffer, LogNote
+from tui.logs.duplicates import SeenLines
 from tui.logs.feed import LogFeed
 from tui.logs.fields import level
 from tui.logs.render import LogDisplayOptions, format_for_file, rows
 from tui.logs.search import search
-from tui.logs.seen import SeenLines
 from tui.text.fit import width
 from tui.text.span import plain
 

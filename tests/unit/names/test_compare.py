@@ -6,10 +6,10 @@ import pytest
 
 from backends.faults.fault import FaultCause
 from backends.faults.view import NetworkState
-from backends.inside.responses import LookupResult
 from backends.model import Network, Service, ServiceNetwork, Snapshot, Task, TaskAttachment, VirtualIP
 from backends.names.compare import Comparer, NameComparison, NameState
 from backends.names.expected import expected_names
+from backends.probe.responses import LookupResult
 from backends.trace.ends import end_of
 
 NOW = 1_700_000_000.0

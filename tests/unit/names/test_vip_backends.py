@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from backends.faults.view import NetworkState
-from backends.inside.responses import Balancer
 from backends.model import Network, Snapshot
 from backends.names.expected import ExpectedAddresses
 from backends.names.targets import CHANGING, OK, UNKNOWN, UNLISTED, BackendSet
+from backends.probe.responses import Balancer
 
 _LISTED = Balancer(targets={"10.0.1.3": ("10.0.1.31",)}, marked=("10.0.1.3",))
 
@@ -21,7 +21,7 @@ _LISTED = Balancer(targets={"10.0.1.3": ("10.0.1.31",)}, marked=("10.0.1.3",))
         (_LISTED, "10.0.1.31", "", UNKNOWN),
         (_LISTED, "10.0.1.32", "ok", UNLISTED),
         (_LISTED, "10.0.1.33", "timed out", CHANGING),  # it is starting
-        (Balancer(balances=False), "10.0.1.32", "ok", OK),  # no IPVS in the kernel, no list
+        (Balancer(has_ipvs=False), "10.0.1.32", "ok", OK),  # no IPVS in the kernel, no list
     ],
 )
 def test_backend_is_ok_when_listed_and_responding(balancer: Balancer, address: str, pinged: str, expected: str) -> None:

@@ -74,7 +74,7 @@ def node(number: int) -> Node:
     )
 
 
-def reach(
+def access_status(
     host: str, phase: LinkPhase, problem: BackendError | None = None, how: str = "", **more: Any
 ) -> NodeAccessStatus:
     """Returns the report of how a host is reached, or why not."""
@@ -91,21 +91,26 @@ def link(state: LinkState, problem: str = "", **more: Any) -> Link:
 
 #: Each node's link and SSH state.
 NODE_STATES: Mapping[str, tuple[Link, NodeAccessStatus]] = {
-    "n1": (link(LinkState.LIVE), reach("10.0.0.1", LinkPhase.UP, how="ssh")),
-    "n2": (link(LinkState.LIVE), reach("10.0.0.2", LinkPhase.UP, how="ssh", jump=(target("10.0.0.1"),))),
-    "n3": (link(LinkState.LIVE), reach("10.0.0.3", LinkPhase.UP, how="ssh, with sudo")),
-    "n4": (link(LinkState.DENIED, str(CHANGED)), reach("10.0.0.4", LinkPhase.REFUSED, CHANGED)),
-    "n5": (link(LinkState.DENIED, str(UNKNOWN)), reach("10.0.0.5", LinkPhase.REFUSED, UNKNOWN)),
-    "n6": (link(LinkState.CONNECTING), reach("10.0.0.6", LinkPhase.ASKING)),
-    "n7": (link(LinkState.CONNECTING), reach("10.0.0.7", LinkPhase.OPENING)),
-    "n8": (link(LinkState.STALE, "No answer."), reach("10.0.0.8", LinkPhase.LOST, TimedOut("No answer."))),
+    "n1": (link(LinkState.LIVE), access_status("10.0.0.1", LinkPhase.UP, access_method="ssh")),
+    "n2": (
+        link(LinkState.LIVE),
+        access_status("10.0.0.2", LinkPhase.UP, access_method="ssh", jump=(target("10.0.0.1"),)),
+    ),
+    "n3": (link(LinkState.LIVE), access_status("10.0.0.3", LinkPhase.UP, access_method="ssh, with sudo")),
+    "n4": (link(LinkState.DENIED, str(CHANGED)), access_status("10.0.0.4", LinkPhase.REFUSED, CHANGED)),
+    "n5": (link(LinkState.DENIED, str(UNKNOWN)), access_status("10.0.0.5", LinkPhase.REFUSED, UNKNOWN)),
+    "n6": (link(LinkState.CONNECTING), access_status("10.0.0.6", LinkPhase.ASKING)),
+    "n7": (link(LinkState.CONNECTING), access_status("10.0.0.7", LinkPhase.OPENING)),
+    "n8": (link(LinkState.STALE, "No answer."), access_status("10.0.0.8", LinkPhase.LOST, TimedOut("No answer."))),
     "n9": (
         link(LinkState.DENIED, "10.0.0.9 refuses the login of deploy."),
-        reach("10.0.0.9", LinkPhase.REFUSED, AuthRefused("10.0.0.9 refuses the login of deploy.")),
+        access_status("10.0.0.9", LinkPhase.REFUSED, AuthRefused("10.0.0.9 refuses the login of deploy.")),
     ),
     "n10": (
         link(LinkState.DENIED, "The login works, but deploy may not use the engine."),
-        reach("10.0.0.10", LinkPhase.UP, PermissionRefused("The login works, but deploy may not use the engine.")),
+        access_status(
+            "10.0.0.10", LinkPhase.UP, PermissionRefused("The login works, but deploy may not use the engine.")
+        ),
     ),
 }
 
@@ -134,7 +139,7 @@ def context(*questions: Question, state: Snapshot | None = None) -> RenderContex
         state or snapshot(),
         NOW,
         ssh_enabled=True,
-        reach={name: status[1] for name, status in NODE_STATES.items()},
+        access_status={name: status[1] for name, status in NODE_STATES.items()},
         ssh_prompts=tuple((question, 1) for question in questions),
     )
 

@@ -54,7 +54,7 @@ async def test_one_channel_serves_the_probe_and_all_reads_in_turn(pair: Pair) ->
     respond_with(double, CHUNKED + b"2\r\n[1\r\n1\r\n]\r\n0\r\n\r\n")
     assert await engine.inspect(CONTAINER) == [1]
     await engine.info()
-    assert (double.connections, engine.budget.requests) == (1, 4)
+    assert (double.connections, engine.request_stats.requests) == (1, 4)
 
 
 async def test_unusual_response_does_not_leak_into_the_next(pair: Pair) -> None:

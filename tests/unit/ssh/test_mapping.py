@@ -209,6 +209,6 @@ def test_empty_fields_show_ssh_config_values() -> None:
 def test_login_rows_show_test_result_sources_and_attempts() -> None:
     ctx = world.context()
     node = ctx.snapshot.nodes["n10"]
-    text = joined(login_rows(node, ctx.reach["n10"], ctx.reach["n4"], "", ctx, 90))
+    text = joined(login_rows(node, ctx.access_status["n10"], ctx.access_status["n4"], "", ctx, 90))
     for part in ("Connection test", "access denied", "Sources", "Attempts", "Host worker-*"):
         assert part in text

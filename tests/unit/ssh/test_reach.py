@@ -13,7 +13,7 @@ from backends.ssh.report import LinkPhase
 from tests.unit.actions.support import MANAGER, WEB
 from tests.unit.ssh import reach_world as world
 from tui.actions.exec_targets import exec_targets
-from tui.details.machines.reach import logins_waiting, question_of, reached_line, reached_text
+from tui.details.machines.access import access_line, access_text, logins_waiting, question_of
 from tui.details.node import node_detail
 from tui.details.picker import equivalent_command_rows, picker_rows
 from tui.details.ssh_prompts import (
@@ -52,7 +52,7 @@ from tui.text.span import joined, plain
 )
 def test_node_list_shows_connection_state(node: str, expected: str) -> None:
     ctx = world.context(world.PASSPHRASE)
-    assert plain(reached_line(ctx.snapshot.nodes[node], ctx)) == expected
+    assert plain(access_line(ctx.snapshot.nodes[node], ctx)) == expected
 
 
 @pytest.mark.parametrize(
@@ -72,19 +72,19 @@ def test_node_list_shows_connection_state(node: str, expected: str) -> None:
 def test_script_output_adds_details_to_the_same_state(node: str, expected: str) -> None:
     ctx = world.context(world.PASSPHRASE)
     listed = ctx.snapshot.nodes[node]
-    text = reached_text(listed, ctx)
+    text = access_text(listed, ctx)
     assert text.startswith(expected)
-    assert text.startswith(plain(reached_line(listed, ctx)).partition(" ")[2])
-    assert reached_text(msgspec.structs.replace(listed, id="nobody"), ctx) == "via the managers"
+    assert text.startswith(plain(access_line(listed, ctx)).partition(" ")[2])
+    assert access_text(msgspec.structs.replace(listed, id="nobody"), ctx) == "via the managers"
 
 
 def test_retried_node_shows_as_connecting() -> None:
     # GIVEN a node whose login was refused, and that is being tried
     ctx = world.context()
-    reach = {**ctx.reach, "n9": world.reach("10.0.0.9", LinkPhase.OPENING)}
+    reach = {**ctx.access_status, "n9": world.access_status("10.0.0.9", LinkPhase.OPENING)}
     # THEN it shows as connecting (an unresponsive node is retried constantly, and keeps its state)
-    ctx = replace(ctx, reach=reach)
-    assert plain(reached_line(ctx.snapshot.nodes["n9"], ctx)) == "◐ connecting"
+    ctx = replace(ctx, access_status=reach)
+    assert plain(access_line(ctx.snapshot.nodes["n9"], ctx)) == "◐ connecting"
 
 
 def test_detail_shows_login_sources_and_engine_access() -> None:
@@ -178,8 +178,8 @@ def test_header_counts_engines_and_pending_logins() -> None:
 @pytest.mark.parametrize("question", [world.PASSPHRASE, world.PASSWORD, world.HOST_KEY])
 def test_a_question_is_found_for_the_node_that_waits(question: Question) -> None:
     ctx = world.context(question)
-    assert question_of(ctx.reach["n6"], ctx) == question
-    assert question_of(ctx.reach["n7"], ctx) is None
+    assert question_of(ctx.access_status["n6"], ctx) == question
+    assert question_of(ctx.access_status["n7"], ctx) is None
     assert question_title(question, ctx)
 
 
@@ -211,7 +211,7 @@ def test_fingerprints_are_never_cut(cells: int) -> None:
     rows = unknown_key_rows(world.HOST_KEY, ctx, cells)
     assert world.NEW in joined(rows).replace("\n", "").replace(" ", "")
     # AND of a changed key both
-    rows = changed_key_rows(ctx.snapshot.nodes["n4"], ctx.reach["n4"], world.CHANGED, ctx, cells)
+    rows = changed_key_rows(ctx.snapshot.nodes["n4"], ctx.access_status["n4"], world.CHANGED, ctx, cells)
     text = joined(rows).replace("\n", "").replace(" ", "")
     assert world.OLD in text
     assert world.NEW in text
@@ -230,14 +230,14 @@ def test_unknown_key_shows_files_searched_and_written() -> None:
 
 def test_changed_key_shows_file_line_and_manual_steps() -> None:
     ctx = world.context()
-    text = joined(changed_key_rows(ctx.snapshot.nodes["n4"], ctx.reach["n4"], world.CHANGED, ctx, 100))
+    text = joined(changed_key_rows(ctx.snapshot.nodes["n4"], ctx.access_status["n4"], world.CHANGED, ctx, 100))
     for part in ("known_hosts line 14", "ssh-keygen -R 10.0.0.4", "so it does not connect", "attack"):
         assert part in text
 
 
 def test_a_known_key_is_shown_too() -> None:
     ctx = world.context()
-    text = joined(known_key_rows(ctx.snapshot.nodes["n1"], ctx.reach["n1"], ctx, 100))
+    text = joined(known_key_rows(ctx.snapshot.nodes["n1"], ctx.access_status["n1"], ctx, 100))
     assert world.OLD in text
     assert "known, unchanged" in text
 

@@ -98,7 +98,7 @@ async def test_the_mapping_comes_first_and_the_rest_from_ssh(tmp_path: Path, pro
     assert (resolution.mapping_name, resolution.socket, resolution.sudo) == ("worker-1", "/run/d.sock", True)
     facts = {fact.field: fact for fact in target.facts}
     assert (facts["user"].source, facts["user"].value) == ("your SSH settings", "deploy")
-    assert "ops" in facts["user"].also
+    assert "ops" in facts["user"].overridden
     assert facts["host"].source == "your SSH settings"
 
 
@@ -229,7 +229,7 @@ async def test_a_jump_host_too_is_tried_through_the_manager(tmp_path: Path, prog
     assert resolution.targets[1].jump[0] == via
     (fact,) = (f for f in resolution.targets[1].facts if f.field == "jump")
     assert "manager" in fact.value
-    assert "gate" in fact.also
+    assert "gate" in fact.overridden
     assert fact.source == "the connection to the swarm"
     # AND a jump by the manager itself is not doubled, a mapped one counts as well, and none where that is forbidden
     assert [t.via for t in (await target_resolver.node("worker-2", via=via)).targets] == ["manager"]

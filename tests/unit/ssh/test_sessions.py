@@ -74,7 +74,7 @@ async def test_long_sessions_leave_one_slot_for_requests() -> None:
     assert not second.done()
     events.free()
     slot = await second
-    assert (sessions.used, sessions.crowded) == (3, True)
+    assert (sessions.used, sessions.is_saturated) == (3, True)
     request.free()
     # AND a third one waits, while the next short request overtakes it
     third = asyncio.ensure_future(sessions.take(SessionUse.LONG))

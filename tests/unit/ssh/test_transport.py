@@ -112,7 +112,7 @@ async def test_a_forwarded_socket(tmp_path: Path, engine: str) -> None:
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
             path = await transport.open()
-            assert transport.how == "ssh"
+            assert transport.access_method == "ssh"
             assert transport.endpoint == f"ssh://ops@127.0.0.1:{host.port}"
             assert (await exchange(path, b"GET / HTTP/1.1\r\n\r\n")).endswith(b"OK")
             assert os.stat(os.path.dirname(path)).st_mode & 0o777 == 0o700
@@ -129,7 +129,7 @@ async def test_all_bytes_pass_and_half_close_works(tmp_path: Path, engine: str, 
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
             path = await transport.open()
-            assert transport.how == ("ssh" if forwarding else "ssh, dial-stdio")
+            assert transport.access_method == ("ssh" if forwarding else "ssh, dial-stdio")
             sent = bytes(range(256)) * 20_000
             received = await asyncio.gather(*(exchange(path, b"RAW" + sent) for _ in range(3)))
     assert all(data == sent + b"the end" for data in received)
@@ -170,14 +170,14 @@ async def test_dial_stdio_is_used_without_socket_forwarding(tmp_path: Path, engi
         async with transported(host.target(tmp_path)) as transport:
             path = await transport.open()
             assert (await exchange(path, b"GET / HTTP/1.1\r\n\r\n")).endswith(b"OK")
-            assert [(step.name, step.ok) for step in transport.reach.steps] == [
+            assert [(step.name, step.ok) for step in transport.access_status.steps] == [
                 ("connect", True),
                 ("host key", True),
                 ("login", True),
                 ("forward", False),
                 ("dial-stdio", True),
             ]
-            assert "100 to 200 ms" in transport.reach.note
+            assert "100 to 200 ms" in transport.access_status.note
 
 
 @pytest.mark.parametrize("in_mapping", [True, False, None])
@@ -195,7 +195,7 @@ async def test_sudo_only_where_it_is_allowed(tmp_path: Path, engine: str, in_map
         async with transported(host.target(tmp_path), sudo=in_mapping) as transport:
             if in_mapping:
                 await transport.open()
-                assert transport.how == "ssh, with sudo"
+                assert transport.access_method == "ssh, with sudo"
                 return
             with pytest.raises(PermissionRefused) as caught:
                 await transport.open()
@@ -203,7 +203,7 @@ async def test_sudo_only_where_it_is_allowed(tmp_path: Path, engine: str, in_map
     assert "has no permission to use the engine on 127.0.0.1" in str(caught.value)
     assert "The socket is owned by root:docker, mode 0660. ops is in: ops, adm." in caught.value.hint
     assert "permission denied" in caught.value.original
-    assert transport.reach.problem is caught.value
+    assert transport.access_status.problem is caught.value
 
 
 async def test_sudo_password_requirement_is_reported(tmp_path: Path) -> None:
@@ -273,7 +273,7 @@ async def test_single_session_server_is_reported(tmp_path: Path, engine: str) ->
             rules.sessions = 10
             await transport.allow()
             await transport.open()
-            assert transport.how == "ssh, dial-stdio"
+            assert transport.access_method == "ssh, dial-stdio"
 
 
 async def test_socket_of_the_remote_cli_is_used(tmp_path: Path, engine: str) -> None:
@@ -284,8 +284,8 @@ async def test_socket_of_the_remote_cli_is_used(tmp_path: Path, engine: str) -> 
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
             await transport.open()
-            assert transport.how == "ssh"
-            assert rootless in transport.reach.note
+            assert transport.access_method == "ssh"
+            assert rootless in transport.access_status.note
 
 
 @pytest.mark.parametrize(
@@ -310,9 +310,9 @@ async def test_remote_cli_chooses_the_engine_for_ssh_urls(
         host.known(tmp_path)
         async with transported(host.target(tmp_path), chosen=True) as transport:
             await transport.open()
-            assert transport.how == how
-            assert transport.reach.note.startswith(note)
-            assert bool(transport.reach.note) == bool(note)
+            assert transport.access_method == how
+            assert transport.access_status.note.startswith(note)
+            assert bool(transport.access_status.note) == bool(note)
 
 
 @pytest.mark.parametrize(
@@ -371,8 +371,8 @@ async def test_next_target_is_tried_after_unresolvable_host(tmp_path: Path, engi
         nowhere = SshTarget(host="no-such-host.invalid", user="ops")
         async with transported(nowhere, host.target(tmp_path)) as transport:
             await transport.open()
-            assert transport.reach.link is not None
-            assert transport.reach.link.target.host == "127.0.0.1"
+            assert transport.access_status.link is not None
+            assert transport.access_status.link.target.host == "127.0.0.1"
 
 
 async def test_unreadable_revoked_key_blocks_other_targets(tmp_path: Path, engine: str) -> None:
@@ -464,11 +464,13 @@ async def test_clients_fail_fast_while_disconnected(tmp_path: Path, engine: str)
             host.known(tmp_path)
             transport = await stack.enter_async_context(transported(host.target(tmp_path)))
             path = await transport.open()
-        await until(lambda: transport.reach.link is not None and transport.reach.link.phase is LinkPhase.LOST)
+        await until(
+            lambda: transport.access_status.link is not None and transport.access_status.link.phase is LinkPhase.LOST
+        )
         assert await exchange(path, b"GET / HTTP/1.1\r\n\r\n") in (b"", b"reset")
         with pytest.raises(BackendError):
             await transport.open()
-        assert transport.reach.problem is not None
+        assert transport.access_status.problem is not None
 
 
 # -- sessions -----------------------------------------------------------------------------------------------
@@ -558,7 +560,9 @@ async def test_phase_changes_are_reported_during_prompt(tmp_path: Path, engine: 
         transported(host.target(tmp_path), prompter=prompter) as transport,
     ):
         phases: list[LinkPhase] = []
-        transport.on_change = lambda: phases.append(transport.reach.link.phase) if transport.reach.link else None
+        transport.on_change = lambda: (
+            phases.append(transport.access_status.link.phase) if transport.access_status.link else None
+        )
         # WHEN it is opened THEN each phase is reported, including the prompt
         await transport.open()
         assert LinkPhase.OPENING in phases
@@ -586,7 +590,7 @@ async def test_retry_picks_up_changed_settings(tmp_path: Path, engine: str) -> N
             allowed = True
             await transport.allow()
             await transport.open()
-            assert transport.how == "ssh, with sudo"
+            assert transport.access_method == "ssh, with sudo"
         finally:
             await transport.close()
             await pool.close()

@@ -68,7 +68,7 @@ def test_full_network_has_no_capacity() -> None:
     result = capacity_of(full)
     assert result.more == 0
     assert not result.nodes
-    assert "no free address in app" in result.why
+    assert "no free address in app" in result.reason
 
 
 @pytest.mark.parametrize("constraint", ["node.role==worker", "node.labels.none==x"])
@@ -76,7 +76,7 @@ def test_only_nodes_that_fit_count(constraint: str) -> None:
     # GIVEN a constraint THEN only the nodes that meet it count
     result = capacity_of(constraints=(constraint,))
     assert len(result.nodes) == (2 if "worker" in constraint else 0)
-    assert bool(result.why) is not bool(result.nodes)
+    assert bool(result.reason) is not bool(result.nodes)
 
 
 def test_each_node_is_limited_by_its_scarcest_resource() -> None:

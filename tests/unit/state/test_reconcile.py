@@ -276,7 +276,7 @@ def test_slow_link_allows_one_query_at_a_time() -> None:
     schedule.on_sent(first, 0.0)
     assert schedule.next(1.0, EMPTY) == (None, [])
     # WHEN the response is slow THEN the next query is for another kind
-    schedule.on_response(first, 0.0, 100, 1, took=10.0)
+    schedule.on_response(first, 0.0, 100, 1, duration=10.0)
     _, (second,) = schedule.next(10.0, EMPTY)
     assert second.kind is not first.kind
     # AND the slow query is delayed even after a refresh

@@ -59,7 +59,7 @@ class World:
     def change(self, id: str, **fields: Any) -> Changes:
         return self.put(replace(self.things[key(id)], **fields))
 
-    def drop(self, *ids: str) -> Changes:
+    def drop_order(self, *ids: str) -> Changes:
         for id in ids:
             del self.things[key(id)]
         return touched(key(id) for id in ids)
@@ -72,12 +72,19 @@ class World:
             rows=lambda snapshot, location: self.things.values(),
             row=lambda snapshot, location, name: self.things.get(name),
             columns=(
-                Column("name", "Name", 12, lambda t, m: t.name, sort=lambda t, m: t.name, cut="m", keep=True),
+                Column("name", "Name", 12, lambda t, m: t.name, sort=lambda t, m: t.name, truncate="m", keep=True),
                 Column("state", "State", 10, lambda t, m: state(t.state), sort=lambda t, m: t.state, keep=True),
                 Column(
-                    "cpu", "Cpu", 5, lambda t, m: f"{t.cpu:.0f} %", lambda t, m: t.cpu, "r", drop=2, descending=True
+                    "cpu",
+                    "Cpu",
+                    5,
+                    lambda t, m: f"{t.cpu:.0f} %",
+                    lambda t, m: t.cpu,
+                    "r",
+                    drop_order=2,
+                    descending=True,
                 ),
-                Column("age", "Age", 4, lambda t, m: age(t.born, m.now), lambda t, m: t.born, "r", drop=1),
+                Column("age", "Age", 4, lambda t, m: age(t.born, m.now), lambda t, m: t.born, "r", drop_order=1),
                 Column("id", "Id", 10, lambda t, m: t.id, wide=True),
             ),
             order=("name",),

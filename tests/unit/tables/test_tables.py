@@ -75,9 +75,10 @@ def cell(location: Location, snapshot: Snapshot, key: Key, column: str) -> str:
 
 def under(location: Location, snapshot: Snapshot, key: Key, cells: int = 90) -> list[str]:
     spec, rows = rows_of(location, snapshot)
-    assert spec.under is not None
+    assert spec.extra_lines is not None
     return [
-        plain(row) for row in spec.under(next(r for r in rows if spec.key(r) == key), render_context(snapshot), cells)
+        plain(row)
+        for row in spec.extra_lines(next(r for r in rows if spec.key(r) == key), render_context(snapshot), cells)
     ]
 
 
@@ -98,7 +99,7 @@ def test_every_row_renders(location: Location, snapshot: str) -> None:
         if spec.group is not None:
             spec.group(row, now)
         for size in (40, 76, 120):
-            for line in spec.under(row, now, size) if spec.under else ():
+            for line in spec.extra_lines(row, now, size) if spec.extra_lines else ():
                 check_line(line)
                 # THEN nothing is wider than it may be
                 assert line_width(line) <= size

@@ -8,8 +8,6 @@ import pytest
 
 from backends.faults.fault import FaultCause
 from backends.faults.view import NetworkState
-from backends.inside import responses
-from backends.inside.probes import NodeAccess, PrivilegeMethod
 from backends.model import (
     Attachment,
     Container,
@@ -24,6 +22,8 @@ from backends.model import (
     TaskAttachment,
 )
 from backends.model.network import Ipam, IpamConfig
+from backends.probe import responses
+from backends.probe.probes import NodeAccess, PrivilegeMethod
 from backends.trace.ends import end_of
 from backends.trace.evaluate import report
 from backends.trace.evidence import LOOPBACK, SMALL, Evidence

@@ -130,7 +130,12 @@ def _unshadowed(keymap: Keymap, view: str, actions: Sequence[ActionSpec]) -> lis
     if view in INPUT_ONLY_VIEWS:
         active = [action for action in actions if action.id in GLOBAL_ACTIONS or action.id == "back"]
         return [replace(action, keys=tuple(key for key in action.keys if not is_typed(key))) for action in active]
-    taken = {normalize_key(key) for own in keymap.mode_keys.of_view(view) if MODES[own.mode].hides for key in own.keys}
+    taken = {
+        normalize_key(key)
+        for own in keymap.mode_keys.of_view(view)
+        if MODES[own.mode].overrides_app_keys
+        for key in own.keys
+    }
     visible = []
     for action in actions:
         keys = tuple(key for key in action.keys if normalize_key(key) not in taken)

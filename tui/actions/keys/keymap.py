@@ -13,7 +13,7 @@ from backends.state.wording import listing
 from tui.actions.keys.modes import GLOBAL_ACTIONS, MODES, ModeKeys, is_typed, modes_overlap
 from tui.actions.keys.names import display, normalize_key, parse_key
 from tui.actions.keys.presets import PRESETS
-from tui.actions.line.near import nearest
+from tui.actions.line.spelling import nearest
 from tui.actions.objects import name_of
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS, VIEWS, title
@@ -47,7 +47,7 @@ def availability(action: ActionSpec, context: ActionContext) -> Applies:
     other = next((target for target in targets if target.kind not in action.kinds), None)
     if other is not None:
         return f"not available for a {other.kind.value}"
-    if len(targets) > 1 and not action.several:
+    if len(targets) > 1 and not action.multi_target:
         return f"for one {targets[0].kind.value} at a time; {len(targets)} are marked"
     if action.changes and context.ui.readonly:
         return context.ui.readonly if isinstance(context.ui.readonly, str) else "this session is read-only"

@@ -34,7 +34,7 @@ class KeyMode(Struct, frozen=True, kw_only=True):
     """Whether printable characters are text input, and so cannot be bound."""
     overlay: bool = False
     """Whether the mode temporarily shadows the keys of the other modes, as an open dropdown list does."""
-    hides: bool = False
+    overrides_app_keys: bool = False
     """Whether this mode's keys take precedence over the application's keys, even outside text input."""
     reserved: frozenset[str] = frozenset()
     """Keys that the enclosing widget uses itself."""
@@ -56,14 +56,14 @@ MODES = MappingProxyType(
             ),
             KeyMode(id="join.typing", view="join", title="Entering a machine"),
             KeyMode(id="join.back", view="join", title="Entering a machine", overlay=True),
-            KeyMode(id="join.list", view="join", title="Machines", typed=False, hides=True),
+            KeyMode(id="join.list", view="join", title="Machines", typed=False, overrides_app_keys=True),
             KeyMode(id="join.mend", view="join", title="Fixes", typed=False, overlay=True),
             KeyMode(id="join.pending", view="join", title="Unconfirmed join", typed=False, overlay=True),
-            KeyMode(id="tokens", view="tokens", title="Tokens", typed=False, hides=True),
-            KeyMode(id="tokens.autolock", view="tokens", title="With autolock", typed=False, hides=True),
+            KeyMode(id="tokens", view="tokens", title="Tokens", typed=False, overrides_app_keys=True),
+            KeyMode(id="tokens.autolock", view="tokens", title="With autolock", typed=False, overrides_app_keys=True),
             KeyMode(id="tokens.shown", view="tokens", title="Secret revealed", typed=False, overlay=True),
             KeyMode(id="unlock", view="unlock", title="Unlock"),
-            KeyMode(id="reach", view="reach", title="SSH settings", hides=True),
+            KeyMode(id="reach", view="reach", title="SSH settings", overrides_app_keys=True),
             KeyMode(id="reach.form", view="reach", title="Fields"),
         )
     }

@@ -14,7 +14,7 @@ from backends.state.wording import listing
 from tui.actions.exec_targets import exec_targets
 from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.line import docker_lines
-from tui.actions.line.near import nearest
+from tui.actions.line.spelling import nearest
 from tui.actions.objects import find, format_kinds, name_of, names, vanished
 from tui.actions.shell import connects_on_demand, parse_all, parse_exec
 from tui.actions.spec import ActionContext, ActionSpec, Ui

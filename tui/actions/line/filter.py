@@ -19,7 +19,7 @@ from typing import Any, cast
 from msgspec import Struct
 
 from backends.model import Kind, Snapshot
-from tui.actions.line.near import nearest
+from tui.actions.line.spelling import nearest
 from tui.tables.spec import Column, RenderContext, TableSpec
 from tui.text.span import plain
 

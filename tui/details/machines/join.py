@@ -170,7 +170,7 @@ def _row(row: JoinCandidate, selected: bool, ctx: RenderContext, wide: bool, cel
         checks["ports"] = min(ports, key=lambda check: _ORDER.get(check.state, _ORDER[CheckState.UNKNOWN]))
     name_style = "strong bold" if selected else ""
     out: list[Span] = [(f"{sym('cursor')} " if selected else "  ", "accent")]
-    out += fit(((row.text, name_style),), first - 1, cut="m")
+    out += fit(((row.text, name_style),), first - 1, truncate="m")
     out += [(" ", ""), (row.role.ljust(role), "" if row.role == "worker" else "strong")]
     for id, _, width in _WIDE_COLUMNS if wide else _NARROW_COLUMNS:
         out += fit(_cell(checks.get(_check_id(row, id)), wide, row, ctx), width - 1)
@@ -224,7 +224,7 @@ def _matrix(row: JoinCandidate, cells: int) -> list[Line]:
     out.append(cut_line((("  " + "NODE".ljust(16) + "".join(head.ljust(11) for head in heads), "muted"),), cells))
     for node in dict.fromkeys(p.node for p in results.probes):
         own = {(p.port, p.protocol, p.inbound): p for p in results.probes if p.node == node}
-        spans: list[Span] = [("  ", ""), *fit(((node, ""),), 15, cut="m"), (" ", "")]
+        spans: list[Span] = [("  ", ""), *fit(((node, ""),), 15, truncate="m"), (" ", "")]
         for port, protocol in ports:
             for inbound in (True, False):
                 spans += _probe_mark(own.get((port, protocol, inbound)))

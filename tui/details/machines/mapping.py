@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from backends.folders import abbreviate as short_path
 from backends.model import Node
-from tui.details.machines.reach import address, facts_grid, reached_line, step_rows
+from tui.details.machines.access import access_line, address, facts_grid, step_rows
 from tui.details.sheet import Sheet
 from tui.details.ssh_prompts import field_row
 from tui.frame.line_edit import LineEdit
@@ -155,7 +155,7 @@ def _help(field: str) -> str:
 
 def login_rows(
     node: Node,
-    reach: NodeAccessStatus | None,
+    access_status: NodeAccessStatus | None,
     tested: NodeAccessStatus | None,
     trying: str,
     ctx: RenderContext,
@@ -172,28 +172,30 @@ def login_rows(
         sheet.gap()
     elif tested is not None:
         _tested(sheet, tested)
-    sheet.fact("now", reached_line(node, ctx))
-    used = reach.link.target if reach is not None and reach.link is not None else None
-    if reach is None or (used is None and not reach.targets):
+    sheet.fact("now", access_line(node, ctx))
+    used = access_status.link.target if access_status is not None and access_status.link is not None else None
+    if access_status is None or (used is None and not access_status.targets):
         sheet.text(("Not connected yet; ", "muted"), (ctx.hint("t"), "strong bold"), (" to connect.", "muted"))
         return list(sheet.lines)
-    target = used or reach.targets[0]
-    sheet.fact("login", address(target), (f"  {reach.link.login}" if reach.link is not None else "", "muted"))
-    others = [address(one) for one in reach.targets if one is not target]
+    target = used or access_status.targets[0]
+    sheet.fact(
+        "login", address(target), (f"  {access_status.link.login}" if access_status.link is not None else "", "muted")
+    )
+    others = [address(one) for one in access_status.targets if one is not target]
     sheet.fact("also tried", (", ".join(others), "muted"))
-    if reach.problem is not None:
-        sheet.fact("why", (str(reach.problem), "err"))
-        sheet.fact("fix", reach.problem.hint)
-    for message in reach.skipped:
+    if access_status.problem is not None:
+        sheet.fact("why", (str(access_status.problem), "err"))
+        sheet.fact("fix", access_status.problem.hint)
+    for message in access_status.skipped:
         sheet.fact("skipped", (message, "muted"))
     sheet.head("Sources", "the first one wins")
     sheet.rows += facts_grid(target, cells)[1:]
-    if reach.steps:
+    if access_status.steps:
         sheet.head("Attempts")
-        for row in step_rows(reach):
+        for row in step_rows(access_status):
             sheet.text(row, hang=9)
-    if reach.note:
-        sheet.text((reach.note, "muted"))
+    if access_status.note:
+        sheet.text((access_status.note, "muted"))
     sheet.gap()
     sheet.text(("A refused login is not retried automatically: servers may ban repeated attempts.", "muted"))
     return list(sheet.lines)
@@ -202,7 +204,7 @@ def login_rows(
 def _tested(sheet: Sheet, tested: NodeAccessStatus) -> None:
     sheet.head("Connection test")
     if tested.problem is None:
-        sheet.text((f"{sym('ok')} ", "ok"), f"The engine responds: {tested.how}.")
+        sheet.text((f"{sym('ok')} ", "ok"), f"The engine responds: {tested.access_method}.")
     else:
         sheet.text((f"{sym('fail')} ", "err"), str(tested.problem), hang=2)
         sheet.text((tested.problem.hint, "muted"), indent=2)

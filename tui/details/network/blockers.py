@@ -89,7 +89,7 @@ def _row(holder: NetworkUser, number: int, selected: bool, sizes: Sequence[int],
     task = holder.kind is UsageKind.TASK
     name = f"  {holder.name}" if task else holder.name
     style = "muted" if task or holder.kind is UsageKind.BALANCER else "strong"
-    parts: list[Line] = [fit(((name, style),), sizes[0] - 1, cut="m"), ((" ", ""),)]
+    parts: list[Line] = [fit(((name, style),), sizes[0] - 1, truncate="m"), ((" ", ""),)]
     parts.append(fit(((_KINDS.get(holder.kind, holder.kind.value), "muted"),), sizes[1]))
     if wide:
         parts.append(fit(((holder.node, ""),), sizes[2]))

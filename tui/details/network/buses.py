@@ -52,7 +52,11 @@ class _CallGraph:
 
     def __init__(self, traffic: Traffic, snapshot: Snapshot) -> None:
         self._services = snapshot.services
-        self._names = {party.key: party.name for flow in traffic.flows for party in (flow.caller, flow.called)}
+        self._names = {
+            flow_endpoint.key: flow_endpoint.name
+            for flow in traffic.flows
+            for flow_endpoint in (flow.caller, flow.called)
+        }
         counts = defaultdict[tuple[Side, Side, str], int](int)
         for flow in traffic.flows:
             if flow.caller.key != flow.called.key:

@@ -58,13 +58,13 @@ def _removed_rows(
     mark = (f"{sym('marked' if marked else 'unmarked')} ", "accent" if marked else "muted")
     style = "strong" if marked else "muted"
     parts = [
-        fit(((text, style if n == 0 else "muted"),), size, cut="m" if n == 0 else "r")
+        fit(((text, style if n == 0 else "muted"),), size, truncate="m" if n == 0 else "r")
         for n, (text, size) in enumerate(zip(texts, sizes, strict=True))
         if size
     ]
     used = 3 + sum(sizes)
     room = max(10, cells - used)
-    why = wrap(candidate.why, room, limit=2) or [""]
+    why = wrap(candidate.reason, room, limit=2) or [""]
     bar = (sym("cursor") if selected else " ", "accent")
     rows = [line(bar, mark, *parts, (why[0], ""))]
     rows += [line(" " * used, (text, "")) for text in why[1:]]
@@ -74,13 +74,13 @@ def _removed_rows(
 def _retained_rows(retained: KeptNetwork, sizes: Sequence[int], cells: int) -> list[Line]:
     texts = (retained.name, retained.driver, retained.node)
     parts = [
-        fit(((text, "muted"),), size, cut="m" if n == 0 else "r")
+        fit(((text, "muted"),), size, truncate="m" if n == 0 else "r")
         for n, (text, size) in enumerate(zip(texts, sizes[:3], strict=True))
     ]
     used = 3 + sum(sizes[:3])
     room = max(16, cells - used)
     mark: Line = ((f"{sym('look')} ", "warn"),) if retained.at_risk else ((), ())[:0]
-    why = wrap(retained.why, room - (2 if retained.at_risk else 0), limit=3) or [""]
+    why = wrap(retained.reason, room - (2 if retained.at_risk else 0), limit=3) or [""]
     style = "" if retained.at_risk else "muted"
     rows = [line("   ", *parts, mark, (why[0], style))]
     pad = " " * (used + (2 if retained.at_risk else 0))

@@ -184,7 +184,7 @@ class TopologyModel:
     def _corner(self, names: int) -> Span:
         """Returns the heading above the services, or a notice if the selected service was removed."""
         return (
-            (f"{fit(f'gone: {self.removed.name}', names - GAP, cut='m')}{' ' * GAP}", "warn")
+            (f"{fit(f'gone: {self.removed.name}', names - GAP, truncate='m')}{' ' * GAP}", "warn")
             if self.removed
             else (fit("SERVICE", names), "muted")
         )
@@ -198,7 +198,7 @@ class TopologyModel:
         parts: list[Span] = [
             (sym("cursor") if selected else " ", "accent" if selected else ""),
             (" ", ""),
-            (fit(service.name, names - GAP, cut="m"), "strong bold" if selected else ""),
+            (fit(service.name, names - GAP, truncate="m"), "strong bold" if selected else ""),
             (" " * GAP, ""),
         ]
         for network in shown:
@@ -310,7 +310,7 @@ def _compact(service: Service, names: list[str], others: list[str], ctx: RenderC
 
 def _line(good: bool, name: str, how: str, names: int) -> Line:
     symbol: Span = (sym("check"), "ok") if good else (sym("ended"), "muted")
-    return line(symbol, " ", fit(line(name), names - 2, cut="m"), "  ", (how, "muted"))
+    return line(symbol, " ", fit(line(name), names - 2, truncate="m"), "  ", (how, "muted"))
 
 
 def _kind(network: Network) -> str:

@@ -56,7 +56,7 @@ def _network_row(network: Network, use: AddressUse, names: int, bar: int) -> Lin
     status = network_health(network, use).word
     tone = {"filling": "warn", "failing": "err"}.get(status, "")
     parts: list[Span] = [
-        *fit(line(network.name), names, cut="m"),
+        *fit(line(network.name), names, truncate="m"),
         ("  ", ""),
         *fit(((network.driver, "muted"),), 8),
         ("  ", ""),
@@ -85,7 +85,7 @@ def compact_networks(ctx: RenderContext, cells: int, height: int) -> tuple[Line,
         rows.append(
             cut_line(
                 (
-                    *fit(line(network.name), 18, cut="m"),
+                    *fit(line(network.name), 18, truncate="m"),
                     ("  ", ""),
                     *fit(line(", ".join(network.subnets)), 16),
                     *gauge_line,

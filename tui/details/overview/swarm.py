@@ -180,7 +180,7 @@ def busiest_block(ctx: RenderContext, cells: int, count: int) -> Block:
     graph_cells = min(cells - name_cells - 42, 60)
 
     def table_row(name: Line, node: Line, cpu: Line, memory: Line, graph: Line = ()) -> Line:
-        first = (*fit(name, max(name_cells, 8), cut="m"), ("  ", ""), *fit(node, 16, cut="m"))
+        first = (*fit(name, max(name_cells, 8), truncate="m"), ("  ", ""), *fit(node, 16, truncate="m"))
         return (*first, *fit(cpu, 10, "r"), *fit(memory, 12, "r"), ("  " if graph else "", ""), *graph)
 
     rows = [table_row(*(line((title, "muted")) for title in ("NAME", "NODE", "CPU", "MEMORY")))] if loads else []
@@ -271,7 +271,7 @@ def stacks_block(ctx: RenderContext, cells: int) -> Block:
         room = max(10, cells - name_cells - 2 - width(counts) - 2)
         rows.append(
             (
-                *fit(line(stack.name), name_cells, cut="m"),
+                *fit(line(stack.name), name_cells, truncate="m"),
                 ("  ", ""),
                 *fit(stack_state_line(stack, ctx), room),
                 ("  ", ""),

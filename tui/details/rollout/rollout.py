@@ -227,7 +227,7 @@ def lane_label(replica: Replica, run: Rollout, ctx: RenderContext, short: bool =
     if replica.step is ReplicaStep.DONE:
         unchanged = replica.current is not None and not run.sides.is_new(replica.current)
         label = "back" if run.phase.is_rollback else "runs" if unchanged or run.service.update is None else "new"
-    who = str(replica.slot) if replica.slot else fit(ctx.snapshot.node_name(replica.node_id), 7, cut="m").rstrip()
+    who = str(replica.slot) if replica.slot else fit(ctx.snapshot.node_name(replica.node_id), 7, truncate="m").rstrip()
     bold = f"{tone} bold" if tone in ("err", "warn") else tone if tone == "chg" else ""
     suffix = "" if short or (not replica.slot and len(who) > 3) else f" {label}"
     return line((f"{who} ", ""), (sym(name), tone), (suffix, bold))

@@ -75,7 +75,7 @@ def timeline(
     legend = height >= 5
     for replica in _shown(run.replicas, height - 1 - legend, cursor):
         who = f"slot {replica.slot}" if replica.slot else ctx.snapshot.node_name(replica.node_id)
-        rows.append((*fit(((who, "muted"),), label, cut="m"), *_row(replica, run, scale, ctx, end)))
+        rows.append((*fit(((who, "muted"),), label, truncate="m"), *_row(replica, run, scale, ctx, end)))
     if legend:
         rows += [BLANK] * (height - 1 - len(rows))
         rows.append(cut_line(line(" " * label, _legend(run)), cells))

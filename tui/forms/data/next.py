@@ -80,7 +80,7 @@ def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
     chosen = view.list("service")
     unrelated = next((name for name in chosen if name not in stored.by_service), "")
     if unrelated:
-        return (FlagError(f"{unrelated} does not use {stored.name}.", "service", instead="remove it"),)
+        return (FlagError(f"{unrelated} does not use {stored.name}.", "service", suggestion="remove it"),)
     same = all(view.values.get(name, ()) == before.get(name, ()) for name in ("text", "label", "template-driver"))
     if noun == "config" and same and not view.list("FILE") and view.values != before:
         return (FlagError("Nothing has changed.", "text"),)

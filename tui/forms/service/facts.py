@@ -307,8 +307,8 @@ def _references(view: FormView, name: str, kind: Kind) -> Iterator[Diagnostic]:
         except BadValue:
             continue
         if referenced and referenced not in names:
-            instead = listing(names, 5) if names else f"there are none; create one with docker {name} create"
-            yield Diagnostic(f"{name} {referenced} not found", name, Severity.ERROR, instead)
+            suggestion = listing(names, 5) if names else f"there are none; create one with docker {name} create"
+            yield Diagnostic(f"{name} {referenced} not found", name, Severity.ERROR, suggestion)
 
 
 def side(view: FormView, cells: int) -> list[Line]:

@@ -336,7 +336,7 @@ def _existing_containers(view: FormView, cells: int) -> list[Line]:
         mark = (f"{sym('ok' if up else 'ended')} ", "ok" if up else "muted")
         networks = listing([a.network for a in container.networks], 1) or container.network_mode
         row = line(
-            *fit(((container.name, ""),), max(10, cells - 26), cut="m"),
+            *fit(((container.name, ""),), max(10, cells - 26), truncate="m"),
             " ",
             mark,
             container.state.ljust(10),

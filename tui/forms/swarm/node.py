@@ -167,7 +167,7 @@ def _availability(view: FormView, node: Node, cells: int) -> list[Line]:
     for move in moved[:8]:
         to = listing(move.destinations, 2) or move.pending_reason or "no suitable node"
         style = "" if move.destinations else "err"
-        out.append(cut_line(line(*fit(((move.service.name, style),), 18, cut="m"), (f" {to}", "muted")), cells))
+        out.append(cut_line(line(*fit(((move.service.name, style),), 18, truncate="m"), (f" {to}", "muted")), cells))
         if move.volumes:
             out += wrapped(f"{listing(move.volumes, 2)} stays behind", cells, indent=2)
     return out

@@ -55,7 +55,7 @@ class FileErrorDialog(Dialog):
     def _error_rows(self, cells: int) -> list[Line]:
         """Renders the error message and the suggested fix, shown below the offending line of the Compose file."""
         texts = [(row, "err") for row in wrap(self._error.message, cells - 8, limit=4)]
-        texts += [(row, "") for row in wrap(self._error.instead, cells - 8, limit=2) if row]
+        texts += [(row, "") for row in wrap(self._error.suggestion, cells - 8, limit=2) if row]
         return [line((f"      {sym('fail')} " if n == 0 else "        ", "err"), text) for n, text in enumerate(texts)]
 
     def buttons(self) -> Sequence[Button]:

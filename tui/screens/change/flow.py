@@ -210,7 +210,7 @@ class ChangeFlow:
             return batch
         elif batch.whole.compiled.unchanged and is_watched(change.request):
             return batch  # nothing is sent, but its services may be failing
-        elif verb_of(change.request).prints is None:
+        elif verb_of(change.request).fetch_output is None:
             screen.hint(plan.message.rstrip("."))
             if batch.whole.compiled.ignored:
                 screen.toast.add(" ".join((f"{plan.title}:", *plan.all_warnings)), "warn")

@@ -357,7 +357,7 @@ class CommandPane(FooterPopup):
                 ghost = insert[len(edit.text) :].rstrip()
         row = typed_row(edit, ghost, max(4, width - 6), self._error_span)
         note = "read-only " if self._screen.readonly else ""
-        bar.show([BarItem(row)], [BarItem(((note, "muted"),), drop=1)] if note else [], base="on_fieldf")
+        bar.show([BarItem(row)], [BarItem(((note, "muted"),), drop_order=1)] if note else [], base="on_fieldf")
 
     def on_click(self, event: events.Click) -> None:
         """Accepts the clicked completion."""

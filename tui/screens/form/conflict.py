@@ -168,13 +168,13 @@ class ConflictDialog(Dialog):
         return self._screen.keymap.mode_keys.shown(f"conflict.{name}")
 
     def act(self, name: str) -> bool:
-        own = self.acts.get(name)
+        own = self.action_handlers.get(name)
         if own is not None:
             own()
         return own is not None
 
     @property
-    def acts(self) -> Mapping[str, Callable[[], object]]:
+    def action_handlers(self) -> Mapping[str, Callable[[], object]]:
         """The dialog's handlers by action ID."""
         return {
             "conflict.down": lambda: self._step(1),
@@ -226,7 +226,7 @@ def _row(texts: Sequence[str], widths: Sequence[int], style: str) -> Line:
     out: list[Line] = []
     for number, (text, width) in enumerate(zip(texts, widths, strict=True)):
         own = style or ("" if number in (0, 4) else "muted")
-        out.append((*fit(((text, own),), width - 1, cut="m" if number else "r"), (" ", "")))
+        out.append((*fit(((text, own),), width - 1, truncate="m" if number else "r"), (" ", "")))
     return line(*out) if style != "faint" else line("  ", *out)
 
 

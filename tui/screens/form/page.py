@@ -292,7 +292,7 @@ class FormPage(OwnKeysPage):
         self.fields.focus()
 
     @property
-    def acts(self) -> Mapping[str, Callable[[], object]]:
+    def action_handlers(self) -> Mapping[str, Callable[[], object]]:
         """The page's handlers by action ID."""
         current = self.form
         if current is None:
@@ -416,7 +416,7 @@ class FormPage(OwnKeysPage):
             refused = f"A form takes one command, not {len(commands)}; the command line runs them in order."
             screen.command.open(text, refused=refused)
         elif request is None:
-            screen.show_message(f"{pasted.errors[0].message} {pasted.errors[0].instead}".strip(), bad=True)
+            screen.show_message(f"{pasted.errors[0].message} {pasted.errors[0].suggestion}".strip(), bad=True)
         elif self._fill_edit(current, request):
             pass
         elif pasted.words == current.spec.verb.words and not current.spec.edits:
@@ -643,8 +643,8 @@ class FormPage(OwnKeysPage):
         width, height = self.size
         areas = regions(width, height)
         keys = titles.keys((self._key_of("copy"), "copy"), (self._key_of("text"), "edit as text"))
-        joints = {areas[f"form-line-{side}"].x: "┴" for side in ("left", "right")} if self.wide else {}
-        self.equal_rule.show((("Equivalent command", "strong bold"),), keys, active=False, joints=joints)
+        junctions = {areas[f"form-line-{side}"].x: "┴" for side in ("left", "right")} if self.wide else {}
+        self.equal_rule.show((("Equivalent command", "strong bold"),), keys, active=False, junctions=junctions)
         room = areas["form-equal"].height - 1
         rows = [line("  ", row) for row in command_rows(current, max(20, width - 3) - 2, max(1, room - 1))]
         rows += [BLANK] * (room - len(rows))

@@ -18,7 +18,7 @@ from tui.details.machines.join import Candidates, fixes, join_rows
 from tui.frame import states
 from tui.frame.line_edit import LineEdit
 from tui.locations import Location
-from tui.screens.join.anyway import JoinAnyway
+from tui.screens.join.force_dialog import JoinAnyway
 from tui.screens.own_keys import OwnKeysPage
 from tui.screens.pages.facts import FactsPage
 from tui.tables.spec import RenderContext
@@ -178,7 +178,7 @@ class JoinPage(OwnKeysPage, FactsPage):
     def typing(self) -> bool:
         return self._edit is not None and self.queue is not None
 
-    def wants(self, action: ActionSpec) -> bool:
+    def accepts_action(self, action: ActionSpec) -> bool:
         """Returns whether a key's action applies to the selected machine.
 
         For example, the key ``2`` applies only if at least two fixes are suggested for the machine. Otherwise the key
@@ -192,7 +192,7 @@ class JoinPage(OwnKeysPage, FactsPage):
         return row is not None or action.id not in ("join.role", "join.check", "join.go", "join.remove")
 
     @property
-    def acts(self) -> Mapping[str, Callable[[], object]]:
+    def action_handlers(self) -> Mapping[str, Callable[[], object]]:
         handlers: dict[str, Callable[[], object]] = {
             "join.look": self._submit,
             "join.typed": self._join_typed,

@@ -86,7 +86,7 @@ class TokensPage(OwnKeysPage, FactsPage):
         return (*shown, *locks, "tokens")
 
     @property
-    def acts(self) -> Mapping[str, Callable[[], object]]:
+    def action_handlers(self) -> Mapping[str, Callable[[], object]]:
         screen = self.ui
         handlers: dict[str, Callable[[], object]] = {
             "tokens.settings": lambda: screen.go(Location("form", argument="swarm-update")),

@@ -87,7 +87,7 @@ class UnlockPage(OwnKeysPage, FactsPage):
         return True
 
     @property
-    def acts(self) -> Mapping[str, Callable[[], object]]:
+    def action_handlers(self) -> Mapping[str, Callable[[], object]]:
         return {"unlock.send": self._send, "unlock.show": self._toggle_revealed}
 
     def type_key(self, key: str, character: str | None) -> bool:

@@ -52,7 +52,7 @@ class AlarmsPage(ListPage):
 
     @property
     def has_events(self) -> bool:
-        return self.shape.events > 1
+        return self.pane_layout.events > 1
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
         """Returns the pane positions, with the alarm rules below the list if there is room for both."""

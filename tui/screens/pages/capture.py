@@ -65,7 +65,7 @@ class CapturePage(ListPage):
 
     @property
     def _keys(self) -> tuple[Key, ...]:
-        return (*self.location.scope[-1:], *self.location.also)
+        return (*self.location.scope[-1:], *self.location.others)
 
     def _packets(self) -> Iterable[Packet]:
         if self.capture is None:
@@ -82,9 +82,9 @@ class CapturePage(ListPage):
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         previous, self.location = self.location, location
-        if self._work is None or (location.scope, location.also, location.argument) != (
+        if self._work is None or (location.scope, location.others, location.argument) != (
             previous.scope,
-            previous.also,
+            previous.others,
             previous.argument,
         ):
             self._stop_capture()

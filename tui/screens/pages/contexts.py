@@ -23,13 +23,13 @@ def contexts_table(session_factory: SessionFactory) -> TableSpec[ContextRow]:
         rows=rows,
         key=lambda row: Key(Kind.ENGINE, row.name),
         columns=(
-            Column("name", "NAME", 24, _name, sort=lambda row, _: row.name, cut="m", keep=True, sort_key="N"),
+            Column("name", "NAME", 24, _name, sort=lambda row, _: row.name, truncate="m", keep=True, sort_key="N"),
             Column("url", "ENGINE", 40, lambda row, _: ((row.url, "muted"),), sort=lambda row, _: row.url, keep=True),
             Column("about", "ABOUT", 0, _about, keep=True),
         ),
         order=("name",),
         empty=("No docker contexts.", "Create one with docker context create."),
-        live=False,
+        shows_ages=False,
     )
 
 

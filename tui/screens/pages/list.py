@@ -16,7 +16,7 @@ from tui.bridge import Frame
 from tui.details.events import event_line, newest
 from tui.frame import states, titles
 from tui.frame.interest import ADDRESS_COUNT_VIEWS, interest_of, services_without_tasks_read
-from tui.frame.layout import Layout, joints, list_areas
+from tui.frame.layout import Layout, junctions, list_areas
 from tui.frame.line_edit import LineEdit
 from tui.frame.states import ScreenState
 from tui.locations import Location
@@ -89,20 +89,20 @@ class ListPage(Page):
     @property
     def has_events(self) -> bool:
         """Whether the pane with the latest events is shown."""
-        return bool(self.shape.events) and self.spec.id not in _WITHOUT_EVENTS
+        return bool(self.pane_layout.events) and self.spec.id not in _WITHOUT_EVENTS
 
     @property
     def has_detail(self) -> bool:
         """True if the detail pane fits at the current size."""
-        shape = self.shape
+        shape = self.pane_layout
         return self.spec.detail is not None and bool(shape.detail_width or shape.detail_height or shape.only_detail)
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
         """Returns the pane positions for a page of the given size."""
-        events = self.shape.events if self.has_events else 0
-        areas = list_areas(width, height, self.shape, events, self.spec.detail is not None)
+        events = self.pane_layout.events if self.has_events else 0
+        areas = list_areas(width, height, self.pane_layout, events, self.spec.detail is not None)
         if "line" in areas:
-            self.line.show(joints(areas))
+            self.line.show(junctions(areas))
         return regions_of(areas)
 
     # The list
@@ -169,10 +169,10 @@ class ListPage(Page):
         screen = self.ui
         key = screen.keymap.key
         describe = [(key("describe"), "describe")] if self.targets else []
-        if self.shape.detail_width:
+        if self.pane_layout.detail_width:
             return titles.keys(*describe, *([(key("yaml"), "yaml")] if describe else []))
         size = {"normal": "expand", "bigger": "hide", "off": "show"}[screen.detail_size]
-        if self.shape.only_detail:
+        if self.pane_layout.only_detail:
             size = "list"
         return titles.keys((key("pane.detail"), size), *describe)
 
@@ -191,7 +191,7 @@ class ListPage(Page):
         content = self.spec.detail(row, ctx, cells)
         if content.recreates and self.on_detail:  # only when focused, so that scrolling the list sends no requests
             content = self.spec.detail(row, self._command.supply(self.ui, ctx, content.recreates), cells)
-        small = self.shape.detail_height and self.ui.detail_size == "normal"
+        small = self.pane_layout.detail_height and self.ui.detail_size == "normal"
         lines = content.compact if small and content.compact else content.lines
         # Before the pane is laid out, the lines would flash at a width of ten cells.
         self.detail.show(lines if self.detail.text_width else (), keep=key == self.shown_key, stale=self.stale)
@@ -214,7 +214,7 @@ class ListPage(Page):
         if ctx is None or not self.has_events:
             return
         screen = self.ui
-        rows = self.strip.size.height or self.shape.events
+        rows = self.strip.size.height or self.pane_layout.events
         width = max(10, self.strip.text_width)
         latest = newest(screen.cluster.events, rows)
         self.strip.show([event_line(event, ctx, width) for event in latest], stale=self.disconnected)
@@ -288,7 +288,7 @@ class ListPage(Page):
                 self.ui.watch_soon()
 
     def tick(self, now: float) -> bool:
-        if self.ctx is None or not self.spec.live:
+        if self.ctx is None or not self.spec.shows_ages:
             return False
         before, lines = self.table.rows_rendered, self.detail.lines
         self.ctx = replace(self.ctx, now=now)
@@ -384,7 +384,7 @@ class ListPage(Page):
         self.edit = edit
         error = self._apply_list_filter(text)
         self.show_rules()
-        if error and edit is None and (self.table.keys or self.shape.only_detail):
+        if error and edit is None and (self.table.keys or self.pane_layout.only_detail):
             # An empty list shows the error itself.
             self.ui.show_message(error, bad=True)
 
@@ -401,7 +401,7 @@ class ListPage(Page):
         return compiled.error
 
     def focus_pane(self) -> None:
-        (self.detail if self.shape.only_detail and self.has_detail else self.table).focus()
+        (self.detail if self.pane_layout.only_detail and self.has_detail else self.table).focus()
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
         if name in MOVES and self.on_detail:

@@ -15,7 +15,7 @@ from backends.model import Key, Kind
 from backends.state.wording import listing
 from tui.actions.objects import name_of
 from tui.bridge import Frame
-from tui.details.machines.reach import is_stale
+from tui.details.machines.access import is_stale
 from tui.frame.line_edit import LineEdit
 from tui.locations import Location
 from tui.logs.ansi import strip
@@ -81,9 +81,9 @@ class LogsPage(TextPage):
         open.
         """
         previous = self.location
-        changed = (location.scope, location.also, location.since) != (
+        changed = (location.scope, location.others, location.since) != (
             previous.scope,
-            previous.also,
+            previous.others,
             previous.since,
         ) or not self._feeds
         self.location, self._ctx = location, ctx
@@ -120,7 +120,7 @@ class LogsPage(TextPage):
 
     @property
     def targets(self) -> tuple[Key, ...]:
-        return (*self.location.scope[-1:], *self.location.also)
+        return (*self.location.scope[-1:], *self.location.others)
 
     def _restart(self) -> None:
         self.close()
@@ -185,7 +185,7 @@ class LogsPage(TextPage):
 
     @property
     def interest(self) -> Interest:
-        return Interest(services=services_of(self.ui.cluster.snapshot, (*self.location.scope, *self.location.also)))
+        return Interest(services=services_of(self.ui.cluster.snapshot, (*self.location.scope, *self.location.others)))
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
         """Searches the log for ``text``.
@@ -317,7 +317,7 @@ class LogsPage(TextPage):
         return "\n".join(strip(line.text) for line in self.buffer.lines()[-max(self.view.size.height, 1) :])
 
     def file_name(self, ctx: RenderContext) -> str:
-        more = f"-and-{len(self.location.also)}-more" if self.location.also else ""
+        more = f"-and-{len(self.location.others)}-more" if self.location.others else ""
         return f"{name_of(ctx.snapshot, self.location.scope[-1])}{more}.log"
 
     # Title and status bar

@@ -77,7 +77,7 @@ class NamesPage(ListPage):
         """
         regions = super().regions(width, height)
         table = regions.get("list")
-        if self.shape.detail_width and table is not None and height >= 24:
+        if self.pane_layout.detail_width and table is not None and height >= 24:
             below = height * 9 // 20
             regions["list"] = Region(table.x, table.y, table.width, table.height - below - 1)
             regions["behind-rule"] = Region(table.x, table.bottom - below - 1, table.width, 1)
@@ -185,7 +185,7 @@ class NamesPage(ListPage):
         if names.problem:
             return (("not checked", "warn"),)
         count, faults = sum(len(row.answers) for row in names.rows), sum(row.fault is not None for row in names.rows)
-        more = f" resolved from {names.endpoint.name} in {names.seconds:.1f} s" if self.shape.detail_width else ""
+        more = f" resolved from {names.endpoint.name} in {names.seconds:.1f} s" if self.pane_layout.detail_width else ""
         summary = (f"{plural(count, 'name')}{more}, ", "muted")
         return (summary, (plural(faults, "fault") if faults else "no faults", "err" if faults else "ok"))
 
@@ -209,7 +209,7 @@ class NamesPage(ListPage):
         if beside:
             self.targets_view.show(lines)
         elif self.shown is not None:
-            small = self.shape.detail_height and self.ui.detail_size == "normal"
+            small = self.pane_layout.detail_height and self.ui.detail_size == "normal"
             head = self.shown.compact if small else self.shown.lines
             self.detail.show((*head, *((BLANK,) if head and not small else ()), *lines))
 

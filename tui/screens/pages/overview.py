@@ -53,7 +53,7 @@ class OverviewPage(ListPage):
         return False
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        return regions_of(overview_areas(width, height, self._rows, self.shape, self._summary_rows))
+        return regions_of(overview_areas(width, height, self._rows, self.pane_layout, self._summary_rows))
 
     def frame(self, frame: Frame) -> None:
         super().frame(frame)
@@ -115,7 +115,7 @@ class OverviewPage(ListPage):
         finding_rows = FINDINGS.rows(ctx.snapshot, self.location)
         rows = lines_needed(FINDINGS, finding_rows, ctx, self.size.width)
         # The body has its new size only after the next layout, and lines for its old size would overflow.
-        body = overview_areas(*self.size, rows, self.shape).get("body")
+        body = overview_areas(*self.size, rows, self.pane_layout).get("body")
         width, height = (body.width, body.height) if body else (0, 0)
         lines: tuple[Line, ...] = ()
         if ctx.snapshot.manager_problem and ctx.snapshot.is_manager:

@@ -72,12 +72,12 @@ class RolloutPage(ListPage):
 
     @property
     def _small(self) -> bool:
-        return not self.shape.detail_width
+        return not self.pane_layout.detail_width
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
         """Returns the pane positions, from the top: summary, list of replicas, timeline and events."""
         top = 1 + min(3 if self._small else 6, max(0, height - 4))
-        shape = self.shape
+        shape = self.pane_layout
         events = min(shape.events, max(1, (height - top) // 4)) if self.has_events else 0
         below = regions_of(list_areas(width, height - top, shape, events))
         regions = {name: region.translate((0, top)) for name, region in below.items()}
@@ -97,10 +97,10 @@ class RolloutPage(ListPage):
             regions["list"] = Region(table.x, table.y, table.width, table.height - extra - 1)
             regions["time-rule"] = Region(table.x, table.bottom - extra - 1, table.width, 1)
             regions["time"] = Region(table.x, table.bottom - extra, table.width, extra)
-            joints = {0: "┬", regions["time-rule"].y - top: "┤"}
+            junctions = {0: "┬", regions["time-rule"].y - top: "┤"}
             if "events-rule" in regions:
-                joints[regions["events-rule"].y - top] = "┤"
-            self.line.show(joints)
+                junctions[regions["events-rule"].y - top] = "┤"
+            self.line.show(junctions)
         elif "events-rule" in regions:
             self.line.show({0: "┬", regions["events-rule"].y - top: "┤"})
         return regions
@@ -270,7 +270,7 @@ class RolloutPage(ListPage):
         ctx, key = self.ctx, self._key
         if ctx is None or key is None or not self.has_events:
             return
-        rows = self.strip.size.height or self.shape.events
+        rows = self.strip.size.height or self.pane_layout.events
         width = max(10, self.strip.text_width)
         events = newest_of(self.ui.cluster.events, key.id, rows)
         self.strip.show([event_line(event, ctx, width) for event in events], stale=self.disconnected)

@@ -52,7 +52,7 @@ class TopologyPage(Page):
         yield self.detail
 
     def _regions(self, width: int, height: int) -> dict[str, Region]:
-        regions = regions_of(list_areas(width, height, self.shape, 0))
+        regions = regions_of(list_areas(width, height, self.pane_layout, 0))
         if "line" in regions:
             self.line.show({0: "┬"})
         return regions
@@ -121,7 +121,7 @@ class TopologyPage(Page):
         self._show()
 
     def focus_pane(self) -> None:
-        (self.detail if self.shape.only_detail else self.view).focus()
+        (self.detail if self.pane_layout.only_detail else self.view).focus()
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
         if name in MOVES:
@@ -156,7 +156,7 @@ class TopologyPage(Page):
         self.view.show(lines, stale=stale and not notice)
         detail_width = self.detail.text_width
         self._shown = self.model.detail(detail_width) if detail_width > 0 and not notice else None
-        small = self.shape.detail_height and self.ui.detail_size == "normal"
+        small = self.pane_layout.detail_height and self.ui.detail_size == "normal"
         content = self._shown
         rows = () if content is None else content.compact if small and content.compact else content.lines
         self.detail.show(rows, keep=False, stale=stale)

@@ -67,10 +67,10 @@ class TrafficPage(ListPage):
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
         """Returns the pane positions, with the network diagram above the list if there is room."""
-        wide = bool(self.shape.detail_width) and height >= 30
+        wide = bool(self.pane_layout.detail_width) and height >= 30
         drawn = (
             0
-            if self.location.scope or self.shape.only_detail or height < 20
+            if self.location.scope or self.pane_layout.only_detail or height < 20
             else height * 4 // 9
             if wide
             else _PATH_ROWS

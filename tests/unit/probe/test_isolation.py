@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from backends.inside import program as inside
 from backends.joining.machine import fetch_facts
 from backends.joining.probers import start_agent
 from backends.local_machine import LocalMachine
+from backends.probe import program as probe
 from backends.watcher import program as watcher
 
 ROOT = Path(__file__).parents[3]
@@ -37,11 +37,11 @@ def marker(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.mark.skipif(sys.platform != "linux", reason="nodes run Linux")
 @pytest.mark.parametrize("entry", [".", ""])
-@pytest.mark.parametrize("name", ["watcher", "inside"])
+@pytest.mark.parametrize("name", ["watcher", "probe"])
 def test_programs_on_nodes(marker: Path, name: str, entry: str) -> None:
     command, source = watcher.command(), watcher.source()
-    if name == "inside":
-        command, source = inside.command(), inside.launcher_line(sudo=False) + inside.source()
+    if name == "probe":
+        command, source = probe.command(), probe.launcher_line(sudo=False) + probe.source()
     environment = {"PATH": f"{entry}:{os.defpath}", "PYTHONPATH": str(marker.parent), "DNET_TUI_PYTHON": sys.executable}
     done = subprocess.run(["/bin/sh", "-c", command], input=source, env=environment, capture_output=True, timeout=60)
     assert "hello" in json.loads(done.stdout.splitlines()[0])

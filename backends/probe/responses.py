@@ -20,7 +20,7 @@ class NetInterface(Value, frozen=True, kw_only=True):
     """``veth``, ``bridge``, ``vxlan``, ``macvlan``…; empty for a physical interface."""
     up: bool = True
     """True if the interface is administratively up."""
-    plugged: bool = True
+    carrier: bool = True
     """True if the interface has carrier, i.e. its peer is also up."""
     master: int = 0
     """Index of the bridge that the interface is attached to; 0 for none."""
@@ -126,7 +126,7 @@ class Balancer(Value, frozen=True, kw_only=True):
 
     interfaces: tuple[NetInterface, ...] = ()
     forwards: bool = True
-    balances: bool = True
+    has_ipvs: bool = True
     """False if the kernel has no IPVS."""
     targets: dict[str, tuple[str, ...]] = field(default_factory=dict)
     """Task addresses by virtual IP, or by ``PORT/PROTOCOL`` for published ports."""
@@ -201,7 +201,7 @@ class LookupResults(Value, frozen=True, kw_only=True):
 class RouteResults(Value, frozen=True, kw_only=True):
     """The route that the kernel selects for each requested address, as ``ip route get`` shows it."""
 
-    ways: tuple[KernelRoute, ...] = ()
+    routes: tuple[KernelRoute, ...] = ()
 
 
 class Rules(Value, frozen=True, kw_only=True):

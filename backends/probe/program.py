@@ -13,7 +13,7 @@ from importlib.resources import files
 
 #: Name shown in the node's process list.
 TITLE = "dnet-tui network probe"
-_PACKAGE = "backends.inside.on_node"
+_PACKAGE = "backends.probe.on_node"
 #: Modules in dependency order.
 _MODULES = ("namespaces", "netlink", "sending", "reading", "sniffing", "capturing", "main")
 
@@ -21,13 +21,13 @@ _MODULES = ("namespaces", "netlink", "sending", "reading", "sniffing", "capturin
 _LOAD = """
 import sys, types
 def load(modules):
-    for name in ("backends", "backends.inside", "backends.inside.on_node"):
+    for name in ("backends", "backends.probe", "backends.probe.on_node"):
         sys.modules[name] = types.ModuleType(name)
         sys.modules[name].__path__ = []
     for name, text in modules:
-        made = types.ModuleType("backends.inside.on_node." + name)
+        made = types.ModuleType("backends.probe.on_node." + name)
         sys.modules[made.__name__] = made
-        setattr(sys.modules["backends.inside.on_node"], name, made)
+        setattr(sys.modules["backends.probe.on_node"], name, made)
         exec(compile(text, name, "exec"), made.__dict__)
     made.main()
 """

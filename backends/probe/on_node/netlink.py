@@ -85,7 +85,7 @@ def links() -> "list[dict[str, Any]]":
             "mtu": _number(attributes.get(4)),
             "kind": kind,
             "up": bool(flags & _UP),
-            "plugged": bool(flags & _RUNNING),
+            "carrier": bool(flags & _RUNNING),
             "master": _number(attributes.get(10)),
             "peer": _number(attributes.get(5)),
             "port": int.from_bytes(data.get(15, b""), "big") if kind == "vxlan" else 0,

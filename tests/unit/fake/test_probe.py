@@ -11,8 +11,8 @@ from backends.api import Interest
 from backends.engine.client import SdkEngine
 from backends.fake.endpoints import endpoint_index, is_up
 from backends.fake.engine_json import Obj, mac
-from backends.fake.inside import handle_request
 from backends.fake.network_faults import lost
+from backends.fake.probe import handle_request
 from backends.fake.rows import network_inspect
 from backends.fake.scenario import Scene, open_scene
 from backends.fake.world import FakeHost, World

@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import msgspec
 
 from backends.errors import BackendError, Disconnected, PermissionRefused, TimedOut, Unsupported
-from backends.inside import helper, responses
-from backends.inside.client import NodeProgram
-from backends.inside.program import LINE, command, launcher_line, source
 from backends.model import LinkState
+from backends.probe import helper, responses
+from backends.probe.client import NodeProgram
+from backends.probe.program import LINE, command, launcher_line, source
 
 if TYPE_CHECKING:
     from backends.api import Cluster, ExecSession
@@ -57,7 +57,7 @@ class NodeAccess:
     """True if the network probe could run on the node in a privileged helper container."""
 
     @property
-    def why(self) -> str:
+    def reason(self) -> str:
         """``problem`` followed by ``hint``, as full sentences."""
         return f"{self.problem}. {self.hint}".strip()
 

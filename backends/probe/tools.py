@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 from backends.engine.paths import segment
 from backends.errors import NotFound
-from backends.inside import helper, responses
-from backends.inside.probes import PrivilegeMethod
 from backends.model import Key, Kind, Snapshot
+from backends.probe import helper, responses
+from backends.probe.probes import PrivilegeMethod
 
 if TYPE_CHECKING:
     from backends.api import Cluster, ExecRequest, ExecSession

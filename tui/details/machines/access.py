@@ -40,7 +40,7 @@ _ENGINE_ACCESS = {
 }
 
 
-def reached_line(node: Node, ctx: RenderContext) -> Line:
+def access_line(node: Node, ctx: RenderContext) -> Line:
     """Returns a node's connection status.
 
     Examples: ``● this engine``, ``● ssh deploy``, ``● ssh via manager-1``, ``✗ host key changed``, ``? no response,
@@ -48,43 +48,47 @@ def reached_line(node: Node, ctx: RenderContext) -> Line:
     """
     if node.id == ctx.snapshot.node_id:
         return state("ready", "this engine")
-    link, reach = ctx.snapshot.links.get(node.id), ctx.reach.get(node.id)
+    link, access_status = ctx.snapshot.links.get(node.id), ctx.access_status.get(node.id)
     if link is None:
         return (("via the managers", "muted"),)
-    if _phase(reach) == "asking":
-        return ((f"{sym('look')} needs {awaited_input(reach, ctx)}", "warn"),)
+    if _phase(access_status) == "asking":
+        return ((f"{sym('look')} needs {awaited_input(access_status, ctx)}", "warn"),)
     if link.state is LinkState.LIVE:
-        return state("ready", _connection_label(link, reach, ctx))
-    if link.state is LinkState.CONNECTING or (link.state is LinkState.DENIED and _phase(reach) == "opening"):
+        return state("ready", _connection_label(link, access_status, ctx))
+    if link.state is LinkState.CONNECTING or (link.state is LinkState.DENIED and _phase(access_status) == "opening"):
         return state("connecting")
-    return trouble_line(link, reach, ctx)
+    return access_problem_line(link, access_status, ctx)
 
 
-def reached_text(node: Node, ctx: RenderContext) -> str:
+def access_text(node: Node, ctx: RenderContext) -> str:
     """Returns the status of the connection to a node as plain text.
 
     If the node is connected, the text adds the SSH address, where that address was configured, and how the engine is
     accessed. Otherwise it adds the connection error.
     """
-    status = plain(reached_line(node, ctx))
-    link, reach = ctx.snapshot.links.get(node.id), ctx.reach.get(node.id)
+    status = plain(access_line(node, ctx))
+    link, access_status = ctx.snapshot.links.get(node.id), ctx.access_status.get(node.id)
     if link is None:
         return status.partition(" ")[2] if node.id == ctx.snapshot.node_id else status
     status = status.partition(" ")[2]
     if link.state is not LinkState.LIVE:
-        problem = str((reach.problem if reach is not None else None) or link.problem)
+        problem = str((access_status.problem if access_status is not None else None) or link.problem)
         return status if not problem or problem == status else f"{status}: {problem}"
-    if reach is None or reach.link is None:
+    if access_status is None or access_status.link is None:
         return status
-    target = reach.link.target
+    target = access_status.link.target
     via = f" via {', '.join(host_label(hop.host, ctx) for hop in target.jump)}" if target.jump else ""
-    parts = (f"{address(target)}{via}", f"from {_origin(target)}", _ENGINE_ACCESS.get(reach.how, reach.how))
+    parts = (
+        f"{address(target)}{via}",
+        f"from {_origin(target)}",
+        _ENGINE_ACCESS.get(access_status.access_method, access_status.access_method),
+    )
     return f"{status}: {'; '.join(part for part in parts if part and part != 'from ')}"
 
 
-def trouble_line(link: Link, reach: NodeAccessStatus | None, ctx: RenderContext) -> Line:
+def access_problem_line(link: Link, access_status: NodeAccessStatus | None, ctx: RenderContext) -> Line:
     """Returns why a node is unreachable, short enough for a column."""
-    problem = reach.problem if reach is not None else None
+    problem = access_status.problem if access_status is not None else None
     match problem:
         case HostKeyChanged():
             return state("refused", "host key changed")
@@ -106,20 +110,20 @@ def trouble_line(link: Link, reach: NodeAccessStatus | None, ctx: RenderContext)
     return state("unreachable", "unreachable" if problem is not None else link.problem or "unreachable")
 
 
-def awaited_input(reach: NodeAccessStatus | None, ctx: RenderContext) -> str:
+def awaited_input(access_status: NodeAccessStatus | None, ctx: RenderContext) -> str:
     """Returns the kind of input that a node's login is waiting for, e.g. ``a passphrase`` or ``an answer``."""
-    question = question_of(reach, ctx)
+    question = question_of(access_status, ctx)
     return _AWAITED.get(question.kind, "an answer") if question is not None else "an answer"
 
 
-def question_of(reach: NodeAccessStatus | None, ctx: RenderContext) -> Question | None:
+def question_of(access_status: NodeAccessStatus | None, ctx: RenderContext) -> Question | None:
     """Returns the unanswered SSH prompt that is blocking the login to a node, such as a password prompt.
 
     Returns ``None`` if there is none.
     """
-    if reach is None or reach.link is None or _phase(reach) != "asking":
+    if access_status is None or access_status.link is None or _phase(access_status) != "asking":
         return None
-    hops = (*reach.link.target.jump, reach.link.target)
+    hops = (*access_status.link.target.jump, access_status.link.target)
     for question, _ in ctx.ssh_prompts:
         if any(_is_about(question, target) for target in hops):
             return question
@@ -137,7 +141,7 @@ def _is_about(question: Question, target: SshTarget) -> bool:
 
 def logins_waiting(ctx: RenderContext) -> int:
     """Counts the SSH logins waiting for user input. A prompt shared by several nodes counts once per node."""
-    nodes = [question_of(reach, ctx) for reach in ctx.reach.values()] if ctx.ssh_prompts else []
+    nodes = [question_of(access_status, ctx) for access_status in ctx.access_status.values()] if ctx.ssh_prompts else []
     return sum(max(1, count, nodes.count(question)) for question, count in ctx.ssh_prompts)
 
 
@@ -147,15 +151,15 @@ def is_stale(node_id: str, ctx: RenderContext) -> bool:
     return link is not None and link.state not in (LinkState.LIVE, LinkState.CONNECTING)
 
 
-def _phase(reach: NodeAccessStatus | None) -> str:
-    return str(reach.link.phase) if reach is not None and reach.link is not None else ""
+def _phase(access_status: NodeAccessStatus | None) -> str:
+    return str(access_status.link.phase) if access_status is not None and access_status.link is not None else ""
 
 
-def _connection_label(link: Link, reach: NodeAccessStatus | None, ctx: RenderContext) -> str:
-    if reach is None or reach.link is None:
+def _connection_label(link: Link, access_status: NodeAccessStatus | None, ctx: RenderContext) -> str:
+    if access_status is None or access_status.link is None:
         return link.endpoint
-    target = reach.link.target
-    if "sudo" in reach.how:
+    target = access_status.link.target
+    if "sudo" in access_status.access_method:
         return "ssh, with sudo"
     if target.jump:
         return f"ssh via {host_label(target.jump[-1].host, ctx)}"
@@ -179,18 +183,18 @@ def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line
     errors, then nodes with stale data. ``cached`` describes the node's cached data, such as ``5 containers``, or is
     empty.
     """
-    link, reach = ctx.snapshot.links.get(node.id), ctx.reach.get(node.id)
+    link, access_status = ctx.snapshot.links.get(node.id), ctx.access_status.get(node.id)
     if link is None:
         return 4, _row("unknown", "muted", node.name, "not connected yet"), ()
-    if _phase(reach) == "asking":
+    if _phase(access_status) == "asking":
         return (
             0,
-            _row("look", "warn", node.name, f"needs {awaited_input(reach, ctx)}"),
+            _row("look", "warn", node.name, f"needs {awaited_input(access_status, ctx)}"),
             _keys(ctx, ("A", "open")),
         )
     if link.state is LinkState.CONNECTING:
         return 3, _row("changing", "chg", node.name, "connecting"), ()
-    problem = reach.problem if reach is not None else None
+    problem = access_status.problem if access_status is not None else None
     if isinstance(problem, HostKeyChanged):
         why = "not connected: its host key has changed."
         return 1, _row("fail", "err", node.name, why), _keys(ctx, ("K", "show keys"))
@@ -227,24 +231,24 @@ def _row(symbol: str, tone: str, name: str, why: str) -> Line:
 # -- the block of a detail ------------------------------------------------------------------------------
 
 
-def reach_block(sheet: Sheet, node: Node) -> None:
+def access_block(sheet: Sheet, node: Node) -> None:
     """Adds the "Connection" section to a node's detail pane: SSH login, host key, engine access, failed attempts."""
     ctx = sheet.ctx
-    link, reach = ctx.snapshot.links.get(node.id), ctx.reach.get(node.id)
+    link, access_status = ctx.snapshot.links.get(node.id), ctx.access_status.get(node.id)
     is_local = node.id == ctx.snapshot.node_id
     keys = () if is_local or not ctx.ssh_enabled else _keys(ctx, ("s", "shell"), ("M", "SSH settings"))
     sheet.head("Connection", keys)
-    if is_local or link is None or reach is None:
-        sheet.fact("engine", reached_line(node, ctx))
+    if is_local or link is None or access_status is None:
+        sheet.fact("engine", access_line(node, ctx))
         if link is not None:
             sheet.fact("why", link.problem)
             sheet.fact("fix", link.hint)
         elif not is_local:
             sheet.text(("The managers report its tasks, but not its containers.", "muted"))
         return
-    _login(sheet, node, link, reach)
+    _login(sheet, node, link, access_status)
     if link.state is not LinkState.LIVE or sheet.full:
-        _add_attempts(sheet, reach)
+        _add_attempts(sheet, access_status)
 
 
 def _keys(ctx: RenderContext, *pairs: tuple[str, str]) -> Line:
@@ -254,12 +258,12 @@ def _keys(ctx: RenderContext, *pairs: tuple[str, str]) -> Line:
     return tuple(out)
 
 
-def _login(sheet: Sheet, node: Node, link: Link, reach: NodeAccessStatus) -> None:
+def _login(sheet: Sheet, node: Node, link: Link, access_status: NodeAccessStatus) -> None:
     ctx = sheet.ctx
-    report = reach.link
+    report = access_status.link
     live = link.state is LinkState.LIVE
-    target = report.target if report is not None else reach.targets[0] if reach.targets else None
-    status = reached_line(node, ctx)
+    target = report.target if report is not None else access_status.targets[0] if access_status.targets else None
+    status = access_line(node, ctx)
     if target is not None:
         via = f" via {', '.join(host_label(hop.host, ctx) for hop in target.jump)}" if target.jump else ""
         summary = (status[0], (" ", ""), (address(target), ""), (via, "muted")) if live else status
@@ -270,8 +274,8 @@ def _login(sheet: Sheet, node: Node, link: Link, reach: NodeAccessStatus) -> Non
     else:
         sheet.fact("ssh", status)
     if not live:
-        sheet.fact("why", str(reach.problem or link.problem))
-        sheet.fact("fix", reach.problem.hint if reach.problem is not None else link.hint)
+        sheet.fact("why", str(access_status.problem or link.problem))
+        sheet.fact("fix", access_status.problem.hint if access_status.problem is not None else link.hint)
         if link.next_try is not None and link.state is not LinkState.DENIED:
             left = max(0.0, link.next_try - ctx.now)
             sheet.fact("retry", f"in {duration(left)}" if left >= 1 else "now")
@@ -279,9 +283,9 @@ def _login(sheet: Sheet, node: Node, link: Link, reach: NodeAccessStatus) -> Non
         sheet.fact("login", report.login)
         sheet.fact("key", (f"{report.fingerprint}, known" if report.fingerprint else ""))
     if live:
-        sheet.fact("engine", _ENGINE_ACCESS.get(reach.how, reach.how))
-        sheet.fact("", (reach.note, "muted"))
-    for message in reach.skipped:
+        sheet.fact("engine", _ENGINE_ACCESS.get(access_status.access_method, access_status.access_method))
+        sheet.fact("", (access_status.note, "muted"))
+    for message in access_status.skipped:
         sheet.fact("skipped", (message, "muted"))
     if sheet.full and target is not None:
         sheet.rows += facts_grid(target, sheet.cells)
@@ -301,20 +305,20 @@ def _origin(target: SshTarget) -> str:
 def facts_grid(target: SshTarget, cells: int) -> list[Line]:
     """Renders a table of SSH settings: each value, where it comes from, and which other sources it overrides."""
     rows: list[list[Line | str]] = [
-        [((fact.field, "muted"),), fact.value or "none", ((fact.source, "muted"),), ((fact.also, "muted"),)]
+        [((fact.field, "muted"),), fact.value or "none", ((fact.source, "muted"),), ((fact.overridden, "muted"),)]
         for fact in target.facts
     ]
     return [(), *grid(("", "value", "source", "also set in"), rows, cells, cuts="lmrr")] if rows else []
 
 
-def _add_attempts(sheet: Sheet, reach: NodeAccessStatus) -> None:
-    if reach.steps:
+def _add_attempts(sheet: Sheet, access_status: NodeAccessStatus) -> None:
+    if access_status.steps:
         sheet.head("Attempts")
-        for row in step_rows(reach):
+        for row in step_rows(access_status):
             sheet.text(row, hang=8)
 
 
-def step_rows(reach: NodeAccessStatus) -> list[Line]:
+def step_rows(access_status: NodeAccessStatus) -> list[Line]:
     """Renders the steps of connecting to a node over SSH, one per row: ``0.1 s  ✓ login  key ~/.ssh/id``."""
     return [
         line(
@@ -323,5 +327,5 @@ def step_rows(reach: NodeAccessStatus) -> list[Line]:
             (f" {step.name}  ", "muted"),
             step.text,
         )
-        for step in reach.steps
+        for step in access_status.steps
     ]

@@ -14,8 +14,8 @@ import traceback
 from collections.abc import Callable
 from typing import Any
 
-from backends.inside.on_node import capturing, netlink, reading, sending, sniffing
-from backends.inside.on_node.namespaces import PROCESSES, enter
+from backends.probe.on_node import capturing, netlink, reading, sending, sniffing
+from backends.probe.on_node.namespaces import PROCESSES, enter
 
 #: Seconds without a request before exiting: the client may have vanished.
 IDLE = 90
@@ -93,7 +93,7 @@ HANDLERS = {
     "balancer": lambda request: reading.balancer(request["at"]),
     "rules": lambda request: {"rules": reading.rules()},
     "dials": lambda request: sniffing.connect_attempts(request["limit"]),
-    "ways": lambda request: {"ways": [netlink.route_to(address) for address in request["to"]]},
+    "route_get": lambda request: {"routes": [netlink.route_to(address) for address in request["to"]]},
     "connect": _connect,
     "resolve": _resolve,
     "ping": _ping,

@@ -1,4 +1,4 @@
-"""Simulation of the network probe, the diagnostic script that dnet-tui runs on a node (see ``backends.inside``)."""
+"""Simulation of the network probe, the diagnostic script that dnet-tui runs on a node (see ``backends.probe``)."""
 
 from __future__ import annotations
 
@@ -163,7 +163,7 @@ class FakeInside:
 def handle_request(world: World, node_id: str, request: Obj) -> Obj:
     """Simulates one response of the probe, the script that inspects a node's networking.
 
-    The real probe is ``backends/inside/on_node/main.py``. The response's ``takes`` field is the simulated duration in
+    The real probe is ``backends/probe/on_node/main.py``. The response's ``takes`` field is the simulated duration in
     seconds.
     """
     host = _host(world, node_id)
@@ -201,7 +201,7 @@ class _Namespace:
         """Returns the simulated network namespace named by ``at``.
 
         ``at`` is a container ID, a Docker namespace such as ``ingress_sbox``, or empty for the node's own. If there is
-        no such namespace, raises the same ``OSError`` as the real script in ``backends.inside.on_node``.
+        no such namespace, raises the same ``OSError`` as the real script in ``backends.probe.on_node``.
         """
         if not at:
             return cls(world, host, None, None, interfaces_of(world, host, None))
@@ -392,7 +392,7 @@ def _balancer(namespace: _Namespace, request: Obj) -> Obj:
     return {
         "interfaces": [one.to_json() for one in namespace.interfaces],
         "forwards": True,
-        "balances": True,
+        "has_ipvs": True,
         "targets": targets,
         "marked": sorted(targets),
         "connections": list(_balanced(world, namespace.host, targets)),
@@ -415,7 +415,7 @@ def _routes(namespace: _Namespace, request: Obj) -> Obj:
             routes.append({"to": address, "problem": "Network is unreachable"})
             continue
         routes.append({"to": address, "interface": nic.name, "gateway": gateway})
-    return {"ways": routes}
+    return {"routes": routes}
 
 
 def _connect(namespace: _Namespace, request: Obj) -> Obj:
@@ -541,7 +541,7 @@ _HANDLERS: dict[str, Callable[[_Namespace, Obj], Obj]] = {
     "node": _node,
     "overlay": _overlay,
     "balancer": _balancer,
-    "ways": _routes,
+    "route_get": _routes,
     "connect": _connect,
     "resolve": _resolve,
     "ping": _ping,

@@ -48,8 +48,12 @@ def nodes_with_rejected_host_key(context: ActionContext) -> tuple[str, ...]:
     nodes = context.ui.cluster.nodes
     if nodes is None:
         return ()
-    reached = ((node_id, nodes.reach(node_id)) for node_id in unreachable_nodes(context))
-    return tuple(i for i, reach in reached if reach is not None and isinstance(reach.problem, HostKeyRefused))
+    reached = ((node_id, nodes.access_status(node_id)) for node_id in unreachable_nodes(context))
+    return tuple(
+        i
+        for i, access_status in reached
+        if access_status is not None and isinstance(access_status.problem, HostKeyRefused)
+    )
 
 
 def _can_show_keys(context: ActionContext) -> Applies:
@@ -78,14 +82,14 @@ def _can_edit_ssh(context: ActionContext) -> Applies:
     return True
 
 
-REACH: tuple[ActionSpec, ...] = (
+SSH_ACTIONS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="node.try",
         title="test ssh",
         help="Connects to the node now, even if its login or host key was rejected before.",
         keys=("t",),
         kinds=_NODE,
-        several=True,
+        multi_target=True,
         views=(LIST_IDS - {"alarms"}) | {"describe", "reach"},
         verb="try",
         arguments="NAME",

@@ -13,7 +13,7 @@ import struct
 import time
 from typing import Any
 
-from backends.inside.on_node.namespaces import read_in_container
+from backends.probe.on_node.namespaces import read_in_container
 
 #: ``IP_MTU_DISCOVER`` with ``IP_PMTUDISC_PROBE``: never fragments, and ignores the cached path MTU.
 _DISCOVER, _PROBE = 10, 3

@@ -99,10 +99,10 @@ class SshSettingsPage(OwnKeysPage):
         return self._ctx.snapshot.nodes.get(key.id) if key is not None and self._ctx is not None else None
 
     @property
-    def reach(self) -> NodeAccessStatus | None:
+    def access_status(self) -> NodeAccessStatus | None:
         """The node's current SSH state."""
         node = self.node
-        return self._ctx.reach.get(node.id) if node is not None and self._ctx is not None else None
+        return self._ctx.access_status.get(node.id) if node is not None and self._ctx is not None else None
 
     @property
     def saved(self) -> MappingDraft:
@@ -175,7 +175,7 @@ class SshSettingsPage(OwnKeysPage):
             self._show()
 
     def _apply_suggestion(self) -> None:
-        tested = self._tested or self.reach
+        tested = self._tested or self.access_status
         if tested is not None and tested.problem is not None and "sudo" in tested.problem.hint:
             self._set("sudo", "yes")
         else:
@@ -202,7 +202,11 @@ class SshSettingsPage(OwnKeysPage):
         if nodes is not None:
             nodes.map(mappings)
             screen.call("node-try", node.id)
-        live = self.reach is not None and self.reach.problem is None and bool(self.reach.how)
+        live = (
+            self.access_status is not None
+            and self.access_status.problem is None
+            and bool(self.access_status.access_method)
+        )
         later = "; applies to the next connection" if live else ""
         screen.show_message(f"saved {draft.name} to {short_path(str(store.path))}{later}")
 
@@ -289,7 +293,7 @@ class SshSettingsPage(OwnKeysPage):
         return self._on_form and self.node is not None
 
     @property
-    def acts(self) -> Mapping[str, Callable[[], object]]:
+    def action_handlers(self) -> Mapping[str, Callable[[], object]]:
         return {
             "reach.next": self._next,
             "reach.previous": lambda: self._move(True, max(0, self._at - 1)),
@@ -373,11 +377,11 @@ class SshSettingsPage(OwnKeysPage):
             return
         trying = f"testing {node.name} with this draft" if self._testing is not None else ""
         width = max(20, self.report.text_width)
-        self.report.show(login_rows(node, self.reach, self._tested, trying, ctx, width))
-        reach, draft, saved = self.reach, self.draft, self.saved
-        target = reach.link.target if reach is not None and reach.link is not None else None
-        if target is None and reach is not None and reach.targets:
-            target = reach.targets[0]
+        self.report.show(login_rows(node, self.access_status, self._tested, trying, ctx, width))
+        access_status, draft, saved = self.access_status, self.draft, self.saved
+        target = access_status.link.target if access_status is not None and access_status.link is not None else None
+        if target is None and access_status is not None and access_status.targets:
+            target = access_status.targets[0]
         store = self.ui.session.mappings
         form = MappingForm(
             draft,

@@ -8,9 +8,9 @@ import struct
 import subprocess
 from typing import Any
 
-from backends.inside.on_node import netlink
-from backends.inside.on_node.namespaces import NETNS_DIR, PROCESSES, enter, read
-from backends.inside.on_node.sending import ResolverConfig
+from backends.probe.on_node import netlink
+from backends.probe.on_node.namespaces import NETNS_DIR, PROCESSES, enter, read
+from backends.probe.on_node.sending import ResolverConfig
 
 _STATES = {
     1: "open",
@@ -200,7 +200,7 @@ def balancer(namespace: str) -> "dict[str, Any]":
     return {
         "interfaces": netlink.links(),
         "forwards": read("/proc/sys/net/ipv4/ip_forward").strip() == "1",
-        "balances": os.path.exists("/proc/thread-self/net/ip_vs"),
+        "has_ipvs": os.path.exists("/proc/thread-self/net/ip_vs"),
         "targets": backends,
         "marked": sorted(marks.values()),
         "connections": _ipvs_connections(),
