@@ -64,7 +64,10 @@ class Transport(Protocol):
 
     @property
     def shared(self) -> SharedConnection | None:
-        """The connection that carries all requests, such as SSH, if it limits their number; otherwise ``None``."""
+        """The connection that all requests to the engine share, such as an SSH connection.
+
+        It can carry only a limited number of requests at once. ``None`` if the transport has no such connection.
+        """
 
     async def open(self) -> str:
         """Returns the path of a unix socket that reaches the engine. May be called again after a disconnect.
@@ -147,7 +150,7 @@ class ExecSession(Protocol):
         """Writes to stdin; waits while the command is not reading."""
 
     async def write_eof(self) -> None:
-        """Closes stdin only."""
+        """Closes the command's stdin. Its output can still be read."""
 
     async def resize(self, columns: int, rows: int) -> None:
         """Sets the window size; ignores errors, since the command may just have ended."""
@@ -207,7 +210,10 @@ class Engine(Protocol):
 
     @property
     def shared(self) -> SharedConnection | None:
-        """The connection that all requests to this engine share, such as SSH; ``None`` if it has no capacity limit."""
+        """The SSH connection that carries all requests to this engine, and so limits how many can be open at once.
+
+        ``None`` if each request has its own connection, as with a unix socket or TCP.
+        """
 
     @property
     def request_stats(self) -> RequestStats:
@@ -220,7 +226,10 @@ class Engine(Protocol):
         """
 
     async def accepts_connections(self) -> bool:
-        """Returns whether new connections are accepted. An engine that is stopping still responds on open ones."""
+        """Returns whether the engine accepts new connections.
+
+        An engine that is shutting down refuses new connections, but still responds on existing ones.
+        """
 
     async def connect(self) -> None:
         """Opens the transport and negotiates the API version. Call it again after a disconnect."""
@@ -253,8 +262,10 @@ class Engine(Protocol):
         headers: Mapping[str, str] | None = None,
         timeout: float | None = None,
     ) -> Json:
-        """Sends an API request, adding the version prefix to ``path``, and returns the decoded response. Used for all
-        requests that change something. A ``bytes`` body is sent unmodified.
+        """Sends an API request and returns the decoded response.
+
+        All requests that change something use this method. The API version prefix is added to ``path``. A ``bytes``
+        body is sent unmodified.
         """
 
     def events(self, since: float | None = None) -> AbstractAsyncContextManager[AsyncIterator[Sequence[Event]]]:
@@ -277,16 +288,22 @@ class Engine(Protocol):
         """
 
     async def exec(self, container_id: str, request: ExecRequest) -> EngineSession:
-        """Starts a command. Raises ``NoShell`` (see ``backends.engine.exec``) if no shell was found."""
+        """Starts a command in a container, like ``docker exec``.
+
+        Raises ``NoShell`` if a shell is requested and the container has none.
+        """
 
     async def attach(self, container_id: str) -> EngineSession:
-        """Starts and attaches to a temporary container, which is removed when the session closes."""
+        """Attaches to a newly created container and starts it. Closing the returned session removes the container."""
 
     async def path_stat(self, container_id: str, path: str) -> PathStat | None:
         """Returns the status of a path in a container, or ``None`` if it does not exist."""
 
     async def read_files(self, container_id: str, path: str, take: Callable[[BinaryIO], _T]) -> _T:
-        """Calls ``take`` in a thread with the tar stream of a file or directory. Unread data is not transferred."""
+        """Reads a file or directory from a container as a tar stream, and returns ``take(stream)``.
+
+        ``take`` runs in a thread. If it stops reading early, the rest is not downloaded.
+        """
 
     async def write_files(
         self, container_id: str, folder: str, give: Callable[[BinaryIO], None], *, over_folders: bool = False
@@ -338,7 +355,10 @@ class EventLog(Protocol):
         """Returns the newest ``count`` events, oldest first."""
 
     def after(self, total: int) -> Sequence[Event]:
-        """Returns the events added since ``self.total`` had the value ``total``, if they are still buffered."""
+        """Returns the events added since the caller last looked, except those already dropped from the buffer.
+
+        ``total`` is the value that ``self.total`` had at that time.
+        """
 
 
 class RequestStats(Struct, frozen=True):
@@ -362,11 +382,11 @@ class Nodes(Protocol):
 
     @property
     def local(self) -> bool:
-        """True if the engine that dnet-tui was pointed at runs on this machine."""
+        """True if the Docker engine that dnet-tui connects to directly runs on this machine."""
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
-        """Pending login prompts, each with the number of logins waiting for the answer."""
+        """The unanswered SSH prompts, such as for a passphrase, each with the number of logins that wait for it."""
 
     def map(self, mappings: Mapping[str, NodeMapping]) -> None:
         """Replaces the user's per-node SSH settings, effective from the next connection attempt."""
@@ -412,7 +432,7 @@ class Cluster(Protocol):
 
     @property
     def engine(self) -> Engine:
-        """The engine that dnet-tui was pointed at, as opposed to those of other nodes. Changes are sent to it."""
+        """The engine that dnet-tui connects to directly, for example with ``-H``. Changes are sent to it."""
 
     @property
     def snapshot(self) -> Snapshot:
@@ -428,14 +448,17 @@ class Cluster(Protocol):
 
     @property
     def traffic(self) -> ConnectionTable:
-        """The containers' network connections. They are collected only while ``Interest.traffic`` is set."""
+        """The containers' network connections, which are collected only on request.
+
+        To request them, pass ``watch`` an ``Interest`` with ``traffic`` set.
+        """
 
     @property
     def inside(self) -> NodeProbePool:
-        """Access to the network namespaces of nodes and containers."""
+        """Runs network diagnostics inside the network namespaces of nodes and containers."""
 
     def set_findings(self, findings: tuple[NetworkCheckFault, ...]) -> None:
-        """Replaces the network problems stored in the snapshot with the findings of a new check of all networks."""
+        """Stores the problems found by the latest check of all networks in the snapshot, replacing the old ones."""
 
     def processes(self, container_id: str) -> Sequence[tuple[ProcessInfo, float]]:
         """Returns a container's processes, busiest first, each with its CPU usage in percent of one core.

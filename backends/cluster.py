@@ -65,8 +65,11 @@ class EngineCluster:
         chance: Callable[[], float] = random.random,
         routes: Callable[[Cluster], RouteSource] | None = None,
     ) -> None:
-        """``capacity`` is the number of Docker events to keep. ``chance`` returns the retry jitter in [0, 1).
-        ``routes`` is a factory for the object that fetches the nodes' IP routing tables; the default is ``RouteCache``.
+        """Creates a cluster around ``engine``.
+
+        ``capacity`` is the number of Docker events to keep. ``chance`` returns a random number in [0, 1), used to vary
+        retry delays. ``routes`` creates the object that fetches the nodes' IP routing tables; the default is
+        ``RouteCache``.
         """
         self._clock = clock or SystemClock()
         self._chance = chance
@@ -314,8 +317,9 @@ class EngineCluster:
         return (self._primary, *self._others.values())
 
     def _engine_of(self, key: Key) -> Engine:
-        """Returns the engine to ask about the object ``key``. Raises ``Unreachable`` if the object's node is not
-        connected.
+        """Returns the engine to query about the object ``key``.
+
+        Raises ``Unreachable`` if the object's node is not connected.
         """
         s = self.snapshot
         node_id = ""

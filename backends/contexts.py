@@ -168,8 +168,10 @@ def _folders(meta: Path) -> Sequence[Path]:
 def parse_host(text: str, origin: str, *, port: int = 2375) -> str:
     """Converts a ``--host`` value to a full URL, like ``ParseHost`` in docker/cli ``opts/hosts.go``.
 
-    The defaults are ``tcp``, ``localhost`` and ``port``. Unlike Docker, it also accepts ``http``, ``https`` and a plain
-    path. Raises ``BadAddress`` with a message that names ``origin``.
+    A missing scheme defaults to ``tcp``, a missing host to ``localhost``, and a missing TCP port to ``port``. Unlike
+    Docker, this also accepts ``http://``, ``https://`` and a plain socket path.
+
+    Raises ``BadAddress`` for an invalid value. ``origin`` says where the value came from, for the error message.
     """
     text = text.strip()
     if text.startswith("/"):
@@ -215,8 +217,9 @@ def _from_host(text: str, origin: str, env: Mapping[str, str], home: Path) -> En
 
 
 def _tls_of_environment(text: str, env: Mapping[str, str], home: Path) -> TlsMaterial | None:
-    """Reads TLS settings like the docker CLI: any ``DOCKER_TLS_VERIFY`` value enables verification, whereas
-    ``DOCKER_TLS`` only enables encryption.
+    """Reads the TLS settings from environment variables, like the docker CLI.
+
+    Any non-empty ``DOCKER_TLS_VERIFY`` enables certificate verification. ``DOCKER_TLS`` alone enables only encryption.
     """
     verify, encrypt = bool(env.get("DOCKER_TLS_VERIFY")), bool(env.get("DOCKER_TLS"))
     if not verify and not encrypt and not text.startswith("https://"):

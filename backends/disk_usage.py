@@ -77,7 +77,7 @@ class DiskUse:
 
     @property
     def frees(self) -> int:
-        """Total space that a clean-up reclaims, excluding volumes, which are never removed."""
+        """The bytes that cleaning up the node would free. Volumes are not counted, since a clean-up keeps them."""
         return sum(size for what, (_, size) in self.freed.items() if what != "volume")
 
 
@@ -213,7 +213,11 @@ async def query_all(cluster: Cluster) -> tuple[DiskUse, ...]:
 
 
 async def _disk(cluster: Cluster, node_id: str) -> tuple[int, int] | None:
-    """Returns (used, size) of Docker's file system, or of containerd's if that is fuller. Needs shell access."""
+    """Returns (used bytes, total bytes) of the file system that holds Docker's data on a node.
+
+    If containerd stores its data on a fuller file system, returns the figures for that one. Returns ``None`` if ``df``
+    cannot be run on the node.
+    """
     if cluster.nodes is None:
         return None
     with contextlib.suppress(BackendError, ValueError, IndexError, ZeroDivisionError):

@@ -201,7 +201,10 @@ def _custom(text: str, problems: list[str]) -> dict[str, str]:
 
 
 def _sendable(headers: Mapping[str, str], problems: list[str]) -> dict[str, str]:
-    """Drops headers that cannot be sent and converts names to their canonical form, e.g. ``X-Team``."""
+    """Returns the custom HTTP headers from docker's ``config.json`` that can be sent to the engine.
+
+    Names are capitalized, so ``x-team`` becomes ``X-Team``. An invalid header is dropped and reported in ``problems``.
+    """
     valid: dict[str, str] = {}
     for name, text in headers.items():
         if not _NAME.match(name) or _CONTROL.search(text):

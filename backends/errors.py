@@ -1,7 +1,7 @@
 """Errors raised when communicating with engines.
 
-``str(error)`` is a one-sentence message for the user, ``hint`` gives advice, and ``original`` holds the engine's own
-message if ours differs.
+``str(error)`` is a one-sentence message for the user. ``error.hint`` gives advice. If the message was reworded,
+``error.original`` holds the engine's own text.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """Builds the first snapshot of the cluster at startup, from prefetched Engine API responses.
 
-This avoids importing asyncio and the feed, the component that keeps the snapshot current; both are slow to import.
+Later snapshots come from ``backends.state.feed``. This module avoids that package and asyncio, because both are slow to
+import.
 """
 
 from __future__ import annotations

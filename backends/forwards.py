@@ -1,7 +1,7 @@
 """Forwards local loopback ports to containers on any node.
 
-The connection to the container is made from its node, so the image needs no tools. A port that is reachable only inside
-the container or on an overlay network is accessed through a relay program in the container or on its node.
+Normally, the node connects to the container's port, so the image needs no tools. Some ports are reachable only from
+inside the container or over an overlay network. For those, a relay program is run in the container or on its node.
 """
 
 from __future__ import annotations
@@ -110,16 +110,17 @@ class Dialer:
 
     @property
     def description(self) -> str:
-        """How the container's port is reached, such as ``via socat in the container``; empty if not yet known."""
+        """How this port forward reaches the container, such as ``via socat in the container``; empty if unknown."""
         return self.route.description if self.route is not None else ""
 
     async def check(self, local: int) -> str:
-        """Checks that the container listens on the forwarded port, and describes how it will probably be reached.
+        """Checks that the container listens on the port to be forwarded.
 
-        Makes no test connection, since a server may accept only one client.
+        Returns a description of the route that connections will probably take. Makes no test connection, since a server
+        may accept only one client.
 
-        Raises ``PortsSwapped`` if the container listens on the local port number ``local`` instead, which suggests that
-        the user mixed up the two. Raises ``BackendError`` for other failures.
+        ``local`` is the port on this machine. If the container listens on that number instead, the user probably mixed
+        up the two ports, and ``PortsSwapped`` is raised. Raises ``BackendError`` for other failures.
         """
         inspected, pid = await self._inspect()
         open_ports = await self._open_ports(pid)
@@ -217,8 +218,10 @@ class Dialer:
     async def _find_relay(self, pid: str, open_ports: Mapping[int, tuple[str, ...]] | None) -> ForwardRoute:
         """Finds a relay program, such as ``socat``, that can reach the forwarded port from inside the container.
 
-        If the image has none, ``bash`` on the node is run in the container's network namespace, which needs root.
-        Raises ``Unreachable`` if neither works, or if nothing listens on the port.
+        If the image has no such program, the node's ``bash`` is used in the container's network namespace. That needs
+        root on the node.
+
+        Raises ``Unreachable`` if neither is available, or if nothing listens on the port.
         """
         nodes, ports_known, open_ports = self._cluster.nodes, open_ports is not None, open_ports or {}
         if ports_known and self._port not in open_ports:
@@ -247,7 +250,7 @@ class Dialer:
     async def _output(self, *command: str) -> str:
         """Runs a short command in the container and returns its output.
 
-        Raises ``BackendError`` on failure or if a limit is exceeded.
+        Raises ``BackendError`` if the command cannot be run, takes too long or writes too much output.
         """
         session = await self._cluster.exec(self.container.key, ExecRequest(command, tty=False, stdin=False))
         pipe, output = RelayPipe(session), b""
@@ -316,7 +319,7 @@ class Forward:
 
 
 class _CountingPipe(PlainPipe):
-    """Local end of a connection; counts the bytes in both directions."""
+    """The client's connection to a forwarded local port. Counts the bytes in both directions."""
 
     def __init__(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, count: Callable[[int, int], None]

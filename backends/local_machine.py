@@ -89,7 +89,7 @@ async def connect_local(host: str, port: int) -> TcpPipe:
 
 
 class LocalMachine:
-    """``Machine`` that runs its commands on the local host."""
+    """Runs shell commands on the local host. Implements the ``Machine`` protocol."""
 
     sudo = False
 
@@ -145,10 +145,13 @@ class LocalSession:
 def why_not_local(
     endpoint: str, engine: EngineInfo | None, host: str, needs: HostResource = HostResource.PROCESSES
 ) -> str:
-    """Returns why an engine is not on this machine (``host``); empty if it is local or not connected yet.
+    """Returns why an engine does not count as running on this machine; empty if nothing suggests that.
 
-    A socket may be forwarded from another machine (``ssh -L``) or into a container, so the check compares host names.
-    If dnet-tui runs in a container without the host resource ``needs``, the container counts as a different machine.
+    ``host`` is this machine's host name. It is compared with the engine's, because even a unix socket may be forwarded
+    from another machine (``ssh -L``).
+
+    If dnet-tui runs in a container, it also needs access to ``needs``, such as the host's processes. Without that
+    access, the engine does not count as local.
     """
     if not endpoint.startswith("unix:"):
         return "reached over the network, not over SSH"

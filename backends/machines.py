@@ -35,9 +35,9 @@ _MANY_NODES, _GC_THRESHOLD, _GC_RELAX_SECONDS = 50, 50_000, 5.0
 class Machines:
     """Manages the SSH transports to the swarm's nodes, by node ID.
 
-    The ``primary`` attribute is the transport to the engine that dnet-tui was started on. The code that creates that
-    transport must set it. If that engine is reached over SSH, its host serves as a jump host for nodes that are not
-    directly reachable.
+    The ``primary`` attribute is the SSH transport to the engine that dnet-tui was started on. It is ``None`` until
+    ``primary_transport`` creates it. If that engine is reached over SSH, its host is the jump host for nodes that
+    cannot be reached directly.
     """
 
     def __init__(
@@ -96,7 +96,7 @@ class Machines:
     async def test(self, node: Node, mapping: NodeMapping) -> NodeAccessStatus:
         """Tries to connect to a node with the SSH settings in ``mapping``, without affecting open connections.
 
-        The user requested this test, so previously refused logins are tried again.
+        The login is attempted even if the server rejected it earlier, because the user asked for this test.
         """
         resolver = TargetResolver(mappings={node.id: mapping})
         resolution: Resolution | None = None
@@ -133,12 +133,12 @@ class Machines:
         return transport.sudo if transport is not None else self.sudo
 
     def target(self, node_id: str) -> SshTarget | None:
-        """Returns the SSH target that a node is connected through; ``None`` if there is none yet."""
+        """Returns the SSH host and login settings used to reach a node; ``None`` if they are not known yet."""
         transport = self._transports.get(node_id)
         return transport.link.target if transport is not None and transport.link is not None else None
 
     async def allow(self, node_id: str) -> None:
-        """Lets the user retry a node: reloads the SSH configuration and forgets that the node rejected our login."""
+        """Allows a new SSH login attempt on a node that rejected the last one. Also reloads the SSH configuration."""
         self.resolver.forget()
         transport = self._transports.get(node_id)
         if transport is not None:

@@ -155,8 +155,10 @@ def _merged(snapshot: Snapshot, by_node: Mapping[str, Mapping[Kind, Sequence[Val
 
 
 def _add(networks: dict[str, Network], network: Network, is_primary: bool) -> None:
-    """Merges one node's view of a swarm network into ``networks``. The primary engine takes precedence; endpoints are
-    collected from all nodes.
+    """Adds a swarm network, as reported by one node, to ``networks``.
+
+    If the network is already there, the two lists of endpoints are combined. Its other fields are replaced only if
+    ``is_primary`` is true, which means that the report is from the engine that the user connected to.
     """
     before = networks.get(network.id)
     if before is None:

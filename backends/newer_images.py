@@ -58,7 +58,8 @@ async def compare(cluster: Cluster, objects: Collection[Service | Container | Im
 async def _digests(cluster: Cluster, obj: Service | Container | Image, name: str) -> tuple[set[str], str]:
     """Returns the registry digests of the image that ``obj`` uses, and a message to show if there are none.
 
-    ``name`` is an image reference. Digests from other repositories are left out.
+    An image can have digests from several repositories. Only those from the repository of ``name``, such as ``nginx``
+    for ``nginx:1.27``, are returned.
     """
     if isinstance(obj, Service):
         return {obj.image.partition("@")[2]} - {""}, "it was deployed without a digest"

@@ -58,10 +58,11 @@ def hint(part: HostResource) -> str:
 
 
 def config_missing() -> bool:
-    """Returns whether dnet-tui runs in a container that may be missing the host's configuration file.
+    """Returns whether dnet-tui runs in a container and cannot tell if the user has a config file on the host.
 
-    Returns false if the file is visible in the container, or if ``DNET_TUI_NO_CONFIG=1`` says that there is none. Also
-    returns false if the file belongs in the host's home directory and that is mounted: the user then has no such file.
+    Returns ``False`` if the file is visible in the container, or if ``DNET_TUI_NO_CONFIG=1`` declares that there is
+    none. Also returns ``False`` if the file's path is in the home directory and the host's home directory is mounted:
+    the file would then be visible if it existed.
     """
     path = folders.config_file()
     if not inside() or os.path.exists(path) or os.environ.get("DNET_TUI_NO_CONFIG") == "1":

@@ -197,7 +197,7 @@ _MAP_FIELDS = frozenset({"Labels", "Annotations", "Options", "DriverOpts", "Conf
 
 
 def is_secret_name(name: str) -> bool:
-    """Returns whether ``name`` indicates a secret value."""
+    """Returns whether a name, such as ``DB_PASSWORD``, suggests that its value is a secret."""
     if name.startswith(_PUBLIC_PREFIXES):
         return False
     words = map(str.lower, _WORD_OF_NAME.findall(name))
@@ -264,7 +264,10 @@ def redacted_arguments(arguments: Iterable[str], program: Sequence[str] = ()) ->
 
 
 def redacted_body(body: Any, field: str = "") -> Any:
-    """Redacts Engine API JSON. ``field`` is the key of ``body`` in its parent object."""
+    """Returns a copy of Engine API JSON with secrets, such as passwords, replaced by ``***``.
+
+    If ``body`` is part of a larger JSON object, ``field`` is its key there.
+    """
     if isinstance(body, Mapping):
         return {key: _redacted_member(body, key, field) for key in body}
     if field in _SECRET_FIELDS and body:
@@ -330,7 +333,7 @@ class _Options:
         self._may_log_in = program in _LOGIN_CLIENTS or (self._may_log_in and word not in _OTHER_COMMANDS)
 
     def attached(self, word: str) -> str:
-        """Returns the option part of an argument that also contains a secret; empty for other arguments.
+        """Returns the option name from an argument that joins an option and a secret; empty for other arguments.
 
         For example, returns ``-p`` for ``-psecret``, and ``--user=`` for ``--user=name:password``.
         """

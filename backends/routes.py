@@ -1,7 +1,7 @@
-"""Interfaces and routes of all reachable nodes, fetched when a form needs them and cached for a minute.
+"""Fetches the network interfaces and routes of the nodes when a form needs them.
 
-Local routes are read from ``/proc``; each other node runs one command over its existing connection. Nodes that cannot
-be queried are listed with the reason.
+This machine's routes are read from ``/proc``. On other nodes, a command is run over SSH. Results are cached for a
+minute. If a node cannot be queried, the result says why.
 """
 
 from __future__ import annotations
@@ -102,7 +102,7 @@ def _text(path: Path) -> str:
 
 
 class RouteCache:
-    """Fetches and caches the routes of a cluster's nodes."""
+    """Fetches and caches the IP routing tables of a cluster's nodes."""
 
     def __init__(
         self,
@@ -181,7 +181,11 @@ class RouteCache:
         return machine_of(node_id, name, table)
 
     async def _query_local(self, node_id: str, name: str) -> NodeRoutes | str:
-        """Reads the local routes if the engine runs on this machine rather than behind a forwarded socket."""
+        """Reads this machine's routes as the routes of the node ``node_id``.
+
+        Returns a ``not checked: …`` message instead if the engine may run elsewhere, for example behind a forwarded
+        socket.
+        """
         why = why_not_local(
             self._cluster.engine.endpoint, self._cluster.snapshot.engine, self._host(), HostResource.NETWORK
         )
@@ -191,7 +195,7 @@ class RouteCache:
 
 
 def _skip_reason(link: Link | None, links: Mapping[str, Link]) -> str:
-    """Returns why a node cannot be queried, if that is already known."""
+    """Returns the reason why a node's engine is known to be unreachable; empty if it is worth querying."""
     if link is None or link.state in (LinkState.LIVE, LinkState.CONNECTING):
         return ""
     return _short(link.problem, "") or "unreachable"

@@ -1,6 +1,6 @@
 """A ``Cluster`` that also connects to the other nodes' engines over SSH, once the UI needs their data.
 
-The SSH code is used only through ``backends.machines``, which is not imported until then.
+All SSH code is reached through ``backends.machines``. That module is imported only when it is first needed.
 """
 
 from __future__ import annotations
@@ -78,7 +78,8 @@ class SwarmCluster(EngineCluster):
     def init_ssh(self) -> None:
         """Sets up SSH support now rather than on first use.
 
-        This is needed if the first engine is at an ``ssh://`` address, because connecting to it may show login prompts.
+        This is needed if dnet-tui is started with an ``ssh://`` endpoint, because connecting to it may show login
+        prompts.
         """
         _ = self._machines
 
@@ -136,8 +137,9 @@ class SwarmCluster(EngineCluster):
         super().retry()
 
     async def try_again(self, node_id: str) -> None:
-        """Reconnects to a node at the user's request, after reloading the SSH configuration and clearing refused
-        logins.
+        """Reconnects to a node at the user's request.
+
+        Before a retry, it reloads the SSH configuration and forgets that the node rejected an earlier login.
         """
         node = self.snapshot.nodes.get(node_id)
         if node is None or node_id == self.snapshot.node_id:
@@ -350,9 +352,9 @@ def open_swarm(
 ) -> SwarmCluster:
     """Creates the ``SwarmCluster`` for the Docker endpoint ``spec``, without connecting yet.
 
-    ``engine_for`` creates the API client for each node. ``first``, if given, is used instead for the engine at
-    ``spec``. ``sudo`` allows trying ``sudo -n docker`` over SSH. If ``connect_nodes`` is false, no other node is
-    contacted.
+    ``engine_for`` creates the API client for each node. If ``first`` is given, it creates the client for ``spec``
+    itself. ``sudo`` allows trying ``sudo -n docker`` over SSH. If ``connect_nodes`` is false, only the engine at
+    ``spec`` is ever contacted.
 
     Raises ``BackendError`` for an invalid endpoint.
     """

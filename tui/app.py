@@ -79,10 +79,10 @@ class DnetApp(App[object], inherit_bindings=False):
         problems: Sequence[str] = (),
         takeover: Takeover | None = None,
     ) -> None:
-        """``problems`` are configuration warnings to show at startup.
+        """Creates the app. ``problems`` are configuration warnings to show at startup.
 
-        A first screen is drawn before Textual has loaded. ``takeover`` lets the app take the terminal over from that
-        screen. It is set only in a real terminal.
+        In a real terminal, a placeholder screen is drawn while Textual loads. ``takeover`` hands the terminal from that
+        screen to the app. Elsewhere, as in tests, it is ``None``.
         """
         self.appearance = appearance or Appearance()
         super().__init__(driver_class=FrameDriver, ansi_color=self.appearance.choice.ansi)
@@ -161,9 +161,10 @@ class DnetApp(App[object], inherit_bindings=False):
             self._driver.write(notification_sequence(text, os.environ))
 
     async def on_load(self) -> None:
-        """Connects to the cluster and waits briefly for data, if the start-up screen already shows cluster data.
+        """Keeps the startup screen visible until the app has cluster data of its own, or a short wait has passed.
 
-        The start-up screen is drawn before Textual loads. Waiting keeps the app from replacing it with an empty screen.
+        The startup screen is drawn before Textual loads, and may already show cluster data. In that case, this connects
+        to the cluster and waits, so that the app does not replace the data with an empty screen.
         """
         if self._takeover is not None:
             await self._takeover.catch_up(self.session.cluster)
@@ -272,8 +273,8 @@ class DnetApp(App[object], inherit_bindings=False):
     def _has_screen(self) -> bool:
         """Whether the main screen is still mounted.
 
-        During exit, cluster updates can arrive without it: Textual unmounts the screen before ``on_unmount`` stops
-        them.
+        During exit, Textual unmounts the screen before the app stops listening for cluster updates. An update can
+        therefore arrive when there is no screen.
         """
         return self.is_running and self.main.is_mounted
 
@@ -359,10 +360,10 @@ class DnetApp(App[object], inherit_bindings=False):
         return ()
 
     def _handle_exception(self, error: Exception) -> None:
-        """Logs and shows an unhandled error, and keeps running.
+        """Logs an unhandled error and shows it to the user, without ending the app.
 
-        Under a test driver the error is raised. After too many errors, or before the screen is mounted, the program
-        exits.
+        The app does exit after too many errors, or if the main screen is not mounted yet. In headless mode, as in
+        tests, Textual's default handling applies, so the error is raised.
         """
         if isinstance(error, NoScreen) and not self.is_running:
             _log.debug("a timer fired during screen teardown", exc_info=error)

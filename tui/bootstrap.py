@@ -70,9 +70,10 @@ class Composition:
         return CommandHistory(None if demo else Path(folders.state(), "history"))
 
     def initial_session(self, responses: FirstRequests | None = None) -> tuple[Session, bool]:
-        """Returns the initial session, and whether to fall back to the demo if no engine responds.
+        """Returns the session to open at startup, and whether to switch to the demo if no engine responds.
 
-        ``responses`` holds the API requests that were already sent to the engine while the UI was loading.
+        To save time, the first API requests may be sent while the UI is still loading. ``responses`` passes them on to
+        the session.
         """
         options = self._options
         if options.demo or options.scene:
@@ -192,9 +193,9 @@ def _demo_routes(cluster: Cluster) -> RouteSource:
 
 
 def _first_interest(view: str) -> Interest:
-    """Returns the kinds of Docker objects to fetch at startup for ``view``.
+    """Returns the kinds of Docker object to start fetching before the first page, ``view``, is open.
 
-    This applies only until the screen opens and reports what it needs.
+    Once open, the page itself says which data it needs.
     """
     from backends.api import Interest
     from backends.model import Kind

@@ -1,8 +1,8 @@
-"""Batches cluster changes into screen updates (frames), and keeps the displayed ages current.
+"""Batches cluster changes into screen updates (frames), and refreshes displayed ages such as ``5s``.
 
-A change on an idle screen is shown immediately. Frequent changes are limited to ten frames per second, or two over a
-slow connection, so that key presses stay responsive. If changes keep pouring in, that rate is halved. Above
-``STORM_RATE`` events per second, it drops to one frame every two seconds.
+A change on an idle screen is shown immediately. To keep key presses responsive, the frame rate is limited to ten per
+second, or two over a slow connection. A long run of frequent changes halves that limit. Above ``STORM_RATE`` events per
+second, there is one frame every two seconds.
 
 This module does not depend on widgets.
 """
@@ -48,9 +48,9 @@ class Frame(Struct, frozen=True):
 
 
 class Bridge:
-    """Connects a cluster to the UI: collects changes in the cluster's state and batches them into redraws.
+    """Passes changes in the cluster's state to the UI, in batches, so that many changes cause one redraw.
 
-    Each batch is a ``Frame``, delivered on the event loop's thread.
+    Each batch is a ``Frame``. It is passed to ``deliver`` on the event loop's thread.
     """
 
     def __init__(
@@ -92,7 +92,7 @@ class Bridge:
         """Frames delivered since the start."""
 
     def start(self) -> None:
-        """Subscribes to the cluster's changes and delivers an initial full frame."""
+        """Subscribes to the cluster's changes, and triggers a first redraw of the whole screen."""
         self._unsubscribe = self._cluster.subscribe(self._changed)
         self._schedule_tick()
         self.flush(whole=True)

@@ -2,9 +2,9 @@
 
 Configuration errors never prevent startup: an invalid setting is reported and keeps its default.
 
-Two safety settings, called guards, are stricter: ``readonly``, and ``mark``, which labels a docker context as
-production or staging. If an invalid setting may have been meant as a guard, dnet-tui refuses to change anything in
-Docker.
+Two settings, called guards, protect against accidental changes. One is ``readonly``. The other is ``mark``, which
+labels a docker context as production or staging. If an invalid setting looks like a mistyped guard, dnet-tui refuses to
+change anything in Docker.
 """
 
 from __future__ import annotations
@@ -212,9 +212,9 @@ class SettingsProblem(Struct, frozen=True):
 def load_user_config() -> tuple[Settings, tuple[SettingsProblem, ...]]:
     """Loads the user's configuration. Returns (settings, problems found).
 
-    A ``[contexts.NAME]`` section can protect a docker context with ``mark`` or ``readonly``. A typo in NAME would
-    silently leave that context unprotected. So if NAME looks like a misspelling of an existing context, read-only mode
-    is forced. Other unknown names are allowed, because the file may be shared between machines.
+    A ``[contexts.NAME]`` section can make a docker context read-only, or mark it as production or staging. A typo in
+    NAME would silently leave that context unprotected. So if NAME looks like a misspelling of an existing context,
+    read-only mode is forced. Other unknown names are allowed, because the file may be shared between machines.
     """
     from backends.contexts import list_contexts
 
@@ -332,10 +332,10 @@ def _line_of(text: str, at: _SettingPath) -> int:
 
 
 def _guard(name: str, value: Any) -> str:
-    """Returns ``readonly`` or ``mark`` if an unknown setting looks like a typo of one of them; else empty.
+    """Checks whether the unknown setting ``name`` looks like a misspelled safety setting.
 
-    Both are safety settings: ``mark`` flags a context as production or staging. Settings nested in ``value`` are
-    checked too.
+    Returns that setting's correct name, or an empty string. The safety settings are ``readonly`` and ``mark``, which
+    labels a context as production or staging. Settings nested in ``value`` are checked too.
     """
     letters = _letters(name)
     if "readonly" in letters or (isinstance(value, str) and "readonly" in _letters(value)):
@@ -357,8 +357,8 @@ def _letters(name: str) -> str:
 def _misplaced(name: str, value: Any) -> bool:
     """Returns whether an entry under ``[keys]`` is really a misplaced ``readonly`` or ``mark`` setting.
 
-    This is an easy mistake, since TOML assigns everything below a heading to that table. ``mark`` is also the name of
-    an action that can be bound to a key. That setting is therefore recognized by its value, such as ``production``.
+    This is an easy mistake, since TOML assigns everything below a heading to that table. ``mark = "production"`` is
+    recognized by its value, because ``mark`` is also a valid name for a key binding.
     """
     return _guard(name, value) == "readonly" or bool(_guard("", value))
 
@@ -732,9 +732,10 @@ def _table(value: Any, heading: str) -> Mapping[str, Any]:
 
 
 def _flat(table: Mapping[str, Any], at: _SettingPath) -> list[tuple[_SettingPath, Any]]:
-    """Flattens nested tables to dotted paths.
+    """Flattens nested TOML tables into (path, value) pairs.
 
-    TOML parses ``open.service = "x"`` as a nested table, but it refers to the same action as the quoted key.
+    This lets a key binding be written as either ``"open.service" = "x"`` or ``open.service = "x"``. TOML parses the
+    second form as a nested table.
     """
     rows: list[tuple[_SettingPath, Any]] = []
     for name, value in table.items():

@@ -17,7 +17,7 @@ class ConfigWriteError(Exception):
 
 
 class NodeMappings:
-    """The SSH settings per node from the configuration file, including those saved while the program runs."""
+    """Each node's SSH settings from the configuration file, including settings saved since start-up."""
 
     def __init__(self, path: Path, mappings: Mapping[str, NodeMapping]) -> None:
         self.path = path

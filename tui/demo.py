@@ -42,7 +42,10 @@ class DemoTransport:
         return await asyncio.to_thread(self._server.engine_of, node)
 
     def program(self, node_id: str, command: str) -> ExecSession:
-        """Returns a simulated session of a helper program that dnet-tui runs on nodes, such as the load sampler."""
+        """Returns a simulation of a helper program that dnet-tui runs on a node.
+
+        Depending on ``command``, this is the metrics collector or the network inspection script.
+        """
         from backends.fake.probe import FakeInside
         from backends.fake.watcher import FakeWatcher
         from backends.watcher.program import command as reads_load

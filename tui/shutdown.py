@@ -23,11 +23,13 @@ _RESTORE_TIMEOUT = 0.5
 
 
 class ExitDeadline:
-    """Kills the process unless ``cancel`` is called within ``limit`` seconds of ``start``.
+    """Forces the process to exit if shutdown hangs.
 
-    A clean exit can hang in two places. The app may wait forever for a connection or widget to close. After that,
-    ``asyncio.run`` joins the ``asyncio.to_thread`` threads, which may be blocked on a security key touch or an
-    unresponsive network file system.
+    The process is killed ``limit`` seconds after ``start``, unless ``cancel`` is called first.
+
+    Shutdown can hang in two places. The app may wait forever for a connection or widget to close. Or ``asyncio.run``
+    may wait forever for a ``to_thread`` thread. Such a thread may be waiting for the user to touch a security key, or
+    for an unresponsive network file system.
     """
 
     def __init__(
@@ -51,7 +53,7 @@ class ExitDeadline:
             threading.Thread(target=self._watch, args=(code,), name="ending", daemon=True).start()
 
     def cancel(self) -> None:
-        """Cancels the countdown after a clean shutdown."""
+        """Cancels the forced exit, because the app has shut down cleanly in time."""
         self._cancelled.set()
 
     def _watch(self, code: int) -> None:
@@ -75,7 +77,7 @@ class ExitDeadline:
 def install_exit_deadline(app: DnetApp, skeleton: Skeleton, options: StartOptions) -> ExitDeadline:
     """Creates the timer that kills the process if the app hangs on exit, and attaches it to ``app``.
 
-    A crash is still reported if the timer expires.
+    Before killing the process, the timer restores the terminal. If the app had crashed, it also reports the crash.
     """
 
     def restore_terminal() -> None:

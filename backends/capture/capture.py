@@ -77,11 +77,13 @@ def _is_down(snapshot: Snapshot, node_id: str) -> bool:
 
 
 class Capture:
-    """Captures the packets of the running containers that belong to ``keys``, such as a service's replicas.
+    """Captures the packets of the running containers of some Docker objects, such as a service's replicas.
 
-    Containers that replace them later are captured too. With several keys, only the traffic between those objects is
-    captured. If a key is a network, only the traffic on that network is captured. ``changed`` is called ten times a
-    second.
+    ``keys`` identifies those objects. Containers that start later, such as a restarted replica, are captured too. With
+    several objects, only the traffic between them is captured. For a network, only the traffic on that network is
+    captured.
+
+    The callback ``changed`` is called ten times a second.
     """
 
     def __init__(

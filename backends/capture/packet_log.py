@@ -103,8 +103,8 @@ AddressResolver = Callable[[str, str], tuple[str, frozenset[str]]]
 class PacketLog:
     """Captured packets in time order. Also tracks whether each packet reached its destination.
 
-    ``save`` is called once for each packet with its time, data and size. The ``containers`` attribute maps container
-    IDs to names.
+    The callback ``save(time, data, size)`` is called once for each packet. ``self.containers`` maps container IDs to
+    names.
     """
 
     def __init__(
@@ -306,9 +306,10 @@ class PacketLog:
         )
 
     def _mark_arrived(self, captured: CapturedPacket, head: PacketHeaders, pending: list[_Sent]) -> None:
-        """Marks the sent packets in ``pending`` whose data the incoming packet ``captured`` contains as arrived.
+        """Finds the sent packets that the incoming packet ``captured`` delivers, and marks them as arrived.
 
-        There can be several, because TCP data may be split or merged in transit.
+        ``pending`` holds the candidates. One incoming packet can deliver several sent packets, because TCP data may be
+        split or merged in transit.
         """
         at, rest = head.sequence, head.span or 1
         while pending:

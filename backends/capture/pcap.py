@@ -33,8 +33,9 @@ class PcapFile:
         self.flush()
 
     def add(self, time: float, data: bytes, size: int) -> None:
-        """Buffers a packet for the next ``flush``. ``data`` is the captured part, and ``size`` is the packet's original
-        length.
+        """Buffers a packet for the next ``flush``.
+
+        ``data`` may be only the start of the packet. ``size`` is the packet's full length.
         """
         room = _RECORD.size + len(data)
         self.full = self.full or self.size + room > self.limit

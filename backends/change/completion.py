@@ -217,8 +217,8 @@ def _new_network_candidates(
 def _mount_types(flag: Flag) -> tuple[str, ...]:
     """Returns the values to offer for ``type=`` in a ``--mount`` flag.
 
-    ``image`` is offered for containers but not for services. A service's flag is recognized by having ``flag.part``
-    set.
+    ``image`` is offered for containers but not for services. ``flag.part`` tells the two apart: it is set only for a
+    service's flag.
     """
     return MOUNT_TYPES if flag.part is not None else (*MOUNT_TYPES, "image")
 
@@ -245,7 +245,10 @@ def _source_candidates(flag: Flag, source: Source, typed: str, context: Completi
 
 
 def _completion(typed: str, options: Iterable[Candidate], source: Source = Source.NONE) -> Completion:
-    """Builds a ``Completion`` of the matching candidates: prefix matches first, then substring matches."""
+    """Builds a ``Completion`` from the ``options`` that match ``typed``.
+
+    Options that start with ``typed`` come first, then those that only contain it.
+    """
     matches = _matching(typed, options, source)
     return Completion(0, 0, tuple(replace(c, text=quoting.quote(c.text)) for c in matches))
 

@@ -1,4 +1,4 @@
-"""Finds network and volume options that Docker silently ignores because the object already exists."""
+"""Finds the requested settings that Docker silently ignores because a network or volume already exists."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ _VALUE_WIDTH = 40
 
 
 def network_differences(existing: Spec, wanted: Spec) -> list[str]:
-    """Returns the differences between an existing network and a create request body, ignoring the engine's defaults."""
+    """Describes how an existing network differs from ``wanted``, the body of a request to create the network.
+
+    Values that the engine fills in itself, such as an automatically assigned subnet, do not count as differences.
+    """
     differences = [
         f"{key.lower()} {str(not wanted.get(key)).lower()} instead of {str(bool(wanted.get(key))).lower()}"
         for key in ("Internal", "Attachable")

@@ -1,4 +1,4 @@
-"""Parses a command line into a request, and renders a request as a command line."""
+"""Parses a docker command line into a ``Request`` object, and formats a ``Request`` as a command line."""
 
 from __future__ import annotations
 
@@ -139,10 +139,10 @@ def version_errors(verb: AnyVerb, parsed: Parsed, env: CommandEnvironment | None
 
 
 def docker_words(words: tuple[Word, ...]) -> tuple[Word, ...] | FlagError:
-    """Strips an optional leading ``sudo``, ``docker`` and ``-H ssh://NODE`` from a command's tokens.
+    """Removes a leading ``sudo``, ``docker`` and ``-H ssh://NODE`` from the words of a command.
 
-    A short form after ``docker`` is expanded: ``docker stop`` becomes ``container stop``. Returns an error for other
-    global options and for variable assignments.
+    Also expands short commands: ``docker stop`` becomes ``container stop``. Returns an error if the command has a
+    global option other than ``-H ssh://NODE``, or starts with ``NAME=value``.
     """
     rest = list(words)
     if rest and rest[0].text.startswith(":") and len(rest[0].text) > 1:

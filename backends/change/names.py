@@ -1,9 +1,9 @@
-"""Resolves Docker objects by name, ID or ID prefix, and validates the names of new objects. Does no I/O.
+"""Finds Docker objects by name, ID or ID prefix, and validates the names of new objects. Does no I/O.
 
 A name takes precedence over an ID prefix.
 
-Networks and containers on different nodes can share a name. In that case, a swarm-scoped object or one on the connected
-engine's node is preferred. If there is no such object, the name is ambiguous.
+Networks and containers on different nodes can share a name. The name then means the swarm-scoped object, or the one on
+the node that dnet-tui is connected to. If there is neither, the name is ambiguous.
 """
 
 from __future__ import annotations
@@ -92,9 +92,10 @@ def unlisted_nodes(snapshot: Snapshot, kind: Kind) -> list[str]:
 
 
 def node_of(snapshot: Snapshot, kind: Kind, names: Sequence[str]) -> str | None:
-    """Returns the ID of the node that has the named containers, volumes or images; ``None`` if a name is unknown.
+    """Returns the ID of the node with the named containers, volumes or images; ``None`` if a name is unknown.
 
-    Raises ``BadCommand`` if a name exists, or may exist, on several nodes, or if the objects are on different nodes.
+    Raises ``BadCommand`` if the objects are on different nodes, or if a name is ambiguous. A name is ambiguous if
+    several nodes have it, or if a node that could not be queried might have it too.
     """
     locations: dict[str, str] = {}
     unlisted = listing(unlisted_nodes(snapshot, kind))

@@ -88,9 +88,10 @@ class Plan(PlanSummary):
     def confirmation_text(self) -> str:
         """The text that the user must type to confirm a dangerous change.
 
-        Typing is required if the change would lose the quorum, or if the Docker context is marked as production. The
-        text is the name of the changed object. If there is not exactly one object, it is the subcommand, such as
-        ``prune``.
+        This is the name of the changed object. For a change with no named object or with several, it is the subcommand,
+        such as ``prune``.
+
+        Typing is required if the swarm would lose its quorum, or if the Docker context is marked as production.
         """
         names = self.request.subjects
         return names[0] if len(names) == 1 else verb_of(self.request).words[-1]
@@ -128,7 +129,7 @@ class Plan(PlanSummary):
 
     @property
     def steps(self) -> tuple[ApiCall, ...]:
-        """All API calls of the change, both read-only and modifying; empty if the engine has not been queried."""
+        """All API calls of the change, including read-only ones. Empty for a preview, which is built offline."""
         return self.compiled.steps if self.compiled is not None else ()
 
     @property
@@ -146,10 +147,10 @@ async def plan(
     engine_of: EngineOf | None = None,
     other_tasks: OtherTasks | None = None,
 ) -> Plan | tuple[FlagError, ...]:
-    """Builds the plan for a docker command, sending only read-only queries to the engine. Returns errors instead if the
-    docker CLI would reject the command.
+    """Works out what a docker command would do, without changing anything.
 
-    Raises ``BackendError`` if the engine cannot be queried.
+    Returns errors instead of a plan if the docker CLI would reject the command. Raises ``BackendError`` if the engine
+    cannot be queried.
     """
     env, complete = env or CommandEnvironment(), verb_of(request).fetch_inputs
     if complete is not None:
@@ -167,7 +168,9 @@ async def plan(
 
 
 async def plan_of(compiled: Compiled, inspector: Inspector, env: CommandEnvironment | None = None) -> Plan:
-    """Builds the plan for a request whose API calls are already known, predicting their effects. Raises
+    """Builds the plan for a docker command: the preview that the user sees before confirming it.
+
+    ``compiled`` holds the command's API calls. Their effects are predicted with read-only queries. Raises
     ``BackendError``.
     """
     compiled = await with_kept_volumes(await predicted(compiled, inspector), inspector)

@@ -68,10 +68,10 @@ class Prune(Request):
         return PruneFilter(by_name.get("label", ()), by_name.get("label!", ()), until)
 
     def required_keys(self, label: str, snapshot: Snapshot) -> tuple[str, ...]:
-        """Returns the label keys that an object must have to be pruned with ``--filter label!=LABEL``.
+        """Returns the label keys that an object must have for ``--filter label!=LABEL`` to prune it.
 
-        Normally there are none. Image prunes override this: with ``label!=env=prod``, the containerd image store prunes
-        only images that have an ``env`` label.
+        Normally there are none: ``label!=env=prod`` also prunes objects that have no ``env`` label. The containerd
+        image store keeps images that have no ``env`` label, so the subclass for images returns ``("env",)`` there.
         """
         return ()
 
@@ -133,7 +133,10 @@ def parse_until(text: str, snapshot: Snapshot) -> float:
 
 
 def matcher(request: Prune, snapshot: Snapshot) -> Callable[[Container | Image | Network | Volume], bool]:
-    """Returns a predicate for a request's filters. If the filters are invalid, the predicate matches nothing."""
+    """Returns a function that tests whether an object matches the ``--filter`` flags of a prune command.
+
+    If the filters are invalid, no object matches.
+    """
     try:
         return request.validate(snapshot).matches
     except BadCommand:
@@ -194,7 +197,8 @@ def with_default_filters(request: P, environ: Mapping[str, str]) -> P:
 def default_matcher(snapshot: Snapshot) -> Callable[[Container | Image | Network | Volume], bool]:
     """Returns a function that tells whether ``pruneFilters`` in docker's config allows removing an object.
 
-    It is for dnet-tui's own cleanup dialogs, which do not run ``docker … prune``. Raises ``BadCommand``.
+    dnet-tui's cleanup dialogs need this, because they remove objects without running ``docker … prune``. Raises
+    ``BadCommand`` if a filter is invalid.
     """
     return with_default_filters(Prune(), os.environ).validate(snapshot).matches
 
@@ -221,10 +225,12 @@ def prune_query(request: Prune, **more: str) -> str:
 def prunes(
     collection: str, more: Callable[[Request], Mapping[str, str]] = lambda _: {}
 ) -> Callable[[Prune, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns a function that translates a ``docker … prune`` command into ``POST /COLLECTION/prune``.
+    """Returns a function that records a prune command as an API request, such as ``POST /volumes/prune``.
 
-    ``more`` returns additional filters. The ``POST`` is never sent. ``delete_each`` later replaces it with one
-    ``DELETE`` per object, so that only the objects shown to the user are removed.
+    That request is only a placeholder and is never sent. ``delete_each`` later replaces it with one ``DELETE`` per
+    object, so that only the objects shown to the user are removed.
+
+    ``more`` is a function that returns extra filters for the request.
     """
 
     async def compile(request: Prune, recorder: Recorder, env: CommandEnvironment) -> None:
@@ -236,10 +242,10 @@ def prunes(
 def delete_each(
     collection: str, names: Callable[[Any, Snapshot], Iterable[str]]
 ) -> Callable[[Any, Snapshot], tuple[ApiCall, ...]]:
-    """Returns a function that builds the API calls for a prune: one ``DELETE`` per object shown to the user.
+    """Returns a function that builds the API calls for a prune: one ``DELETE`` per object in the preview.
 
-    Docker's own prune endpoint would remove too much: objects that became unused after the user saw the list, images
-    needed for a rollback, and networks of stopped containers.
+    Docker's own prune endpoint would remove too much. It also removes images needed for a rollback, networks of stopped
+    containers, and objects that became unused after the user saw the preview.
     """
     return lambda request, snapshot: tuple(
         ApiCall("DELETE", f"/{collection}/{image_segments(name)}", missing_ok=True) for name in names(request, snapshot)

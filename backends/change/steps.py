@@ -1,4 +1,4 @@
-"""Value types for the API calls of a change, and the recorder that collects them."""
+"""Types for the Engine API calls of a docker command, and ``Recorder``, which collects such calls."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from backends.redaction import redacted_body
 
 
 class Lookup(Protocol):
-    """The subset of ``backends.api.Engine`` that is needed to compile and send changes."""
+    """The part of ``backends.api.Engine`` needed to turn a docker command into API requests and send them."""
 
     @property
     def api_version(self) -> str:
@@ -76,7 +76,11 @@ class ApiCall:
 
     @property
     def parsed(self) -> ParsedPath:
-        """The path split into collection, object name, action and parameters. An image name may contain slashes."""
+        """The path split into collection, object name, action and query parameters.
+
+        For example, ``/containers/web/stop?t=5`` gives ``containers``, ``web``, ``stop`` and ``{"t": "5"}``. The name
+        of an image may contain slashes.
+        """
         path, _, params = self.path.partition("?")
         collection, _, rest = path.removeprefix("/").partition("/")
         name, action = (rest, "remove") if self.method == "DELETE" else rest.rpartition("/")[::2]
@@ -95,8 +99,10 @@ class ApiCall:
         return self.method == "GET"
 
     def as_json(self) -> dict[str, Json]:
-        """Returns ``{"method", "path", "body"}``, plus ``effects`` unless the request is a GET. Omits secrets and
-        config content.
+        """Returns the API call as a JSON object with ``method``, ``path`` and ``body``.
+
+        Secrets and the content of configs are left out of the body. Any call other than a GET also has ``effects``: the
+        changes that it is predicted to cause.
         """
         call: dict[str, Json] = {"method": self.method, "path": self.path, "body": redacted_body(self.body)}
         return call if self.reads else call | {"effects": [effect.as_json() for effect in self.effects]}
@@ -166,12 +172,15 @@ class Compiled:
     """
 
     def target_of(self, write: ApiCall) -> SpecChange | None:
-        """Returns the ``SpecChange`` for an update request; ``None`` for other requests."""
+        """Returns the old and new spec of the object that the API request ``write`` updates.
+
+        Returns ``None`` if ``write`` is not an update.
+        """
         return next((target for target in self.targets if write.path.startswith(f"{target.base_path}/update")), None)
 
     @property
     def changed(self) -> tuple[SpecChange, ...]:
-        """The entries of ``targets`` whose new spec differs from the old one."""
+        """The spec changes in ``self.targets`` that really change something: the new spec differs from the old."""
         return tuple(target for target in self.targets if target.before != target.after)
 
     @property
@@ -295,7 +304,10 @@ class Recorder:
         headers: Mapping[str, str] | None = None,
         manual_changes: frozenset[tuple[str, ...]] = frozenset(),
     ) -> None:
-        """Records the update request that replaces the spec of the ``inspected`` object with ``after``."""
+        """Records an API request that updates the spec of a service, a node or the swarm.
+
+        ``inspected`` is the object's current inspect data. ``after`` is the new spec.
+        """
         id, version = str(inspected.get("ID", "")), int(nested(inspected, "Version", "Index") or 0)
         target = SpecChange(
             kind, id, name, version, inspected.get("Spec") or {}, after, manual_changes, inspected.get("PreviousSpec")
@@ -306,8 +318,8 @@ class Recorder:
     async def validate_update(self, kind: str, id: str, after: Spec) -> str:
         """Returns the engine's validation error for an update; empty if it is valid.
 
-        Sends the update with version 0, which no object has, so the engine fully validates it but never applies it.
-        Raises ``backends.errors`` if the engine does not respond.
+        Sends the update with version 0, which no object has. The engine then validates the update but never applies it.
+        Raises ``BackendError`` if the engine does not respond.
         """
         path = f"/{kind}s/{segment(id)}/update{query(version='0')}"
         try:
@@ -339,7 +351,10 @@ def image_segments(name: str) -> str:
 
 
 def inspect_path(collection: str, name: str) -> str:
-    """Returns the API path for inspecting an object by name or ID. Services are fetched without inserted defaults."""
+    """Returns the API path for inspecting an object by name or ID.
+
+    For a service, the path asks the engine not to fill unset fields with defaults (``insertDefaults=false``).
+    """
     tail = {"containers": "/json", "images": "/json", "services": "?insertDefaults=false"}.get(collection, "")
     return f"/{collection}/{image_segments(name) if collection == 'images' else segment(name)}{tail}"
 

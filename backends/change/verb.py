@@ -182,8 +182,9 @@ class Verb(Generic[R]):
         return FlagError(message, missing, suggestion=self.usage)
 
     def argument(self, index: int) -> str:
-        """Returns the name of the positional argument at ``index`` in the usage line, such as ``IMAGE``, for use in
-        ``FlagError.flag``.
+        """Returns the name that the usage line gives to the positional argument at ``index``, such as ``IMAGE``.
+
+        Errors use this name to say which argument is wrong (``FlagError.flag``).
         """
         names = self.arguments.split()
         name = names[min(index, len(names) - 1)].strip("[]().") if names else ""

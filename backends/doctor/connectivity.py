@@ -139,8 +139,10 @@ def _blocked_port_fault(
 def _fix_command(view: NetworkState, source: str, target: str, ports: Iterable[str], *, arrived: bool) -> str:
     """Returns shell commands that open ``ports`` in the firewall of the node ``target``.
 
-    The commands delete the rules that block the ports or, if there are none, add ACCEPT rules. ``arrived`` says whether
-    the test packets reached the node. The result is empty if they seem to be lost elsewhere.
+    The commands delete the rules that block the ports. If there are no such rules, they add ACCEPT rules.
+
+    ``arrived`` says whether the test packets reached the node. Returns an empty string if the node's firewall does not
+    seem to be the cause.
     """
     node, address = view.nodes.get(target), view.address(source) if source else ""
     return allow_command(node.rules if node is not None else (), address, *ports, arrived=arrived)
@@ -172,9 +174,9 @@ def _overlay_faults(
 
 
 def _grouped_undirected(bad: set[Pair], pairs: set[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
-    """Groups the node pairs whose pings failed (``bad``), like ``grouped``, but ignoring direction.
+    """Groups the node pairs whose pings failed (``bad``), so that a broken node is reported only once.
 
-    The pairs (a, b) and (b, a) count as the same pair, so each failure is reported once.
+    The arguments and result are as for ``grouped``, but here (a, b) and (b, a) count as the same pair.
     """
     both = bad | {(b, a) for a, b in bad}
     reported: set[frozenset[str]] = set()
@@ -232,7 +234,10 @@ def _no_traffic_fault(view: NetworkState, cause: FaultCause, source: str, target
 def _mtu_fault(
     view: NetworkState, measured: Measurements, source: str, target: str, within: list[Pair]
 ) -> NetworkFault:
-    """Returns the fault for nodes that lose full-size packets, naming the interface with the smallest MTU."""
+    """Returns the fault to report when full-size packets are lost between nodes, but smaller ones arrive.
+
+    If the nodes' interfaces have different MTUs, the fault names the interface with the smallest.
+    """
     a, b = _names(view, source, target)
     bad = [
         pings

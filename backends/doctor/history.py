@@ -32,7 +32,7 @@ def load_runs(path: Path | None, snapshot: Snapshot) -> tuple[Run, ...]:
 
 
 def save_run(path: Path, snapshot: Snapshot, report: DoctorReport) -> None:
-    """Adds a doctor run to the history file. Raises ``OSError``."""
+    """Adds a summary of a ``dnet-tui doctor`` report to the history file ``path``. Raises ``OSError``."""
     runs, swarm = _read(path), _swarm(snapshot)
     runs[swarm] = [summarize(report), *runs.get(swarm, ())][:_MAX_RUNS]
     folders.write_private(path, msgspec.json.encode(runs).decode())
@@ -56,9 +56,9 @@ def _read(path: Path | None) -> dict[str, list[Run]]:
 
 
 def first_seen(message: str, runs: Sequence[Run]) -> float | None:
-    """Returns when ``:doctor`` began to report the problem ``message`` in every run.
+    """Returns the time since which every ``:doctor`` run has reported the problem ``message``.
 
-    ``runs`` are its past runs, newest first. Returns ``None`` if the latest run did not report the problem.
+    ``runs`` are the past runs, newest first. Returns ``None`` if the latest run did not report the problem.
     """
     since = None
     for run in runs:

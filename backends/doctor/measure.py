@@ -199,7 +199,10 @@ def resolvable_services(view: NetworkState, network: Network) -> dict[str, Servi
 
 
 async def _names(cluster: Cluster, view: NetworkState) -> dict[tuple[str, str], tuple[responses.LookupResult, ...]]:
-    """Looks up the DNS names of all services on each network, from one task per node."""
+    """Resolves the service names on each overlay network, from inside one of that network's tasks per node.
+
+    Returns the results by (node ID, task ID).
+    """
     queries: dict[tuple[str, str], set[str]] = {}
     at: dict[tuple[str, str], str] = {}
     for network in view.snapshot.networks.values():

@@ -1,4 +1,7 @@
-"""Finds DNS faults: wrong answers, and services that name another service but share no network with it."""
+"""Finds DNS faults, such as a name that resolves to the wrong address.
+
+Also finds a service whose settings refer to another service by name, although the two share no network.
+"""
 
 from __future__ import annotations
 
@@ -55,10 +58,10 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
 
 
 def _check_answer(view: NetworkState, task_id: str, answer: responses.LookupResult) -> tuple[FaultCause | None, str]:
-    """Checks whether a DNS answer that a task received holds the right service's addresses.
+    """Checks that a task's DNS lookup of a service name returned that service's addresses.
 
-    Returns (fault cause, detail); the cause is ``None`` if no fault was found. The detail is the wrong address. If that
-    address belongs to another service, the detail is that service's name instead.
+    Returns (fault cause, detail), or ``(None, "")`` if no fault was found. If the answer contains another service's
+    address, the detail is that service's name. For any other wrong address, the detail is the address.
     """
     short, networks = answer.name.removeprefix("tasks."), networks_of(view, task_id)
     service = next(

@@ -128,8 +128,9 @@ async def stat(engine: Caller, container_id: str, path: str) -> PathStat | None:
 
 
 async def read(engine: Caller, container_id: str, path: str, consume: Callable[[BinaryIO], _T]) -> _T:
-    """Calls ``consume`` in a thread with a tar stream of a file or directory in a container. Unread data is not
-    transferred.
+    """Streams a container's file or directory as a tar archive to ``consume``, which runs in a thread.
+
+    The download stops when ``consume`` returns, even if it has not read everything.
     """
 
     def request(connection: _ArchiveConnection) -> _T:

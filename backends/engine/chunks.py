@@ -159,7 +159,7 @@ class Frames:
 def is_multiplexed(first: bytes) -> bool:
     """Returns whether a log stream has Docker's stdout/stderr frame headers, given its first bytes (not empty).
 
-    A frame header starts with a byte from 0 to 3. A log without frames starts with a digit, because timestamps are
-    always requested. This saves checking whether the container has a TTY.
+    A frame header starts with a byte from 0 to 3. A log without frames starts with a digit, because dnet-tui always
+    requests timestamps. So there is no need to ask the engine whether the container has a TTY.
     """
     return first[0] <= 3

@@ -83,7 +83,10 @@ _Decoder = Callable[[bytes, str, float], _T]
 
 
 class SdkEngine:
-    """Implements ``backends.api.Engine``. Created and used in one event loop."""
+    """Client for one Docker engine, built on the docker SDK. Implements ``backends.api.Engine``.
+
+    It must be used in the event loop in which it was created.
+    """
 
     def __init__(
         self,
@@ -216,9 +219,10 @@ class SdkEngine:
         headers: Mapping[str, str] | None = None,
         timeout: float | None = None,
     ) -> Json:
-        """Sends an Engine API request and returns the decoded response; ``path`` excludes the version prefix.
+        """Sends an Engine API request and returns the decoded JSON response. ``path`` has no version prefix.
 
-        Returns several JSON documents as a list, an empty body as ``None``, and other text unchanged.
+        If the body has several JSON documents, returns them as a list. Returns ``None`` for an empty body, and a string
+        for a body that is not JSON.
         """
         limit = timeout or (self._timeouts.read if method in ("GET", "HEAD") else self._timeouts.write)
         encoded = body if body is None or isinstance(body, bytes) else msgspec.json.encode(body)

@@ -40,18 +40,19 @@ class Counter:
             self._bytes += size
 
     def arrived(self, since: float, size: int) -> None:
-        """Records that ``size`` bytes arrived, and counts the wait for them as transfer time.
+        """Records that ``size`` bytes arrived, after a wait that began at the monotonic time ``since``.
 
-        The wait began at the monotonic time ``since``. Time spent waiting for several responses at once is counted only
-        once.
+        The wait is added to ``arriving``, the time that does not count towards request timeouts. If several requests
+        were waiting at once, the overlap is added only once.
         """
         self._parts += 1
         self._add_transfer_time(since, size / _MIN_RATE)
 
     def slow(self, since: float) -> None:
-        """Counts all the time from ``since`` until now as time spent receiving responses.
+        """Records that all the time from ``since`` until now was spent receiving responses.
 
-        Used when the connection was so slow that a request timed out while data was still arriving.
+        Call this if a request timed out while its data was still arriving. Timeouts exclude this time, so that a slow
+        connection is not mistaken for a dead one.
         """
         self._add_transfer_time(since, float("inf"))
 
@@ -63,8 +64,9 @@ class Counter:
 
     @property
     def arriving(self) -> float:
-        """Total seconds spent receiving responses. Timeouts exclude this time, so that a slow connection is not
-        mistaken for a dead one.
+        """Total seconds spent receiving responses.
+
+        Request timeouts do not count this time. Otherwise a slow connection would be mistaken for a dead one.
         """
         return self._arriving
 

@@ -29,10 +29,10 @@ CHUNK = 256 * 1024
 async def hijack(
     socket_path: str, defaults: RequestDefaults, path: str, body: bytes, limit: float
 ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """Sends a ``POST`` with ``Upgrade: tcp``, as exec and attach require, and returns the raw connection once the
-    engine accepts it.
+    """Sends an exec or attach request, and returns its connection as a raw two-way stream.
 
-    Output that directly follows the headers stays in the reader.
+    The request is a ``POST`` with ``Upgrade: tcp``. The response headers are consumed, so the returned reader starts at
+    the command's output.
     """
     headers = {"Content-Type": "application/json", "Connection": "Upgrade", "Upgrade": "tcp"}
     try:
@@ -191,8 +191,9 @@ class HijackedExec:
         return self._pieces.popleft()
 
     async def write(self, data: bytes) -> None:
-        """Writes to the command's standard input, waiting if the buffer is full. Raises ``Disconnected`` once the
-        command no longer accepts input.
+        """Writes to the command's standard input, waiting if the buffer is full.
+
+        Raises ``Disconnected`` if the command no longer accepts input.
         """
         try:
             self._writer.write(data)
@@ -250,10 +251,11 @@ class HijackedExec:
         return self._code
 
     async def close(self) -> None:
-        """Closes the connection.
+        """Closes the connection to a ``docker exec`` command, and tries to end the command.
 
-        The engine sends no SIGHUP, so the command could run forever. If the session has an open terminal, this method
-        first sends ctrl-c, then repeats ctrl-d until the command exits, for about a second at most.
+        The engine sends no SIGHUP when a client disconnects, so the command could run forever. If the command has a
+        TTY, this method therefore sends ctrl-c first. It then repeats ctrl-d until the command exits, for about a
+        second at most.
         """
         if self._closed:
             return
@@ -349,10 +351,10 @@ async def start(engine: Caller, container_id: str, request: ExecRequest) -> Hija
 
 
 async def _start_shell_directly(engine: Caller, container_id: str, request: ExecRequest) -> HijackedExec | None:
-    """Starts the best shell in a container with a single exec, in which ``sh`` finds the shell and runs it.
+    """Opens the best available shell in a container, using one exec instead of two.
 
-    This saves a separate exec for the search. Returns ``None`` if it fails, or if ``sh`` might alter the environment.
-    For example, dash drops variables with names like ``node.role``.
+    The exec runs an ``sh`` script that both finds the shell and starts it. Returns ``None`` if that fails. Also returns
+    ``None`` if ``sh`` might lose environment variables: dash drops those with names like ``node.role``.
     """
     try:
         container = await engine.call("GET", f"/containers/{segment(container_id)}/json")

@@ -31,8 +31,8 @@ CUT = f" [line cut at {LINE_LIMIT // 1024} KiB]"
 class LogParser:
     """Parses the byte stream of a container, task or service log into ``LogLine`` values.
 
-    ``details`` means that each line starts with ``key=value`` attributes, as in service and task logs. With
-    ``keep_details``, all attributes except Swarm's own are included in the text.
+    Set ``details`` if each line starts with ``key=value`` attributes, as in service and task logs. These attributes are
+    removed from the line's text. With ``keep_details``, only those that Swarm adds are removed.
     """
 
     def __init__(self, source: str = "", *, details: bool = False, keep_details: bool = False) -> None:
@@ -68,7 +68,7 @@ class LogParser:
         return lines
 
     def finish(self) -> list[LogLine]:
-        """Returns the remaining lines, which have no trailing newline."""
+        """Returns the lines that are still buffered when the log ends, such as a last line without a newline."""
         lines: list[LogLine] = []
         self._flush(True, lines)
         lines += [line for unfinished in self._open.values() for line in unfinished.add(b"", True)]
@@ -99,9 +99,10 @@ class LogParser:
             self._continued = self._flush(False, lines)
 
     def _flush(self, whole: bool, lines: list[LogLine]) -> _PartialLine | None:
-        """Parses the buffered bytes, which contain no newline, as one log message and adds it to ``lines``.
+        """Parses the buffered bytes, which contain no newline, as one log message.
 
-        ``whole`` says that the message is complete. If the line turns out to be unfinished, it is returned instead.
+        If the message completes a log line, the line is appended to ``lines``. If the line continues in a later
+        message, the part so far is returned. Set ``whole`` to treat the line as complete, as at the end of the stream.
         """
         if not self._raw:
             self._continued = None
@@ -207,8 +208,8 @@ class _PartialLine:
     def _overflow(self) -> Iterator[str]:
         """Removes and yields text from the front of the buffer until at most ``LINE_LIMIT`` bytes remain.
 
-        Splits at a carriage return if possible. Progress bars redraw themselves with that character, so their latest
-        state stays in one piece.
+        Splits at a carriage return if possible. A progress bar starts each redraw with one, so this avoids cutting a
+        redraw in half.
         """
         while len(self._text) - self._text.endswith(b"\r") > LINE_LIMIT:
             end = self._text.rfind(b"\r", 1, LINE_LIMIT + 1)

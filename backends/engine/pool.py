@@ -36,7 +36,11 @@ class CallPool:
     def __init__(
         self, size: int = 4, threads: ThreadPool = THREAD_POOL, excluded_time: Callable[[], float] = lambda: 0.0
     ) -> None:
-        """``excluded_time()`` returns a running total of seconds that do not count towards the timeouts of calls."""
+        """Creates a pool that runs at most ``size`` calls at once on ``threads``.
+
+        ``excluded_time()`` returns a running total of seconds that do not count towards a call's timeout, such as the
+        time spent receiving data.
+        """
         self._size, self._threads, self._excluded_time = size, threads, excluded_time
         self._jobs: deque[_Job] = deque()
         self._lock = threading.Lock()
@@ -44,10 +48,12 @@ class CallPool:
         self._closed = False
 
     async def run(self, function: Callable[[float], _T], limit: float, what: str) -> _T:
-        """Runs ``function(seconds left)`` on a thread; ``what`` names the call in errors.
+        """Runs ``function`` on a thread and returns its result. ``what`` names the call in error messages.
 
-        Raises ``TimedOut`` after ``limit`` seconds, including time in the queue, and ``Disconnected`` if the pool is
-        closed. A cancelled caller returns immediately; the thread runs to completion and its result is discarded.
+        ``function`` is passed the number of seconds left until the timeout. Raises ``TimedOut`` after ``limit``
+        seconds, including the wait for a free thread. Raises ``Disconnected`` if the pool is closed.
+
+        Cancelling this call does not stop the thread. It runs to completion, and its result is discarded.
         """
         if self._closed:
             raise Disconnected("The connection to the engine has been closed.")

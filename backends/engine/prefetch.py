@@ -109,10 +109,11 @@ class Prefetch:
 
 
 def prefetch(socket_path: str, paths: Sequence[str], timeout: float = 10.0) -> Prefetch:
-    """Requests ``paths`` (unversioned, e.g. ``/containers/json?all=true``) concurrently, one daemon thread each.
+    """Starts GET requests for ``paths`` in background threads, so that the responses are ready when needed.
 
-    If ``/version`` reports a newer API than this program supports, the other requests are repeated with the highest
-    supported version.
+    The paths have no API version prefix, as in ``/containers/json?all=true``. The engine therefore answers in its
+    newest API version. If ``/version`` shows that this is too new for dnet-tui, the requests are sent again with the
+    newest supported version.
     """
     responses = {path: _Pending() for path in paths}
     defaults = defaults_for(f"unix://{socket_path}")

@@ -26,8 +26,9 @@ HIGHEST_API = "1.55"
 
 @dataclass(frozen=True, slots=True)
 class RequestDefaults:
-    """The URL path prefix and HTTP headers for every request to an engine. ``prefix`` is usually empty; for
-    ``tcp://gate:2375/engine/a`` it is ``/engine/a``.
+    """The URL path prefix and HTTP headers for every request to an engine.
+
+    ``prefix`` is usually empty. For the address ``tcp://proxy:2375/engine/a``, it is ``/engine/a``.
     """
 
     prefix: str = ""
@@ -41,7 +42,10 @@ class RequestDefaults:
 
 
 def defaults_for(endpoint: str) -> RequestDefaults:
-    """Loads the prefix and headers for an engine address such as ``tcp://host:port/path``."""
+    """Returns the URL path prefix and the HTTP headers for all requests to the engine at ``endpoint``.
+
+    For ``tcp://host:2375/docker``, the prefix is ``/docker``. The headers include those in Docker's ``config.json``.
+    """
     parts = urlsplit(endpoint) if endpoint.startswith("tcp://") else None
     custom_headers = docker_config.load(os.environ, Path(folders.home())).headers
     headers = {**custom_headers, "Host": parts.netloc if parts else "docker", "User-Agent": "dnet-tui"}

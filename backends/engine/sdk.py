@@ -192,8 +192,8 @@ class TransferAwareSocket(socket.socket):
 def _read_all(response: BaseHTTPResponse, deadline: Deadline, what: str) -> bytes:
     """Reads a whole response body. Raises ``TimedOut`` if ``deadline`` passes.
 
-    Time spent receiving data does not count towards the deadline. The socket's own timeout is not enough, because it
-    restarts with every byte.
+    A fixed socket timeout would not be enough, because it restarts with every byte received. ``deadline`` may exclude
+    some time, such as time spent receiving data; see ``Deadline``.
     """
     parts: list[bytes] = []
     connection, compressed = _socket_of(response), is_compressed(response.headers)

@@ -57,7 +57,10 @@ class Channel(Generic[_T]):
         self._error: BaseException | None = None
 
     def put(self, items: Sequence[_T]) -> None:
-        """Adds items; called from the producer thread. Raises ``Overflow``."""
+        """Adds items to the queue. Called from the producer thread.
+
+        If the queue is full, drops the oldest items if that is allowed, and otherwise raises ``Overflow``.
+        """
         if not items:
             return
         with self._lock:
@@ -85,9 +88,12 @@ class Channel(Generic[_T]):
         self._wake()
 
     async def get(self) -> tuple[list[_T], int] | None:
-        """Waits for items and returns (up to ``MAX_BATCH_SIZE`` items, number of items dropped before them).
+        """Waits for items and returns ``(items, dropped)``.
 
-        Returns ``None`` once the channel has ended, or raises the error passed to ``end``.
+        ``items`` has at most ``MAX_BATCH_SIZE`` entries. ``dropped`` is the number of earlier items that were lost
+        because the queue was full.
+
+        After the last item, returns ``None``. If an error was passed to ``end``, raises that error instead.
         """
         while True:
             with self._lock:
@@ -206,8 +212,8 @@ STATS_CAPACITY = 60
 class ReadThrottle:
     """Limits how often the engine's event stream is read, so that events are handled in batches.
 
-    If the socket buffer may be full, the next read follows almost at once. The engine drops events for a reader that
-    falls behind.
+    After a very large read, the next one follows almost at once. Such a read suggests that the socket buffer was full,
+    and the engine drops events if a client reads too slowly.
     """
 
     def __init__(self) -> None:
@@ -231,8 +237,9 @@ class Parser(Protocol[_P]):
     """Incrementally parses a response body into items."""
 
     def feed(self, data: bytes, ends: Sequence[int] = ()) -> Sequence[_P]:
-        """Adds received bytes and returns the items that are now complete. ``ends`` are the offsets in ``data`` at
-        which HTTP chunks end.
+        """Adds received bytes and returns the items that are now complete.
+
+        ``ends`` lists the offsets in ``data`` at which HTTP chunks end.
         """
 
     def finish(self) -> Sequence[_P]:

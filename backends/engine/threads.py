@@ -73,7 +73,7 @@ class PolledStream(Protocol):
 
 
 class StreamPoller:
-    """Reads many streams on one thread, which starts with the first stream and ends with the last."""
+    """Reads many streams on one thread. The thread runs only while there is at least one stream."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()

@@ -107,7 +107,10 @@ def _bound(
 
 
 def resolve(request: HttpRequest) -> tuple[str, Callable[[Api], Awaitable[Reply]]]:
-    """Returns the request's path template, used for counting, and its handler. Raises ``HttpError`` 404 or 405."""
+    """Finds the handler for a request. Raises ``HttpError`` 404 or 405 if there is none.
+
+    Returns (path template, handler). Request statistics are grouped by the template, such as ``/containers/{id}/json``.
+    """
     path_exists = False
     for method, pattern, path, handler, manager in _ROUTES:
         match = pattern.match(request.path)

@@ -43,9 +43,9 @@ class Faults:
         self._released = asyncio.Event()
 
     def take(self, path: str) -> InjectedFault | None:
-        """Returns the fault to inject into a request for ``path``, if any.
+        """Returns the simulated failure to apply to a request for ``path``, if any.
 
-        A fault that is limited to a number of requests uses up one of them.
+        If the failure is set to happen only a certain number of times, this call counts as one of them.
         """
         prefix = max((p for p in self._by_path if path.startswith(p)), key=len, default=None)
         if prefix is None:

@@ -91,7 +91,7 @@ class FakeAgent:
         return await self._out.get()
 
     async def write_eof(self) -> None:
-        """Does nothing: the simulated agent needs no notice that its input has ended."""
+        """Does nothing: the simulated port test script does not need to know that its input has ended."""
 
     async def resize(self, columns: int, rows: int) -> None:
         """Does nothing; the session has no terminal."""

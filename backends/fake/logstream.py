@@ -154,7 +154,8 @@ def open_log(
 ) -> Stream:
     """Returns a streaming response with the logs of the containers that ``find`` returns.
 
-    Set ``swarm`` for logs served by a manager. Raises ``HttpError`` if neither stdout nor stderr is requested.
+    Set ``swarm`` for a service log, which can still be followed after its containers exit. Raises ``HttpError`` if
+    neither stdout nor stderr is requested.
     """
     log_format = _LogFormat(
         request.flag("stdout"), request.flag("stderr"), request.flag("timestamps"), request.flag("details"), tty

@@ -17,9 +17,10 @@ DELIVERED = ("arrived", "passed")
 
 
 def apply_faults(world: World, do: str, host: FakeHost, response: Obj) -> Obj:
-    """Modifies a simulated network test result so that it shows the injected network faults, and returns it.
+    """Alters the result of a simulated network test so that it shows the injected network faults.
 
-    ``response`` is the result of the test ``do``, such as ``ping``, on ``host``. It is modified in place.
+    ``do`` is the test's name, such as ``ping``, and ``host`` is where it ran. ``response`` is its result, which is
+    modified in place and returned.
     """
     for change in world.network_faults:
         change(do, host.name, response)
@@ -42,10 +43,11 @@ def arrives(world: World, source: FakeHost, target: FakeHost, port: str, size: i
 
 
 def overlay_stages(world: World, source: FakeHost, target: FakeHost, network: Obj, size: int = 84) -> tuple[str, ...]:
-    """Returns how far a container's packet on ``network`` gets between two hosts (see ``delivery_stages``).
+    """Returns how far a container's packet on ``network`` gets on its way from ``source`` to ``target``.
 
-    An overlay network sends the packet as VXLAN, or as ESP if it is encrypted. On other networks, the packet always
-    arrives.
+    The result is ``()`` if the packet is lost, ``("arrived",)`` if the target's firewall drops it, and otherwise
+    ``DELIVERED``. Only packets on overlay networks can fail. They travel as VXLAN, or as ESP if the network is
+    encrypted.
     """
     port = "ESP" if "encrypted" in network["Options"] else "4789 udp"
     return DELIVERED if network["Driver"] != "overlay" else delivery_stages(world, source, target, port, size)

@@ -90,7 +90,7 @@ def captured(world: World, container_id: str, since: float, until: float) -> Ite
 
 
 def encode_capture(world: World, request: Obj, since: float, until: float) -> str:
-    """Returns the simulated packets between ``since`` and ``until`` as the network probe sends a capture.
+    """Returns the simulated packets between ``since`` and ``until``, encoded as a real node would send them.
 
     The packets are packed into records, compressed with zlib and encoded in base64.
     """

@@ -48,10 +48,10 @@ _STATES = {1: "open", _CONNECTING: "connecting", _CLOSED: "closed"}
 
 @dataclass(eq=False)
 class Sniffer:
-    """A simulated packet capture on one node, which counts the packets that it sees.
+    """A simulated packet capture on one node, which counts packets.
 
-    ``marks`` is the number of test packets from dnet-tui to wait for. If it is 0, ordinary overlay traffic is counted
-    instead.
+    If ``marks`` is 0, it counts ordinary overlay traffic. Otherwise it counts only the test packets that dnet-tui
+    sends, and ``marks`` is how many of them to wait for.
     """
 
     marks: int = 0
@@ -79,9 +79,9 @@ class FakeInside:
         return await self._responses.get()
 
     async def write(self, data: bytes) -> None:
-        """Starts handling each JSON request line in ``data``.
+        """Receives input for the simulated diagnostic script, and starts handling each JSON request line in it.
 
-        Other lines are ignored. They include the source code of the probe, the script that this class simulates.
+        Other lines are ignored, such as the source code of the real script.
         """
         for line in data.split(b"\n"):
             if line.startswith(b"{"):
@@ -129,7 +129,7 @@ class FakeInside:
         return {"packets": [[*key, count] for key, count in sniffer.captured.items()]}
 
     async def _capture(self, request: Obj) -> Obj:
-        """Streams simulated packets until the capture expires. Each ``hold`` request from the client extends it."""
+        """Streams simulated packets until the capture times out. The client's ``hold`` requests extend the timeout."""
         last = time.time()
         while time.monotonic() < self._held[request["name"]]:
             last = await self._send_packets(request, last)
@@ -146,7 +146,7 @@ class FakeInside:
         return await asyncio.to_thread(self._server.call, function)
 
     async def write_eof(self) -> None:
-        """Does nothing; only ``close`` ends the session."""
+        """Does nothing. The simulated session ignores the end of its input, and runs until ``close`` is called."""
 
     async def resize(self, columns: int, rows: int) -> None:
         """Does nothing; the session has no terminal."""
@@ -270,7 +270,7 @@ def _notify_sniffers(
 
 
 def _mark(namespace: _Namespace, request: Obj) -> Obj:
-    """Simulates the ``mark`` request, which sends test packets to other nodes.
+    """Simulates sending labelled test packets to other nodes (the ``mark`` request).
 
     Each packet carries a text that identifies it. Packet sniffers on the receiving node record that text.
     """
@@ -511,7 +511,7 @@ def _resolve(namespace: _Namespace, request: Obj) -> Obj:
 def _dials(namespace: _Namespace, request: Obj) -> Obj:
     """Returns simulated counts of a container's outgoing connection attempts, by address and port.
 
-    The counts for the last minute are scaled to ``request["limit"]`` seconds.
+    The counts cover a period of ``request["limit"]`` seconds. They are estimated from the last minute's connections.
     """
     container, listens = (
         namespace.container,

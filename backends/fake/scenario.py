@@ -14,9 +14,9 @@ from backends.fake.world import World
 
 @dataclass(eq=False)
 class Scene:
-    """A running simulation scenario: the simulated swarm, its orchestrator and its background coroutines.
+    """A running simulation: the simulated swarm, its task orchestrator and its background coroutines.
 
-    If several servers share a ``Scene``, only one runs the ``background`` coroutines.
+    Several simulated Engine API servers can share one ``Scene``. Only one of them runs the ``background`` coroutines.
     """
 
     world: World

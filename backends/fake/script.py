@@ -1,4 +1,4 @@
-"""Activity in the demo: a crash loop, a repeated rollout, flapping health checks and changes by users."""
+"""Simulates activity in the demo: a crash loop, repeated rollouts, flapping health checks and user changes."""
 
 from __future__ import annotations
 

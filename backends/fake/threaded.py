@@ -76,7 +76,10 @@ class ThreadedFakeServer:
 
     @property
     def server(self) -> FakeServer:
-        """The wrapped server. Access it only through ``call``, except to read counters."""
+        """The simulated server, which runs in another thread.
+
+        Its counters may be read directly. For anything else, use ``self.call``, which runs a function in that thread.
+        """
         if self._server is None:
             raise RuntimeError("the server was not started")
         return self._server

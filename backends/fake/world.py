@@ -255,7 +255,10 @@ class World:
     def emit_past_container(
         self, host: FakeHost, container: Obj, action: str, ago: float, more: Mapping[str, str]
     ) -> None:
-        """Adds a past container event, keeping the replay buffer in time order."""
+        """Adds a container event that happened ``ago`` seconds ago to the event history of ``host``.
+
+        The history, which ``GET /events?since=`` replays, stays sorted by time.
+        """
         event = self._event(
             "container", action, container["Id"], {**_event_attributes(container), **more}, "local", ago
         )

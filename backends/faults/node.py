@@ -135,8 +135,9 @@ def delete_rule(table: str, chain: str, rule: str) -> str:
 def unblock_commands(texts: Iterable[str], port: str, source: str = "") -> list[str]:
     """Returns the commands that delete the iptables rules that block ``port``.
 
-    ``texts`` are a node's firewall rules. ``port`` is a value such as ``7946 tcp`` or ``ESP``. Rules that have never
-    matched a packet are skipped. If the sender's address ``source`` is given, so are rules for other senders.
+    ``texts`` are a node's firewall rules. ``port`` is a value such as ``7946 tcp`` or ``ESP``. ``source``, if given, is
+    the address of the blocked sender; rules that apply only to other senders are then left alone. Rules that have never
+    matched a packet are always left alone.
     """
     number, _, protocol = port.partition(" ")
     commands = []
@@ -157,10 +158,10 @@ def unblock_commands(texts: Iterable[str], port: str, source: str = "") -> list[
 def allow_command(texts: Iterable[str], source: str, *ports: str, arrived: bool = False) -> str:
     """Returns a shell command that opens a node's firewall for packets from ``source`` to ``ports``.
 
-    ``texts`` are the node's iptables rules. If some of them block the packets, the command deletes those rules.
+    ``texts`` are the node's iptables rules. ``arrived`` means that the packets were seen to reach the node.
 
-    Otherwise it adds ACCEPT rules, but only if the INPUT policy is DROP or ``arrived`` is true (the packets were seen
-    on the node). Failing that, the result is empty, because the packets are lost elsewhere.
+    If some rules block the packets, the command deletes those rules. Otherwise, if ``arrived`` is true or the INPUT
+    policy is DROP, it adds ACCEPT rules. In all other cases the firewall is not the cause, and the result is empty.
     """
     texts = tuple(texts)
     deletions = dict.fromkeys(line for port in ports for line in unblock_commands(texts, port, source))

@@ -1,4 +1,4 @@
-"""Faults between nodes that are visible in each node's peer, neighbour and forwarding tables."""
+"""Finds network faults between nodes by examining each node's gossip peers, ARP table and VXLAN table."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _PARTS = {
 def faults(view: NetworkState) -> Iterator[NetworkFault]:
     """Finds nodes that have lost gossip contact, and overlay faults that stop traffic between nodes.
 
-    These faults are interfaces that are down, and missing or wrong ARP or VXLAN forwarding entries.
+    An overlay fault is an interface that is down, or a missing or wrong ARP or VXLAN forwarding entry.
     """
     reported: set[frozenset[str]] = set()
     for (node_id, network_id), local_network in view.networks.items():

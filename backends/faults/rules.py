@@ -1,4 +1,4 @@
-"""Runs all checks for network faults that only inspect the nodes' state and send no packets."""
+"""Runs the passive checks for network faults: those that read the nodes' state and send no packets."""
 
 from __future__ import annotations
 

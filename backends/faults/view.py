@@ -26,9 +26,9 @@ SETTLE_TIME = 10.0
 
 @dataclass(frozen=True, slots=True)
 class NetworkState:
-    """The network state collected from the nodes at one point in time, in which faults are then detected.
+    """The network state of the nodes at one point in time. It is the input for fault detection.
 
-    Nodes that could not be read are missing; ``access`` gives the reason.
+    Nodes that could not be read have no data here. ``access`` gives the reason for each of them.
     """
 
     snapshot: Snapshot
@@ -51,7 +51,10 @@ class NetworkState:
         return names.get(node_id) or self.snapshot.node_name(node_id) or "this machine"
 
     def address(self, node_id: str) -> str:
-        """Returns the address that a node uses for overlay traffic, which is the one in other nodes' peer lists."""
+        """Returns the IP address that a node uses for overlay (VXLAN) traffic.
+
+        This is the node's address in the overlay networks' ``Peers`` lists, or else its advertised address.
+        """
         peer_addresses = {peer.address for network in self.networks.values() for peer in network.peers}
         node = self.nodes.get(node_id)
         own = [text.partition("/")[0] for one in node.interfaces for text in one.addresses] if node is not None else []
@@ -64,7 +67,10 @@ class NetworkState:
         return next((address for address in own if address in peer_addresses), advertised)
 
     def seen_at(self, node_id: str) -> str:
-        """Returns a node's IP address as the managers see it; empty if it is the advertised address or unknown."""
+        """Returns the IP address that the managers see for a node, if it differs from the advertised address.
+
+        Returns an empty string if the two are the same, or if the address is unknown.
+        """
         node = self.snapshot.nodes.get(node_id)
         address = node.address if node is not None else ""
         return address if address not in ("", "0.0.0.0", self.address(node_id)) else ""

@@ -1,4 +1,4 @@
-"""Faults of virtual IPs and of the load balancers behind them on each node."""
+"""Finds faults in the load balancer that forwards a service's virtual IP to its tasks on each node."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Copies files between this machine and containers.
 
-Paths work as in ``docker cp``, but copying differs in two ways. Data goes to a temporary location until the copy is
-complete. An existing directory or symlink is never replaced.
+Paths mean the same as in ``docker cp``. Unlike ``docker cp``, this module writes to a temporary location first, and
+moves the data into place when it is complete. It also never replaces an existing directory or symlink.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Lists directories in a container using the container's ``find`` and ``stat``, with tar headers as a fallback."""
+"""Lists directories in a container by running ``find`` and ``stat`` in it.
+
+If that is not possible, reads the entries from the engine's tar archive of the directory instead.
+"""
 
 from __future__ import annotations
 

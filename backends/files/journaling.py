@@ -20,9 +20,10 @@ _T = TypeVar("_T")
 
 
 def copy_line(changer: Changer, container: Container, source: str, target: str, *flags: str) -> str:
-    """Returns the docker command that copies a file into a container, with ``-H`` if the container is on another node.
+    """Returns the ``docker cp`` command line that copies a file into a container.
 
-    ``source`` is ``-`` for edited content, which has no local file.
+    Adds ``-H ssh://NODE`` if the container is on another node. Pass ``-`` as ``source`` if there is no local file, as
+    when the user saves a file from the editor.
     """
     snapshot = changer.cluster.snapshot
     node = snapshot.nodes.get(container.node_id)

@@ -154,10 +154,11 @@ def read_member(stream: BinaryIO, path: str, consume: Callable[[tarfile.TarInfo,
 
 
 def destination_for(name: str, target: str, *, is_folder: bool, contents: bool = False) -> Path:
-    """Returns the local destination path of a copy.
+    """Returns the local path to which a file or directory called ``name`` is copied.
 
-    If ``target`` is a directory, the path is ``target/name``, unless ``contents`` is set. Otherwise it is ``target``.
-    Follows ``target`` if it is a symlink. Raises ``Conflict``, ``NotFound`` or ``OSError``.
+    This is ``target/name`` if ``target`` is an existing directory, and otherwise ``target``. With ``contents``, only a
+    directory's contents are copied, so ``name`` is not appended. Follows ``target`` if it is a symlink. Raises
+    ``Conflict``, ``NotFound`` or ``OSError``.
     """
     destination = _follow(Path(target))
     if destination.is_dir():
@@ -224,8 +225,8 @@ class _StrictHeader(tarfile.TarInfo):
 class StagedCopy:
     """Unpacks a download into a local staging directory, then moves it to ``target``.
 
-    With ``merge``, the contents are merged into the directory ``target``. The target is not modified before ``commit``.
-    Callers must always call ``discard`` afterwards.
+    Call ``unpack``, then ``commit`` to do the move. With ``merge``, the files are added to the existing directory
+    ``target``. Always call ``discard`` at the end, to remove the staging directory.
     """
 
     def __init__(self, target: Path, progress: CopyProgress, *, merge: bool = False) -> None:
@@ -259,7 +260,10 @@ class StagedCopy:
         return tuple(str(path) for _, path in _moves(self._part, self._target, merge=self._merge) if path.exists())
 
     def permission_changes(self, *, done: bool = False) -> str:
-        """Returns a message listing the replaced files whose owner or mode changes."""
+        """Returns a message that lists the overwritten files whose owner or mode this copy changes; empty if none.
+
+        With ``done``, the message says "now has" instead of "will have".
+        """
         moves = _moves(self._part, self._target, merge=self._merge)
         files = [(str(path), permissions_of(path), permissions_of(part)) for part, path in moves if path.exists()]
         return describe_changes(files, done)

@@ -3,9 +3,9 @@
 The data is first uploaded to a temporary staging directory on the destination's file system. The container's own ``mv``
 then moves it into place.
 
-``mv`` cannot be used if the container is stopped, has no ``mv``, or gives root no capabilities. It also cannot merge
-directories. In those cases, a tar archive of hard links to the staged files is uploaded instead. Extracting it replaces
-the old files without using extra space.
+``mv`` cannot be used if the container is stopped, has no ``mv``, or has dropped root's Linux capabilities. ``mv`` also
+cannot merge directories. In those cases, a second tar archive is uploaded, which contains only hard links to the staged
+files. The engine extracts it over the old files, which takes no extra disk space.
 """
 
 from __future__ import annotations
@@ -81,9 +81,10 @@ Confirm = Callable[[Overwrite], Awaitable[None]]
 
 
 async def refuse_risk(overwrite: Overwrite) -> None:
-    """Raises ``Declined`` if a copy would overwrite a bind-mounted file, which cannot be replaced atomically.
+    """Raises ``Declined`` if a copy must overwrite a file in place, where a failure would destroy the file.
 
-    This is the default ``Confirm`` callback. It allows all other overwrites without asking.
+    This applies to a bind-mounted file, for example. All other overwrites are allowed without asking. This is the
+    default ``confirm`` callback of the functions that copy files.
     """
     if overwrite.risk:
         raise Declined(overwrite.risk)
@@ -214,9 +215,9 @@ class _Upload:
         return posixpath.join(self._path, name) if name else self._path
 
     async def _compare(self) -> None:
-        """Checks what exists at each item's destination, and records which files are new, replaced or bind-mounted.
+        """Checks each upload path in the container, and records whether it is new, replaces a file or is mounted.
 
-        Raises ``Conflict`` if an existing entry must not be replaced.
+        Raises ``Conflict`` if something exists there that must not be replaced, such as a directory in place of a file.
         """
         files = self._files
         sizes = Counter(posixpath.dirname(path) for path in self._items)
@@ -258,8 +259,8 @@ class _Upload:
     async def _spool_sources(self) -> None:
         """Copies the local source files to a temporary directory, so that the upload reads from the copies.
 
-        This is needed before overwriting a container's file in place. Through a bind mount, that file could be the
-        source file itself.
+        This is needed before overwriting a container's file in place. If that file is a bind mount of the source file,
+        overwriting it would destroy the source.
         """
         if self._spool is not None:
             return
@@ -272,9 +273,9 @@ class _Upload:
                 self._items[path] = replace(item, content=spooled)
 
     def _stage_of(self, path: str) -> str:
-        """Returns the staging directory in the container for the destination ``path``.
+        """Returns the temporary directory in the container where a file is uploaded before it is moved to ``path``.
 
-        Each mount has its own, because renames and hard links cannot cross mounts.
+        Each mount has its own such directory, because renames and hard links cannot cross mounts.
         """
         return posixpath.join(max(self._base, self._files.mount_of(path).destination, key=len), self._stage_name)
 

@@ -63,10 +63,10 @@ class Agent:
             client.close()
 
     def _udp(self, ports: List[int]) -> Dict[str, str]:
-        """Listens for datagrams on UDP ``ports``; returns ``ok`` or an error message for each.
+        """Listens for datagrams on UDP ``ports``. Returns ``ok`` or an error message for each port.
 
-        A raw socket receives every datagram that passes the firewall, even if the engine has bound the port. Without a
-        raw socket, the port must be free.
+        Uses a raw socket if permitted, because that works even if Docker has already bound a port. Otherwise it binds
+        each port, which fails if the port is in use.
         """
         raw = False
         for family in (socket.AF_INET, socket.AF_INET6):
@@ -169,7 +169,7 @@ class Agent:
         return {"datagrams": sorted(self.datagrams)}
 
     def stop(self, request: Dict[str, Any]) -> Dict[str, Any]:
-        """Closes the listening sockets, because Docker needs these ports when the host joins the swarm."""
+        """Stops listening on the ports under test, because Docker needs them when the host joins the swarm."""
         for sock in self.listening:
             try:
                 sock.shutdown(socket.SHUT_RDWR)  # otherwise a thread blocked in accept keeps the port
@@ -221,7 +221,7 @@ def _run_parallel(function: Any, pairs: Any) -> None:
 
 
 def main() -> None:
-    """Handles requests until end of input."""
+    """Handles requests from stdin until EOF, or until none has arrived for ``IDLE`` seconds."""
     agent, rest, last = Agent(), b"", time.time()
     while time.time() - last < IDLE:
         ready, _, _ = select.select([0], [], [], 5)

@@ -284,9 +284,9 @@ def _port(ports: PortResults, port: int, protocol: str, role: str) -> Check:
 
 
 def _untested(probes: Sequence[Probe]) -> str:
-    """Lists the nodes with which a port could not be tested, grouped by reason.
+    """Describes the port tests that could not be run, listing the affected nodes for each reason.
 
-    The text follows the words "Not tested", for example ``with worker-4: its host key has changed``.
+    Example: ``with worker-4: its host key has changed``. The caller puts "Not tested" in front.
     """
     by_reason: dict[str, dict[str, None]] = {}
     for probe in probes:

@@ -25,10 +25,13 @@ class JoinTarget(Protocol):
         """
 
     async def machine(self) -> Machine | None:
-        """Returns a ``Machine`` for running shell commands, even if the engine does not respond."""
+        """Returns a ``Machine`` for running shell commands on the host that is to join the swarm.
+
+        This works even if the host's Docker engine does not respond.
+        """
 
     async def close(self) -> None:
-        """Closes the connections."""
+        """Closes the connections to the machine that is joining the swarm."""
 
 
 class HostConnector(Protocol):

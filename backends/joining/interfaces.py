@@ -44,7 +44,7 @@ class Address:
 
     @property
     def note(self) -> str:
-        """Short note on whether this address is suitable for advertising, e.g. ``tunnel: small MTU``."""
+        """Short note that helps the user choose an ``--advertise-addr``, such as ``tunnel: small MTU``."""
         if self.local_only:
             return "local containers only"
         if not self.up:

@@ -134,9 +134,9 @@ class JoinOperation:
         self._update(phase=JoinPhase.REFUSED, message=message, hint=hint, engine_error=engine_error)
 
     async def follow(self) -> None:
-        """Waits for the joined node to become ready and get its networks, updating ``progress``.
+        """Waits until a node that has joined is ready and has its networks. Updates ``progress`` along the way.
 
-        Returns after one poll if the machine has not joined yet.
+        If the machine has not joined the swarm yet, returns without waiting.
         """
         if not await self.poll():
             return

@@ -47,10 +47,13 @@ class JoinCandidate:
 
     @property
     def status(self) -> str:
-        """The machine's status in the join queue.
+        """The machine's status in the queue of machines to join to the swarm.
 
-        Before the join, it is ``checking``, ``ready``, ``failed checks`` (joining needs confirmation) or ``refused``
-        (it cannot join). Afterwards it is ``joining``, ``joined``, ``pending``, ``gave up``, ``failed`` or ``ended``.
+        Before the join starts, it is ``checking``, ``ready``, ``failed checks`` (the user must confirm the join) or
+        ``refused`` (the machine cannot join).
+
+        After that, it is ``joining``, ``joined``, ``failed``, ``pending`` (its engine is still trying), ``gave up``
+        (its engine stopped trying) or ``ended`` (cancelled).
         """
         if self.progress is not None:
             statuses = {JoinPhase.RUNNING: "joining", JoinPhase.REFUSED: "failed"}
@@ -104,7 +107,7 @@ class JoinQueue:
 
     @property
     def checking(self) -> tuple[str, ...]:
-        """The SSH destinations (``user@host``) of the machines that are currently being checked."""
+        """The SSH destinations (``user@host``) of the machines whose pre-join checks are still running."""
         return tuple(self._targets[row.id].login for row in self._rows.values() if row.checking)
 
     def add(self, text: str, role: str = "worker") -> int:

@@ -96,7 +96,7 @@ async def fetch_facts(machine: Machine, *, towards: str = "") -> Facts:
 
 
 def read_facts(text: str) -> Facts:
-    """Parses the output of the script run by ``fetch_facts``."""
+    """Parses a machine's system information from the ``name=value`` lines printed by the script ``_SCRIPT``."""
     lines = [line.partition("=")[::2] for line in text.splitlines() if "=" in line]
     values = dict(lines)
     tcp = _ports(values.get("tcp"))
@@ -113,8 +113,9 @@ def read_facts(text: str) -> Facts:
 
 
 def _ports(text: str | None) -> frozenset[int] | None:
-    """Parses hexadecimal ports from ``/proc/net``. Returns ``None`` if there are none, which means that the table was
-    unreadable.
+    """Parses a list of hexadecimal port numbers taken from ``/proc/net``.
+
+    Returns ``None`` if the list is malformed or empty. An empty list means that the file could not be read.
     """
     try:
         return frozenset(int(word, 16) for word in (text or "").split()) or None

@@ -75,7 +75,7 @@ class SshHostConnector:
             resolver.mappings = {**resolver.mappings, hostname: mapping}
 
     async def aclose(self) -> None:
-        """Closes the connections to all join targets."""
+        """Closes the SSH connections to all machines that are being added to the swarm."""
         targets, self._targets = self._targets, []
         await asyncio.gather(*(target.close() for target in targets), return_exceptions=True)
 
@@ -127,7 +127,7 @@ class SshJoinTarget:
         return machine
 
     async def machine(self) -> SshMachine | None:
-        """Returns an ``SshMachine`` for running commands on the joining host; ``None`` while not logged in."""
+        """Returns an object that runs commands on the host that is joining the swarm; ``None`` before SSH login."""
         link = self._transport.link
         if link is None or not link.is_connected:
             return None

@@ -76,9 +76,9 @@ def manager_port(node: Node | None) -> int:
 
 
 async def check_ports(candidate: PortEnd, nodes: Sequence[PortEnd], *, data_port: int = 4789) -> PortResults:
-    """Tests the swarm ports between a machine and nodes, in both directions.
+    """Tests the swarm ports between ``candidate``, a machine about to join, and the swarm's ``nodes``.
 
-    Takes up to ten seconds. Never raises ``BackendError``.
+    Both directions are tested, which takes up to ten seconds. Never raises ``BackendError``.
     """
     ends = [candidate, *nodes]
     probers = await asyncio.gather(*(_prober(end) for end in ends))

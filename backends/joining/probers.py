@@ -1,6 +1,7 @@
-"""Runs the port tests on one machine before it joins the swarm, or on a node that it must reach.
+"""Tests whether the ports that Swarm needs are open between a joining machine and the swarm's nodes.
 
-The tests use the script ``agent.py`` if the machine has Python, otherwise bash. With neither, they are skipped.
+The tests run on both sides. They use the script ``agent.py`` on a machine that has Python, and bash otherwise. With
+neither, they are skipped.
 """
 
 from __future__ import annotations
@@ -21,21 +22,27 @@ _ListenResults = dict[str, dict[int, str]]
 
 
 class Prober:
-    """Runs port tests on one machine. The base class skips all tests and reports the reason."""
+    """Base class for running port tests on one machine.
+
+    This class itself runs no tests. It is used where testing is impossible, and ``reason`` says why.
+    """
 
     def __init__(self, reason: str) -> None:
         self.problem = reason
         """Why this prober cannot connect or send; empty if it can."""
 
     async def listen(self, nonce: str, *, tcp: Sequence[int] = (), udp: Sequence[int] = ()) -> _ListenResults:
-        """Starts listening; returns ``ok`` or an error message for each protocol (``tcp``, ``udp``) and port."""
+        """Starts listening on the ports ``tcp`` and ``udp``. Returns ``ok`` or an error message for each port.
+
+        Example result: ``{"tcp": {2377: "ok"}, "udp": {4789: "ok"}}``.
+        """
         return {"tcp": dict.fromkeys(tcp, self.problem), "udp": dict.fromkeys(udp, self.problem)}
 
     async def connect(self, to: Sequence[tuple[str, int]]) -> dict[tuple[str, int], str]:
-        """Opens a TCP connection to each (host, port) and returns the results, omitting tests that could not run.
+        """Tries a TCP connection to each (host, port), and returns the result for each.
 
-        A result is ``ours`` (the test's own listener answered), ``open``, ``refused``, ``timed out`` or an error
-        message.
+        A result is ``open``, ``refused``, ``timed out``, an error message or ``ours``. ``ours`` means that the listener
+        that dnet-tui started for this test answered. Connections that could not be tried are omitted.
         """
         return {}
 
@@ -89,9 +96,9 @@ class Bash(Prober):
 
 
 async def prober_on(machine: Machine, facts: Facts | None) -> Prober:
-    """Returns a port tester for a machine: Python-based if possible, else bash-based, else one that skips all tests.
+    """Returns an object that tests network ports from ``machine``, using Python there, or else bash.
 
-    Never raises ``BackendError``.
+    If the machine has neither, or Python fails to start, the object skips all tests. Never raises ``BackendError``.
     """
     python = machine.python or (facts.python if facts is not None else "")
     try:
@@ -109,9 +116,9 @@ _CONNECT_TIMEOUT, _STOP_TIMEOUT = 3.0, 2.0
 
 
 class AgentClient(Prober):
-    """Runs port tests on a machine by sending requests to the script ``agent.py``, which runs there.
+    """Runs port tests on a machine through ``agent.py``, a helper script that dnet-tui starts there.
 
-    Create it with ``start_agent``.
+    Use ``start_agent`` to create an instance.
     """
 
     def __init__(self, session: ExecSession, name: str) -> None:
@@ -119,7 +126,10 @@ class AgentClient(Prober):
         self._program = NodeProgram(session, name)
 
     async def request(self, do: str, **values: object) -> dict[str, Any]:
-        """Sends the operation ``do`` to the agent and returns its response. Raises ``TimedOut`` or ``Disconnected``."""
+        """Asks the script ``agent.py`` on the machine to run the operation ``do``, such as ``listen``.
+
+        Returns the script's response. Raises ``TimedOut`` or ``Disconnected``.
+        """
         return await self._program.request(dict[str, Any], do, at="", limit=_CONNECT_TIMEOUT, **values)
 
     async def listen(self, nonce: str, *, tcp: Sequence[int] = (), udp: Sequence[int] = ()) -> _ListenResults:

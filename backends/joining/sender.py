@@ -1,4 +1,4 @@
-"""Runs Docker commands against another machine's engine, and records them in the journal like any other change."""
+"""Runs Docker commands against another machine's engine, and records them in dnet-tui's log of changes."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Base of the domain model: frozen structs, kinds and keys.
+"""Base types for dnet-tui's model of Docker objects: frozen structs, object kinds and object keys.
 
-Times are ``float`` seconds since the epoch (UTC), or ``None`` if unknown; sizes are bytes. Text is as the engine sent
-it, and untrusted until the UI has sanitized it.
+Times are ``float`` seconds since the epoch (UTC), or ``None`` if unknown. Sizes are bytes. Text is stored as the engine
+sent it, and is untrusted until the UI has sanitized it.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import msgspec
 
 
 class Value(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """Base of all domain values: immutable, compared by content, and cheap to create in large numbers."""
+    """Base class of the model's structs: immutable, compared by content, and cheap to create in large numbers."""
 
 
 class Kind(StrEnum):

@@ -82,7 +82,11 @@ class Network(Value, frozen=True, kw_only=True):
 
     @property
     def encrypted(self) -> bool:
-        """True if an overlay's traffic goes through IPsec. Docker ignores the option's value, even ``false``."""
+        """True if the overlay network's traffic is encrypted with IPsec.
+
+        Docker only checks that the ``encrypted`` option is present, so even ``--opt encrypted=false`` turns encryption
+        on.
+        """
         return "encrypted" in self.options
 
     @property

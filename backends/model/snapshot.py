@@ -68,7 +68,10 @@ class NetworkCheckFault(Value, frozen=True, kw_only=True):
 
 @dataclass(frozen=True, slots=True, eq=False, kw_only=True)
 class Snapshot:
-    """All known objects, keyed by ``Key.id`` per kind. Immutable, and compared by identity."""
+    """The cluster's known state at one moment: all Docker objects, in one mapping by ID for each kind.
+
+    A snapshot is immutable, and is compared by identity.
+    """
 
     taken: float = 0.0
     link: Link = field(default_factory=lambda: Link(endpoint=""))

@@ -1,4 +1,4 @@
-"""Compares the answers of a container's resolver with the swarm's state."""
+"""Compares the DNS answers that a container receives with the addresses that the swarm assigned."""
 
 from __future__ import annotations
 
@@ -56,9 +56,9 @@ class NameComparison:
 
 @dataclass(frozen=True, slots=True)
 class Comparer:
-    """Compares one container's DNS answers with the swarm's state.
+    """Compares the DNS answers that one container received with the addresses that the swarm assigned.
 
-    ``rules`` holds the faults already found in the nodes' network state, which may explain a wrong answer.
+    ``rules`` holds the network faults already found on the nodes. One of them may explain a wrong answer.
     """
 
     view: NetworkState
@@ -71,8 +71,9 @@ class Comparer:
     ) -> tuple[NameComparison, ...]:
         """Compares the addresses that each name should resolve to with the actual DNS answers.
 
-        ``named`` maps each DNS name to its answer. The result lists names with problems first, then names that appear
-        in the container's configuration.
+        ``entries`` holds the expected addresses, and ``named`` maps each DNS name to its answer. Names with problems
+        come first in the result. After that, names mentioned in the querying container's configuration come before the
+        others.
         """
         owners: dict[str, list[NameEntry]] = {}
         for entry in entries:
@@ -155,10 +156,10 @@ class Comparer:
         return (NameState.WARNING if "." in entry.name else NameState.WRONG), fault
 
     def _idle(self, entry: NameEntry) -> tuple[NameState, NetworkFault | None]:
-        """Decides whether it is a fault that the name of a service without running tasks does not resolve.
+        """Judges a failed DNS lookup of a service that has no running tasks. Returns ``(state, fault)``.
 
-        Returns (state, fault). It is a fault only if the configuration of the container that looks the name up mentions
-        it, and no task is starting or stopping.
+        The failure is a fault only if the client container needs the service: its configuration mentions the name, as
+        in ``DB_HOST=db``. There is no fault while a task of the service is starting or stopping.
         """
         if any(place.changing for place in entry.networks):
             return NameState.CHANGING, None
@@ -185,7 +186,10 @@ class Comparer:
         return NetworkFault(FaultCause.GOSSIP_BLOCKED, message, where, evidence=evidence)
 
     def _diagnose(self, entry: NameEntry, answer: responses.LookupResult) -> NetworkFault:
-        """Diagnoses an unexpected DNS answer using the same logic as a network trace."""
+        """Returns the network fault that explains an unexpected DNS answer.
+
+        It reuses the checks of ``backends.trace``, which tests connectivity between two containers.
+        """
         assert entry.key is not None
         target = end_of(self.view.snapshot, entry.key)
         evidence = Evidence(self.view, self.end, target, lookups={(self.endpoint.name, answer.name): answer})

@@ -48,7 +48,8 @@ class NameEntry:
     def query_names(self) -> tuple[str, ...]:
         """All DNS names to look up for this service, container or host, such as ``web`` and ``tasks.web``.
 
-        If the container that does the lookups has one of them in its configuration, that name comes first.
+        The lookups run inside a container. If that container's settings mention one of the names, as in ``DB_HOST=db``,
+        that name comes first.
         """
         used = (self.host.name,) if self.host is not None else ()
         tasks = (f"tasks.{self.name}",) if any(place.virtual_ip for place in self.networks) else ()
@@ -82,10 +83,11 @@ def expected_names(
 
 
 def _caller(endpoint: TraceEndpoint, own: Service | None, environment: Mapping[str, str]) -> Service:
-    """Describes the container ``endpoint`` as a ``Service``, so that ``hosts`` can search it for host names.
+    """Returns a ``Service`` that stands in for the container ``endpoint``, for use with ``mentions.hosts``.
 
-    The result is the container's service ``own``, if any, plus the container's actual ``environment``. Only the stack
-    label is kept: host names in other labels are meant for other tools, not for the container.
+    That function finds the host names in a service's settings. The result is a copy of ``own``, the container's service
+    if it has one, with ``environment`` added. All labels except the stack label are dropped: host names in labels are
+    meant for other tools, not for the container.
     """
     env = tuple(f"{name}={value}" for name, value in environment.items())
     if own is None:

@@ -48,10 +48,10 @@ class DnsReport:
 
 
 def replicas_of(snapshot: Snapshot, key: Key) -> tuple[TraceEnd, tuple[TraceEndpoint, ...]]:
-    """Returns the containers in which to run DNS lookups for the service, task or container ``key``.
+    """Finds the containers in which to run DNS lookups for the service, task or container ``key``.
 
-    The result is (a ``TraceEnd`` that describes ``key``, the containers). If ``key`` is one replica of a service, that
-    replica comes first and the others follow.
+    Returns a description of ``key`` and a tuple of the containers. If ``key`` is one replica of a service, the tuple
+    starts with that replica and continues with the service's other replicas.
     """
     among = {Kind.SERVICE: snapshot.services, Kind.TASK: snapshot.tasks}.get(key.kind, snapshot.containers)
     if key.id not in among:
@@ -71,7 +71,8 @@ def replicas_of(snapshot: Snapshot, key: Key) -> tuple[TraceEnd, tuple[TraceEndp
 def nodes_of(snapshot: Snapshot, key: Key) -> tuple[str, ...]:
     """Returns the IDs of the nodes to inspect when checking DNS for the service, task or container ``key``.
 
-    These nodes run one of its replicas, or any task on one of its networks.
+    A node is included if it runs a replica of ``key``, or a task that shares a network with ``key``. Nodes that are
+    down are left out.
     """
     end, endpoints = replicas_of(snapshot, key)
     tasks = (task for network in end.networks for task in relations(snapshot).tasks_in(network.id) if not task.is_over)
@@ -81,7 +82,10 @@ def nodes_of(snapshot: Snapshot, key: Key) -> tuple[str, ...]:
 
 
 async def resolve_all(cluster: Cluster, key: Key) -> DnsReport:
-    """Resolves all DNS names available to the object identified by ``key``. Never raises ``BackendError``."""
+    """Looks up, from inside a service, task or container (``key``), every DNS name that should resolve there.
+
+    Never raises ``BackendError``.
+    """
     started, snapshot = time.monotonic(), cluster.snapshot
     end, endpoints = replicas_of(snapshot, key)
     env_terms = {one.name for one in snapshot.services.values()} | {"://"}

@@ -48,9 +48,10 @@ class BackendSet:
 
 
 def backend_sets(row: NameComparison, view: NetworkState) -> Iterator[BackendSet]:
-    """Yields the sets of tasks that a DNS name's traffic is balanced across.
+    """Yields the load-balancing targets of the DNS name in ``row``, one set of tasks per entry point.
 
-    The first set is for the name itself. One more follows for each ingress port of the service that has this name.
+    The first entry point is the name itself. If the name belongs to a service, each of the service's published ingress
+    ports is another.
     """
     addresses, key = row.addresses, row.entry.key
     if addresses is not None and (addresses.tasks or addresses.changing):

@@ -16,7 +16,7 @@ _Response = TypeVar("_Response")
 
 
 class _Envelope(msgspec.Struct, frozen=True):
-    """Fields common to all response lines."""
+    """The fields common to all JSON lines sent by dnet-tui's network inspection script on a node."""
 
     id: int = -1
     more: bool = False
@@ -39,9 +39,9 @@ class RequestFailed(BackendError):
 
 
 class NodeProgram:
-    """Exchanges JSON requests and responses with a dnet-tui script, such as the network probe, on a remote node.
+    """Client for a helper script that dnet-tui runs on a node, such as the one that runs network tests.
 
-    ``name`` is the node's name, for error messages.
+    Requests and responses are lines of JSON, sent over ``session``. ``name`` is the node's name, for error messages.
     """
 
     def __init__(self, session: ExecSession, name: str) -> None:
@@ -77,7 +77,10 @@ class NodeProgram:
     async def stream_request(
         self, do: str, *, at: str = "", limit: float = 2.0, **values: object
     ) -> AsyncGenerator[bytes, None]:
-        """Like ``request``, but yields each raw JSON line of a multi-part response as it arrives."""
+        """Sends a request to the script on the node, and yields each JSON line of the response as it arrives.
+
+        The lines are not decoded. The arguments are the same as for ``request``.
+        """
         if self.ended:
             raise self._disconnected_error()
         self._number += 1
@@ -104,7 +107,7 @@ class NodeProgram:
             self._waiting.pop(number, None)
 
     async def close(self) -> None:
-        """Stops the program."""
+        """Closes the connection to the script on the node, which ends the script."""
         self._reader.cancel()
         with contextlib.suppress(BackendError, OSError, TimeoutError):
             async with asyncio.timeout(2.0):

@@ -37,7 +37,10 @@ CAPABILITIES = ("SYS_ADMIN", "SYS_PTRACE", "NET_ADMIN", "NET_RAW")
 
 
 def equivalent_command(api_version: str = "", *, rootless: bool = False) -> str:
-    """Returns the docker command that would start a helper container, in the CLI syntax for ``api_version``."""
+    """Returns the ``docker run`` command for the privileged container that inspects a node's networking.
+
+    The flags are those of the docker CLI release that matches ``api_version``.
+    """
     # Docker CLI 25 (API 1.44) introduced bind-recursive, and CLI 29 rejects the older bind-nonrecursive.
     old = re.fullmatch(r"1\.([0-3]\d|4[0-3])", api_version)
     flat = "" if rootless else ",bind-nonrecursive" if old else ",bind-recursive=disabled"
@@ -105,10 +108,12 @@ async def run_in_network(engine: Engine, image: str, network: str, request: Exec
 async def _run(
     engine: Engine, image: str, command: tuple[str, ...], host: dict[str, Json]
 ) -> tuple[str, EngineSession]:
-    """Runs an auto-removed container that exits when its connection closes; returns its ID and session.
+    """Starts a temporary container and returns its ID and the session attached to it.
 
-    If ``image`` is dnet-tui's helper image (``IMAGE``), it is created if missing and runs the node's binaries. Any
-    other image must already exist.
+    The container exits and is removed when the session closes.
+
+    ``image`` must exist on the node, unless it is dnet-tui's own helper image (``IMAGE``). That image is created on
+    demand. Its containers run the node's programs, through a read-only mount.
     """
     if image == IMAGE:
         mount: dict[str, Json] = {"Type": "bind", "ReadOnly": True}
@@ -154,10 +159,10 @@ async def _run(
 
 
 async def sweep(engine: Engine) -> None:
-    """Removes leftover dnet-tui helper containers that never started, and their image if it is unused.
+    """Removes dnet-tui's helper containers that were created but never started, and their image if unused.
 
-    They are left behind if dnet-tui is killed between creating and starting one. The engine itself removes those that
-    did start. Never raises ``BackendError``.
+    Such a container is left behind if dnet-tui is killed before starting it. Helpers that did start are removed by the
+    engine when they exit. Never raises ``BackendError``.
     """
     params = {"all": "1", "filters": f'{{"label":["{HELPER}"],"status":["created"]}}'}
     with contextlib.suppress(BackendError):

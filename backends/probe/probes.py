@@ -34,7 +34,7 @@ _SNIFF_TIMEOUT = 5.0
 
 
 class PrivilegeMethod(StrEnum):
-    """How dnet-tui's network probe obtains root privileges on a node."""
+    """How dnet-tui's network diagnostic script (the probe) obtains root privileges on a node."""
 
     ROOT = "root"
     SUDO = "sudo"
@@ -58,7 +58,7 @@ class NodeAccess:
 
     @property
     def reason(self) -> str:
-        """``problem`` followed by ``hint``, as full sentences."""
+        """Why dnet-tui cannot inspect the node's network as root, followed by a suggested fix, as full sentences."""
         return f"{self.problem}. {self.hint}".strip()
 
 
@@ -93,9 +93,10 @@ class NodeProbePool:
         return (await self._get_or_connect(node_id))[0]
 
     async def request(self, node_id: str, kind: type[_Response], do: str, **values: Any) -> _Response | None:
-        """Sends the request ``do`` to the probe, the script that inspects a node's networking.
+        """Sends a request to dnet-tui's network diagnostic script on a node.
 
-        Returns the response decoded as ``kind``, or ``None`` on failure.
+        ``do`` names the operation, such as ``resolve``, and ``values`` are its arguments. Returns the response as an
+        instance of ``kind``, or ``None`` on failure.
         """
         try:
             return await (await self.probe(node_id)).request(kind, do, **values)
@@ -120,9 +121,10 @@ class NodeProbePool:
         return result
 
     async def check_access(self, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
-        """Starts the diagnostic script on each node. Returns how it got root there, or why it could not.
+        """Starts the network diagnostics script on each node, to check whether it can run as root there.
 
-        Privileged helper containers are started only if the user has allowed them. Never raises ``BackendError``.
+        Each result says how the script got root, such as with ``sudo``, or why it could not. A privileged container is
+        used only if the user has allowed that. Never raises ``BackendError``.
         """
 
         async def check(node_id: str) -> NodeAccess:
@@ -147,10 +149,10 @@ class NodeProbePool:
         await asyncio.gather(*(program.close() for program in done), return_exceptions=True)
 
     async def _connect_and_ping(self, node_id: str) -> PrivilegeMethod:
-        """Makes sure that the network probe, our diagnostic script, is running on a node and responds.
+        """Makes sure that the probe, dnet-tui's network diagnostic script, runs on a node and responds.
 
-        Returns how the probe got root access. A probe that is already running is pinged, because its session stays open
-        for a while after the node disconnects.
+        Returns how the probe got root access. If the probe was started earlier, it is sent a test request. An open
+        connection is not proof enough, because it can appear open for a while after the node becomes unreachable.
         """
         was_running = node_id in self._programs
         program, method = await self._get_or_connect(node_id)
@@ -194,9 +196,9 @@ class NodeProbePool:
         return program, PrivilegeMethod.HELPER
 
     async def _start_probe(self, session: ExecSession, name: str, *, sudo: bool) -> NodeProgram | None:
-        """Starts the probe in a shell; returns ``None`` if the user lacks privileges.
+        """Starts the script that inspects a node's networking, in the shell ``session``.
 
-        Raises ``Unsupported`` if Python is missing.
+        Returns ``None`` if the user lacks the privileges to run it. Raises ``Unsupported`` if the node has no Python.
         """
         program = NodeProgram(session, name)
         try:

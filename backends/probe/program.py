@@ -1,6 +1,6 @@
-"""Bundles the network probe, a script that inspects a node's networking, so that any shell can start it.
+"""Packs the modules in ``on_node`` into one script that can be sent to a node's shell and run there.
 
-The probe consists of the modules in ``on_node``.
+This script, the network probe, inspects the node's networking.
 """
 
 from __future__ import annotations

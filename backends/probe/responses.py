@@ -85,7 +85,7 @@ class ContainerNetState(Value, frozen=True, kw_only=True):
 
 
 class InitProcess(Value, frozen=True, kw_only=True):
-    """The init process of a container or node."""
+    """The PID of a container's or node's init process."""
 
     pid: int
 
@@ -193,7 +193,7 @@ class LookupResult(Value, frozen=True, kw_only=True):
 
 
 class LookupResults(Value, frozen=True, kw_only=True):
-    """The results of the DNS lookups that a ``resolve`` request asked for."""
+    """The results of DNS lookups made on a node."""
 
     named: tuple[LookupResult, ...] = ()
 

@@ -15,7 +15,11 @@ _OPEN = frozenset({"updating", "rollback_started", "paused", "rollback_paused"})
 
 
 def is_recent(service: Service, now: float) -> bool:
-    """Returns whether a service is updating, paused or rolled back, or was recently created or changed."""
+    """Returns whether a service has an unfinished update or rollback, or was recently created or changed.
+
+    A paused update or rollback counts as unfinished. "Recently" means within ``RECENT_WINDOW`` seconds, or within
+    ``ROLLBACK_WINDOW`` seconds after a rollback.
+    """
     update = service.update
     if update is not None and update.state in _OPEN:
         return True

@@ -39,7 +39,7 @@ class Phase(StrEnum):
 
 
 class ReplicaStep(StrEnum):
-    """Progress of one replica."""
+    """How far a rolling update has got with one replica."""
 
     DONE = "done"
     MONITORING = "monitored"
@@ -85,7 +85,8 @@ class Replica:
 class Rollout:
     """The state of a service's latest rolling update.
 
-    If the latest change to the service replaced no tasks, as with scaling, this describes that change instead.
+    Some changes, such as scaling, need no rolling update. If the service's latest change was of that kind, this
+    describes the progress of that change.
     """
 
     service: Service
@@ -134,8 +135,8 @@ def policy(service: Service, *, rollback: bool = False) -> RolloutConfig:
 def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float | None = None) -> Rollout:
     """Computes the state of a service's latest rolling update or rollback.
 
-    ``rolled_at`` is the time at which the rollback started, if an event reported it. It tells the tasks from before the
-    rollback from those after it. Nothing else can do so when both use the same image.
+    ``rolled_at`` is the start time of the rollback, if a Docker event reported it. If the tasks from before and after
+    the rollback use the same image, this time is the only way to tell them apart.
     """
     tasks = listed_tasks(service, snapshot)
     parts = sides(service, tasks or (), rolled_at)
@@ -170,10 +171,10 @@ def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float |
 
 
 def _evaluate(service: Service, tasks: Sequence[Task], parts: TaskClassifier, snapshot: Snapshot) -> Convergence:
-    """Returns whether the service's rollout has converged, judging only by its current state.
+    """Returns the progress of a service's rollout, judging only by the service's current state.
 
-    The check normally waits, for example to see that new tasks keep running. Those waits are skipped here, because the
-    rollout was not observed from its start.
+    ``evaluate_convergence`` normally requires some time to pass, for example to see that new tasks keep running. Here
+    that time is treated as over, because dnet-tui did not watch this rollout from its start.
     """
     old = frozenset(task.id for task in tasks if (task.created or 0.0) < parts.started)
     started = None if service.update is None else 0.0
@@ -209,10 +210,10 @@ def _phase(service: Service, convergence: Convergence) -> Phase:
 
 
 def _slots(tasks: Sequence[Task], snapshot: Snapshot, desired: int, now: float) -> tuple[SlotHealth, ...]:
-    """Returns a service's replica slots, including those that are between two tasks.
+    """Returns a service's replica slots, including slots that are waiting for a replacement task.
 
-    In an update, a slot's old task can be told to stop before its new task exists. Such a slot has only stopping or
-    ended tasks, but should stay listed. These slots are added until there are ``desired`` slots in total.
+    During an update, Swarm can stop a slot's old task before the new one exists. ``slots_of`` may omit such a slot.
+    This function adds it back, unless there are already ``desired`` slots.
     """
     slots = slots_of(tasks, snapshot.nodes, now)
     if len(slots) >= desired:
@@ -256,10 +257,11 @@ def _replica(slot: SlotHealth, parts: TaskClassifier, phase: Phase, config: Roll
 
 
 def _first(tasks: Sequence[Task], parts: TaskClassifier) -> float:
-    """Returns a cutoff time: only ``tasks`` created after it count as attempts of the current rollout.
+    """Returns a cutoff time: only ``tasks`` created after it belong to the current rollout.
 
-    A cutoff is needed only for a manual rollback to a different image. The rollback's tasks are recognized by their
-    image, so tasks from an earlier rollout of that image would count too. In all other cases, returns 0.
+    A cutoff is needed only for a manual rollback to a different image, and is otherwise 0. In a rollback from v2 to v1,
+    the new tasks are recognized by their image, v1. Without a cutoff, the tasks from when v1 was first deployed would
+    match too.
     """
     if not (parts.manual and parts.images_differ):
         return 0.0

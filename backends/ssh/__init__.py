@@ -1,1 +1,4 @@
-"""SSH access to machines: resolves a node's targets, verifies host keys, and shares one connection per target."""
+"""SSH access to machines.
+
+Works out how to log in to each node, verifies host keys, and reuses one connection for each SSH destination.
+"""

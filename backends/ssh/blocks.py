@@ -26,14 +26,14 @@ _LINE = re.compile(r"\s*(\w+)(?:\s*=\s*|\s+)(.*?)\s*\Z")
 
 
 class HostBlocks:
-    """The ``Host`` lines of all SSH config files, used to find hosts that have identical settings.
+    """The ``Host`` lines of all SSH config files. Hosts that match the same lines can share cached settings.
 
-    Every ``Include`` is followed, even one that does not apply. This is harmless: at worst, two hosts with identical
-    settings are treated as different.
+    Every ``Include`` is followed, even one inside a ``Host`` block for another host. This is harmless: at worst, two
+    hosts with identical settings are cached separately.
     """
 
     def __init__(self, home: Path, file: Path | None) -> None:
-        """``file`` replaces the user and system config files, as with ``ssh -F``."""
+        """Reads the SSH config files. If ``file`` is given, only that file is read, as with ``ssh -F``."""
         self._pattern_lists: list[tuple[str, ...]] = []
         self._reliable = True
         self._hostnames: set[str] = set()
@@ -57,8 +57,8 @@ class HostBlocks:
     def hosts(self) -> tuple[str, ...]:
         """Returns the host names on the SSH config's ``Host`` lines, in order.
 
-        Wildcard patterns and invalid host names are skipped. For example, systemd 256 and later adds ``Host
-        machine/.host``, which stands for the local machine.
+        Skips wildcard patterns, and invalid names such as ``machine/.host``, which systemd 256 and later adds to the
+        config.
         """
         return tuple(dict.fromkeys(word for words in self._pattern_lists for word in words if names.is_host(word)))
 

@@ -1,6 +1,7 @@
 """SSH channels to a remote socket or command.
 
-All channels carry bytes: with asyncssh's default, UTF-8 text, the first invalid byte closes the whole connection.
+All channels are opened in binary mode. By default asyncssh decodes UTF-8, and one invalid byte then closes the whole
+connection.
 """
 
 from __future__ import annotations
@@ -64,9 +65,10 @@ class ChannelSession:
 
 
 async def open_unix(link: SshLink, session: ChannelSession, path: str) -> SSHUNIXChannel[bytes]:
-    """Opens a channel to a remote unix socket and passes its data to ``session``.
+    """Opens an SSH channel to the remote unix socket ``path``, and passes the received data to ``session``.
 
-    Raises ``asyncssh.ChannelOpenError``, which gives no reason, or ``BackendError``.
+    Raises ``asyncssh.ChannelOpenError`` if the server cannot open the socket; the server does not say why. Other
+    failures raise ``BackendError``.
     """
     connection = await link.connect()
     handler: Any = session
@@ -113,8 +115,7 @@ async def open_session(
     One slot is reserved for short requests.
 
     Raises ``TimedOut`` if no slot becomes free, and ``asyncssh.ChannelOpenError`` if the server allows no sessions at
-    all. An optional stream (``use`` is ``SPARE``) does not wait if only the reserved slot is left: it raises
-    ``Unreachable``.
+    all. With ``use=SessionUse.SPARE``, raises ``Unreachable`` at once if only the reserved slot is left.
     """
     import asyncssh
 

@@ -1,7 +1,8 @@
-"""OpenSSH settings for a host: from ``ssh -G`` if ``ssh`` is installed, else from ``config_reader``.
+"""Looks up the OpenSSH settings for a host.
 
-``ssh -G`` supports every option and reads the system-wide file. asyncssh's parser rejects an entire file if it contains
-certain options, so it is only the fallback, and its errors are shown. Both produce the same ``SshSettings``.
+If ``ssh`` is installed, they come from ``ssh -G``, which supports every option and reads the system-wide file.
+Otherwise ``config_reader`` reads them with asyncssh's parser. That parser rejects an entire file if it contains certain
+options; the user is then shown the error. Both ways produce the same ``SshSettings``.
 """
 
 from __future__ import annotations
@@ -103,9 +104,9 @@ class SshConfig:
         self._blocks = None
 
     async def settings(self, host: str, user: str = "", port: int = 0) -> SshSettings:
-        """Returns the settings for ``host``, which must satisfy ``names.is_host``.
+        """Returns the SSH settings for ``host``, which the caller must have validated as a host name or address.
 
-        Raises ``Unreachable`` for a config error, or ``TimedOut``.
+        Raises ``Unreachable`` for an error in the SSH config, or ``TimedOut``.
         """
         key = (host, user, port)
         async with self._gate:
@@ -212,10 +213,10 @@ def _ssh_home(home: Path) -> Path:
 
 
 def _is_host_independent(settings: SshSettings, host: str) -> bool:
-    """Returns whether the SSH settings resolved for ``host`` contain nothing specific to that host.
+    """Returns whether the SSH settings resolved for ``host`` can be reused for other hosts.
 
-    If so, they can be reused for other hosts. The ``hostname`` option must equal ``host``. No option other than
-    ``host`` and ``hostname`` may contain the host name or a ``%C`` hash.
+    They can if nothing in them is specific to ``host``. So ``HostName`` must not redirect to another name. No other
+    option may contain the host's name, or the hash that ssh substitutes for ``%C``.
     """
     name = host.lower()
     own = settings.get("hostname") == name

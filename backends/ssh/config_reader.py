@@ -1,4 +1,7 @@
-"""Reads the SSH config when ``ssh`` is not installed, using asyncssh's reader adapted to match ``ssh -G``."""
+"""Reads the SSH config when ``ssh`` is not installed.
+
+Uses asyncssh's parser, adapted to give the same results as ``ssh -G``.
+"""
 
 from __future__ import annotations
 
@@ -66,7 +69,10 @@ def _texts(value: object) -> tuple[str, ...]:
 
 
 def _algorithms(values: Values) -> Values:
-    """Expands algorithm lists that add to the default (``+``, ``^``), remove from it (``-``), or contain patterns."""
+    """Expands the algorithm lists of an SSH config, such as ``Ciphers``, into explicit lists of names.
+
+    Handles wildcards and the prefixes ``+`` (append to the defaults), ``^`` (prepend) and ``-`` (remove).
+    """
     from asyncssh import encryption, kex, mac, public_key
 
     expanded: Values = {}

@@ -130,8 +130,8 @@ def has_user_timeout() -> bool:
 def seconds_since_received(connection: socket.socket) -> float:
     """Returns the seconds since the peer's last packet, including ACKs; 0 if the OS does not report it.
 
-    Used to detect a dead link: keepalive probes make even an idle peer respond every 3 s. The kernel's TCP timeout can
-    take twice as long, because it restarts when data is written to the dead link.
+    Used to detect a dead connection: thanks to TCP keepalives, even an idle peer responds every 3 s. Waiting for the
+    kernel's own timeout could take twice as long, because writing to the dead connection restarts that timer.
     """
     if not hasattr(socket, "TCP_INFO"):
         return 0.0
@@ -202,7 +202,7 @@ class Proxy:
                 os.killpg(process.pid, signal.SIGTERM)
 
     async def finish(self) -> None:
-        """Terminates the process and waits for it to exit."""
+        """Terminates the ``ProxyCommand`` process and waits for it to exit."""
         if self._stderr_task is None or self._process is None:
             return
         self.end()

@@ -1,10 +1,11 @@
-"""Sends read-only Docker API requests directly over SSH channels to a remote engine's socket.
+"""Sends read-only Docker API requests to a remote engine directly over SSH channels.
 
-All other requests go through a local unix socket that is forwarded over SSH (see ``relay``). There, each request needs
-a thread, a local connection and the Docker SDK. With hundreds of nodes, that costs more than SSH itself.
+This is faster than the general route, a local Unix socket that is forwarded over SSH (see ``relay``). On that route,
+each request needs a thread, a local connection and the Docker SDK. With hundreds of nodes, this overhead costs more
+than SSH itself.
 
-Changes, logs and execs use the forwarded socket. So do all requests to an engine that is reached by running a command
-on its host.
+Changes, logs and execs still use the forwarded socket. If an engine is reached through ``docker system dial-stdio``,
+all of its requests do.
 """
 
 from __future__ import annotations

@@ -62,10 +62,11 @@ def facts_command(socket: str) -> str:
 
 
 class EngineAccessFinder:
-    """Finds a way to reach the Docker engine on an SSH host. ``sudo`` permits trying ``sudo -n``.
+    """Finds a way to reach the Docker engine on an SSH host.
 
-    The engine's default socket is tried first. If that fails, the endpoint of the host's own docker CLI is used.
-    ``use_remote_context`` goes straight to that endpoint, as ``docker -H ssh://`` does.
+    Tries ``/var/run/docker.sock`` first. If that fails, tries the engine that the host's own docker CLI is configured
+    to use. With ``use_remote_context``, the first step is skipped, as in ``docker -H ssh://``. With ``sudo``, ``sudo
+    -n`` is tried as a last resort.
     """
 
     def __init__(

@@ -1,8 +1,8 @@
 """Tracks whether a keep-alive HTTP connection is idle, by inspecting its traffic.
 
-Some engines are reached by running a command over SSH. Each HTTP connection then occupies one of the server's few SSH
-sessions, even between requests. When none is free, an idle connection is closed (allowed by RFC 9112, 9.3.1). Its
-client reconnects when needed.
+Some engines are reached by running ``docker system dial-stdio`` over SSH. Each HTTP connection then occupies an SSH
+session, even between requests, and the server allows only a few sessions. When they run out, an idle connection is
+closed to free one. HTTP allows this (RFC 9112, 9.3.1), and the client reconnects when needed.
 """
 
 from __future__ import annotations
@@ -58,7 +58,8 @@ _MAX_HEAD_BYTES = 64 * 1024
 class IdleTracker:
     """Observes the traffic on a keep-alive HTTP connection to tell when it is idle.
 
-    The connection is ``idle`` after each complete response. Once it stops carrying plain HTTP, it is never idle again.
+    The connection is idle from the end of a response until the next request. If the end of a response cannot be
+    determined, as with the raw stream of ``docker exec``, the connection never counts as idle again.
     """
 
     def __init__(self) -> None:

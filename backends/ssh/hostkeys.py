@@ -6,8 +6,8 @@ FILE FORMAT".
 asyncssh's own matching is not used, for three reasons. Errors must name the file and line of the old key. One malformed
 line must not invalidate the others. And only the keys on matching lines need parsing.
 
-An entry that cannot be parsed never weakens a check. If it is a known key, it counts as a mismatch. If it is a revoked
-key, any key may be the revoked one.
+A corrupt key never weakens a check. On an ordinary line, it counts as a key that does not match the server's. On a
+``@revoked`` line, it causes the host to be rejected, because it might be the server's key.
 """
 
 from __future__ import annotations

@@ -56,7 +56,10 @@ class KeyRing:
         self._locks: dict[str, asyncio.Lock] = {}
 
     async def identities(self, target: SshTarget) -> list[Identity]:
-        """Loads the key files configured for a target, in order, each with its certificates. Skips missing files."""
+        """Loads the SSH key files configured for the host ``target``, in order, each with its certificates.
+
+        Skips missing files.
+        """
         loaded = [await self._identity(path) for path in dict.fromkeys(target.keys)]
         extra = [await self._identity(path) for path in target.certificates]
         certificates = [c for identity in extra if identity for c in identity.certificates]
@@ -156,7 +159,11 @@ def _permissions_warning(path: str, status: os.stat_result) -> str:
 
 
 def _certificates(path: str, data: bytes) -> tuple[SSHCertificate, ...]:
-    """Loads a key's certificates: the file itself (``CertificateFile``), or the ``-cert.pub`` next to it."""
+    """Loads the SSH certificate for the file ``path``, whose content is ``data``.
+
+    The file may itself be a certificate, as with ``CertificateFile``. Otherwise ``<path>-cert.pub`` is read. Returns an
+    empty tuple if neither is a certificate.
+    """
     import asyncssh
 
     try:

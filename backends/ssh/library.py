@@ -1,4 +1,4 @@
-"""Imports asyncssh on first use of an SSH endpoint: that takes 140 to 200 ms, and most sessions do not need it."""
+"""Imports asyncssh only when SSH is first used. The import takes 140 to 200 ms and is often not needed."""
 
 from __future__ import annotations
 
@@ -33,10 +33,10 @@ def _import_future() -> Future[None]:
 def _import_and_patch() -> None:
     """Imports asyncssh and patches it, for the whole process, to do less work per packet.
 
-    First, asyncssh no longer formats a line for its packet log, which is never enabled here.
+    One patch turns off the packet log. asyncssh formats a line for each packet even when that log is disabled.
 
-    Second, it no longer sends an empty packet before each real one, except with CBC ciphers. Only those need that
-    protection (RFC 4251, 9.3.1), and OpenSSH never sends such packets.
+    The other stops asyncssh from sending an empty packet before each real one. The empty packets are a defence that
+    only CBC ciphers need (RFC 4251, 9.3.1), so they are kept for those. OpenSSH never sends them.
     """
     from asyncssh.connection import SSHConnection
     from asyncssh.constants import MSG_IGNORE

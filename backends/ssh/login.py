@@ -1,10 +1,11 @@
-"""The asyncssh client for one login. Supplies keys, agent signatures, passwords and passphrases.
+"""The asyncssh client for one login attempt. Supplies keys, agent signatures, passwords and passphrases.
 
-If a password or passphrase is missing, the attempt ends with ``InputRequired``. The user is then prompted, and the next
-attempt uses the answer. This avoids keeping the server waiting: servers drop an unfinished login after two minutes, and
-newer ones penalize the client for it.
+If a password or passphrase is needed but unknown, the attempt ends with ``InputRequired``. The user is then prompted,
+and a new attempt uses the answer. This way the server does not wait while the user types. Servers drop an unfinished
+login after two minutes, and newer ones also penalize the client.
 
-Only the server's own (keyboard-interactive) prompts are shown during an attempt, with a timeout.
+The exception is a question that the server itself asks (keyboard-interactive authentication). It is shown during the
+attempt, with a timeout.
 """
 
 from __future__ import annotations
@@ -33,7 +34,10 @@ Pause = Callable[[], AbstractAsyncContextManager[None]]
 
 
 class Login:
-    """Duck-typed implementation of ``asyncssh.SSHClient``."""
+    """Handles the callbacks that asyncssh makes during one SSH login, such as requests for keys or passwords.
+
+    It implements the interface of ``asyncssh.SSHClient`` without inheriting from it.
+    """
 
     def __init__(
         self, target: SshTarget, answers: Answers, keyring: KeyRing, pause: Pause, on_start: Callable[[], None]
@@ -85,9 +89,9 @@ class Login:
         """Ignores debug messages."""
 
     def validate_host_public_key(self, host: str, addr: str, port: int, key: SSHKey) -> bool:
-        """Records and rejects a host key that is not in known_hosts.
+        """Called by asyncssh for a host key that is not in known_hosts. Records the key and rejects it.
 
-        Must not be async: a coroutine is truthy, so every key would be accepted.
+        Must not be async: asyncssh would take the coroutine object as true, and accept every key.
         """
         self.untrusted_key = key
         if self._connection is not None:
@@ -118,7 +122,10 @@ class Login:
         return await self._offers.pairs() or None
 
     async def password_auth_requested(self) -> str | None:
-        """Returns the password, only once: a rejected password is not sent again."""
+        """Returns the SSH password when asyncssh asks for it.
+
+        Later calls return ``None``, so that a rejected password is not sent again.
+        """
         self._record_method("password")
         if "password" not in self._target.methods:
             return None
@@ -135,7 +142,7 @@ class Login:
         """Never called, since password changes are declined."""
 
     def password_change_failed(self) -> None:
-        """Never called, since password changes are declined."""
+        """Never called by asyncssh, because dnet-tui declines a server's request to change the password."""
 
     def kbdint_auth_requested(self) -> str | None:
         """Returns ``""`` to try keyboard-interactive, ``None`` to skip it."""
@@ -171,7 +178,8 @@ class Login:
     def close(self) -> None:
         """Closes the ssh-agent connection and cancels any unanswered login prompt.
 
-        The prompt stays open if it was handed over to the next connection attempt, which clears ``pending``.
+        If the next connection attempt is to use the answer, set ``self.pending`` to ``None`` first. The prompt then
+        stays open.
         """
         self._connection = None
         if self._prompt_future is not None and self.pending is not None:

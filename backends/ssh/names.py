@@ -86,8 +86,9 @@ def parse_hop(text: str) -> SshHop:
 
 
 def parse_hops(text: str) -> tuple[SshHop, ...]:
-    """Parses a comma-separated list of jump hosts; ``none`` or an empty string means no jump hosts. Raises
-    ``ValueError``.
+    """Parses a comma-separated list of jump hosts. ``none`` or an empty string means no jump hosts.
+
+    Raises ``ValueError`` if a host is invalid.
     """
     if not text or text.lower() == "none":
         return ()

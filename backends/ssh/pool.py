@@ -259,7 +259,7 @@ class SshLink:
             self._reconnect_task = asyncio.create_task(self._reconnect(), name=f"ssh {self.target} reconnect")
 
     async def _reconnect(self) -> None:
-        """Retries until the connection is established, refused, or no longer needed."""
+        """Retries connecting until it succeeds, the login or host key is rejected, or nobody needs the connection."""
         tries = 0
         await self._release_tunnel()
         while self.holders and self._connection is None and not self._closed and not self._is_refused():
@@ -331,7 +331,10 @@ class SshPool:
         return tuple(link.report for link in self._links.values())
 
     def on_change(self, listener: Callable[[], None]) -> None:
-        """Calls ``listener`` whenever a connection in the pool changes state. ``reports`` has the new states."""
+        """Registers ``listener`` to be called whenever an SSH connection in the pool changes state.
+
+        The listener gets no arguments; it can read the new states from ``reports``.
+        """
         self._listeners.append(listener)
 
     @contextlib.asynccontextmanager
@@ -364,7 +367,10 @@ class SshPool:
                 link.allow_retry()
 
     def wake(self) -> None:
-        """Retries lost connections immediately, except refused ones. Called when the network recovers."""
+        """Retries lost SSH connections immediately. Called when the network recovers.
+
+        A connection is not retried if its login or host key was rejected.
+        """
         for link in tuple(self._links.values()):
             link.wake()
 

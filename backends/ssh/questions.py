@@ -64,7 +64,7 @@ class Question:
 
 
 class Questions(Protocol):
-    """User interface that can prompt the user."""
+    """Interface through which the SSH code asks the user for input, such as a password."""
 
     async def ask(self, question: Question) -> str | None:
         """Shows the prompt and returns the user's answer, or ``None`` if the user declines.
@@ -86,7 +86,7 @@ class Answers:
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
-        """Open prompts in order, each with the number of logins waiting for it."""
+        """The unanswered SSH login prompts in order, each with the number of logins that wait for its answer."""
         return tuple((entry.question, entry.waiters) for entry in self._open.values())
 
     def on_change(self, listener: Callable[[], None]) -> None:
@@ -105,8 +105,9 @@ class Answers:
         self._cache.pop(key, None)
 
     def declined(self, key: tuple[QuestionKind, str]) -> bool:
-        """Returns whether the user declined this prompt. A declined prompt is not shown again until ``allow`` is
-        called.
+        """Returns whether the user declined the prompt ``key``.
+
+        A declined prompt is not shown again until ``allow`` is called.
         """
         return key in self._declined
 

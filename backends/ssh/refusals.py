@@ -25,7 +25,7 @@ class Refusal:
     def can_prompt(self) -> bool:
         """True if the connection failed on an unknown host key that the user can be asked to trust.
 
-        False if the key belongs to a jump host. The connection to the jump host asks about that key itself.
+        False for the key of a jump host: the user is asked about that key when connecting to the jump host itself.
         """
         return isinstance(self.error, HostKeyUnknown) and not self.of_hop
 
@@ -37,18 +37,21 @@ class Refusals:
         self._by_target: dict[SshTarget, Refusal] = {}
 
     def get(self, target: SshTarget) -> Refusal | None:
-        """Returns the rejected login or host key that blocks new attempts to ``target``; ``None`` if there is none."""
+        """Returns the earlier SSH failure that blocks new connections to ``target``; ``None`` if there is none.
+
+        The failure is either a login that the server rejected, or a host key that dnet-tui rejected.
+        """
         return self._by_target.get(target)
 
     def record(self, target: SshTarget, error: BackendError, *, of_hop: bool) -> bool:
-        """Remembers ``error`` if it is a rejected login or host key; returns whether it was."""
+        """Remembers ``error`` if it is a rejected login or host key. Returns whether it was remembered."""
         if not isinstance(error, (AuthRefused, HostKeyRefused)):
             return False
         self._by_target[target] = Refusal(error, of_hop)
         return True
 
     def drop(self, target: SshTarget) -> None:
-        """Clears the target's refusal, which permits new attempts."""
+        """Forgets that a login or host key was rejected for ``target``, so that connecting can be tried again."""
         self._by_target.pop(target, None)
 
     def allow_through(self, hop: SshTarget) -> None:
@@ -82,10 +85,10 @@ class HostKeyPrompter:
         self._write_lock = asyncio.Lock()
 
     async def ask(self, target: SshTarget, unknown: HostKeyUnknown, server: str) -> bool:
-        """Asks the user whether to trust an unknown host key; returns whether the key is now in known_hosts.
+        """Asks the user whether to trust an unknown host key. Returns whether the key is now in known_hosts.
 
-        The caller then reconnects, with the usual strict check. ``server`` is the server's software version. Raises
-        ``Unreachable`` if the key cannot be saved.
+        If it is, the caller reconnects, and the key is verified against known_hosts as usual. ``server`` is the SSH
+        server's software version. Raises ``Unreachable`` if the key cannot be saved.
         """
         if target.batch:
             return False

@@ -60,8 +60,8 @@ class Client(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Accepts a connection from a local client.
 
-        The client's first bytes are buffered until the SSH channel is open. Pausing the transport is not enough: Python
-        3.11.2 and earlier read those bytes anyway.
+        Data that arrives before the SSH channel is open must be buffered. Calling ``pause_reading`` here is not enough,
+        because Python 3.11.2 and earlier still deliver the first bytes.
         """
         assert isinstance(transport, asyncio.Transport)
         self.transport = transport
@@ -109,10 +109,10 @@ class Client(asyncio.Protocol):
             self.transport.pause_reading()
 
     def _mark_short(self) -> None:
-        """Stops counting this idle or closing SSH session as long-lived.
+        """Stops counting this connection's SSH session as long-lived, once the session is idle or closing.
 
-        Long-lived sessions are limited, and the server takes a moment to free one. Without this, a new stream such as a
-        log would be blocked in the meantime.
+        Only a limited number of sessions may be long-lived, and the SSH server takes a moment to close one. If it still
+        counted, a new log stream, for example, could be blocked during that time.
         """
         if self.slot is not None:
             self.use = SessionUse.SHORT
@@ -121,8 +121,8 @@ class Client(asyncio.Protocol):
     def _track_request(self, data: bytes) -> bool:
         """Handles bytes that the local client sends. Returns whether they may be forwarded over SSH now.
 
-        Each new HTTP request is classified as short or long-lived, which sets its priority when SSH sessions run out.
-        The first request also opens the SSH channel.
+        The first HTTP request opens the SSH channel. Each request is classified as short or long-lived. The SSH server
+        allows only a few sessions, and short requests have priority for them.
         """
         assert self.exchange is not None
         if self.channel is not None:
@@ -164,7 +164,7 @@ class Client(asyncio.Protocol):
             self.channel.pause_reading()
 
     def resume_writing(self) -> None:
-        """Resumes reading from the SSH channel."""
+        """Resumes reading from the SSH channel, now that the local socket can accept more data."""
         if self.channel is not None:
             self.channel.resume_reading()
 
@@ -176,7 +176,10 @@ class Client(asyncio.Protocol):
         self._relay.unregister(self)
 
     def on_response_complete(self) -> None:
-        """Called when a response has ended. Closes the idle connection if another request needs its SSH session."""
+        """Called when a response is complete. If another request is waiting for an SSH session, frees this one.
+
+        The session is freed by closing this connection, and only if the connection is idle.
+        """
         self._mark_short()
         if self._relay.has_waiters():
             self.close_if_idle()
@@ -213,7 +216,7 @@ class Client(asyncio.Protocol):
 
 
 class _RemoteEnd(ChannelSession):
-    """The asyncssh session for a ``Client``'s channel."""
+    """Handles the SSH channel of one relayed connection to the engine. ``Client`` handles the local socket."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
@@ -269,9 +272,10 @@ class Relay:
         has_waiters: Callable[[], bool] = lambda: False,
         needs_session: Callable[[], bool] = lambda: False,
     ) -> None:
-        """``has_waiters`` returns whether a request is waiting for a free SSH session.
+        """Creates the relay. The two optional callbacks help it to share the server's limited SSH sessions.
 
-        ``needs_session`` returns whether each relayed connection occupies an SSH session.
+        ``has_waiters`` returns whether anything is waiting for a free session. ``needs_session`` returns whether each
+        forwarded connection uses up a session.
         """
         self._opener, self.has_waiters, self._needs_session = opener, has_waiters, needs_session
         self._server: asyncio.AbstractServer | None = None

@@ -60,7 +60,7 @@ class LinkReport(Struct, frozen=True):
 
 
 class NodeAccessStatus(Struct, frozen=True):
-    """Status of the SSH access to a node's engine: the targets tried, the method that worked, or the error."""
+    """Status of SSH access to a node's engine: the addresses to try, and the method that worked or the error."""
 
     targets: tuple[SshTarget, ...] = ()
     """SSH targets to try, best first: the host from the user's settings for the node, or else its host name and

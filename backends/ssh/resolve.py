@@ -1,4 +1,4 @@
-"""Resolves a swarm node, or a host entered by the user, to the SSH targets that may reach it."""
+"""Works out how to reach a swarm node, or a host that the user typed, over SSH: which addresses to try."""
 
 from __future__ import annotations
 
@@ -77,10 +77,14 @@ class TargetResolver:
     ) -> Resolution:
         """Returns the SSH destinations to try for a swarm node, best first.
 
-        ``address`` is the node's ``Status.Addr``, and ``manager_address`` is its ``ManagerStatus.Addr``. A manager may
-        report 0.0.0.0 or 127.0.0.1 in either. Set ``is_local`` if the node is this machine; the result is then empty.
-        Set ``duplicate_name`` if another node has the same host name; the address is then tried before the name.
-        ``via`` is the machine through which we reach the swarm. Connecting through it is the last resort.
+        ``address`` is the node's ``Status.Addr``, and ``manager_address`` is its ``ManagerStatus.Addr``. For a manager,
+        either may be 0.0.0.0 or 127.0.0.1.
+
+        Set ``is_local`` if the node is this machine; the result is then empty. Set ``duplicate_name`` if another node
+        has the same host name; the address is then tried before the name.
+
+        ``via`` is the SSH host on which dnet-tui reaches the swarm's engine. As a last resort, it is used as a jump
+        host.
 
         A destination with an unusable SSH setting is skipped. Raises ``Unreachable`` if all are skipped, or if the SSH
         config for the host name cannot be read.

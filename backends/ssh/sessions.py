@@ -45,9 +45,10 @@ class SessionSlot:
         return self._sessions is not None
 
     def set_use(self, use: SessionUse) -> bool:
-        """Reclassifies the SSH session, such as from short to long-lived.
+        """Changes what the SSH session is used for, such as from a short request to a long-lived stream.
 
-        Returns false if the slot was already freed, or if the change would leave no session for short requests.
+        Returns ``False`` if the session was already released, or if the change would leave no session for short
+        requests.
         """
         sessions = self._sessions
         if sessions is None:
@@ -60,7 +61,10 @@ class SessionSlot:
         return True
 
     def free(self, *, opened: bool = True) -> None:
-        """Frees the slot after the session has ended. Pass ``opened=False`` if the server refused the session."""
+        """Releases this slot, which counts against the SSH server's session limit, after its session has ended.
+
+        Pass ``opened=False`` if the server refused to open the session.
+        """
         sessions, self._sessions = self._sessions, None
         if sessions is not None:
             sessions.on_freed(self.use, opened)
@@ -100,8 +104,8 @@ class Sessions:
     def is_saturated(self) -> bool:
         """True if no SSH session can be spared for optional streams, such as events and stats.
 
-        One session is always reserved for short requests. This is true if shells and logs occupy all the others. It is
-        also true for a few seconds after an optional stream was closed to free its session.
+        One session is always reserved for short requests, and shells and logs may occupy all the others. The property
+        also stays true for a few seconds after an optional stream was closed to free its session.
         """
         just_dropped = asyncio.get_running_loop().time() - self._dropped_at < _DROP_GRACE
         return just_dropped or self._uses[SessionUse.LONG] >= self._long_lived_slots
@@ -128,8 +132,8 @@ class Sessions:
     async def take(self, use: SessionUse = SessionUse.SHORT) -> SessionSlot:
         """Reserves an SSH session. If the server's session limit is reached, waits in line for a free one.
 
-        A ``SessionUse.SPARE`` request, such as an event stream, may not take the last session. It raises
-        ``Unreachable`` immediately instead.
+        Optional streams, such as events (``SessionUse.SPARE``), must leave room for short requests. If they cannot,
+        ``Unreachable`` is raised immediately.
         """
         while self.used >= self.limit or not self.has_room_for(use):
             if use is SessionUse.SPARE and not self.has_room_for(use):
@@ -173,9 +177,9 @@ class Sessions:
         self._wake_next()
 
     def on_refused(self) -> bool:
-        """Lowers the assumed session limit after the SSH server refused a session.
+        """Lowers the assumed limit on concurrent SSH sessions after the server refused a session.
 
-        Returns whether a retry can succeed, which is false if the server allows no sessions at all.
+        Returns whether a retry can succeed. It cannot if the server allows no sessions at all.
         """
         settled = asyncio.get_running_loop().time() - self._freed_at > 2 * RELEASE_DELAY
         if settled and self.used > 0:
@@ -183,7 +187,7 @@ class Sessions:
         return self.used > 0 or not settled
 
     def reset(self) -> None:
-        """Resets the limit for a new connection, whose server may have a different limit."""
+        """Resets the session limit to the default, because a new SSH connection may have another ``MaxSessions``."""
         self.limit = DEFAULT_LIMIT
         self._wake_next()
 
@@ -197,8 +201,8 @@ class Sessions:
     def _wake_next(self) -> None:
         """Wakes the first waiting caller for which an SSH session is now available.
 
-        A caller that wants a session for an optional stream (events, stats) is also woken if there is no room for such
-        a stream. It then fails instead of waiting forever.
+        Optional streams (events, stats) may use only some of the sessions. If those are all taken, a caller waiting to
+        open such a stream is woken too, so that it fails instead of waiting forever.
         """
         for use, waiter in tuple(self._waiters):
             has_room = self.has_room_for(use)

@@ -1,7 +1,9 @@
-"""Login shells and commands on a remote machine, with or without a terminal, as raw bytes.
+"""Runs login shells and commands on a remote machine, with or without a terminal.
 
-With asyncssh's default, UTF-8 text, the first invalid byte would close the connection and all its channels. The
-terminal's file descriptors are not handed to asyncssh either, since it would leave them permanently non-blocking.
+Input and output are raw bytes. By default asyncssh decodes UTF-8, and one invalid byte then closes the whole
+connection.
+
+The local terminal's file descriptors are never passed to asyncssh, because it would leave them in non-blocking mode.
 """
 
 from __future__ import annotations

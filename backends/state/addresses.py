@@ -15,9 +15,10 @@ _SIZES = {str(bits): 1 << 32 - bits for bits in range(33)}
 
 
 class AddressUse(Struct, frozen=True):
-    """Address usage of one network, computed without querying the engine.
+    """How many of a network's IP addresses are in use, computed from data that is already loaded.
 
-    Counts service virtual IPs, task and container addresses, and on overlays one load balancer per node.
+    This counts the addresses of tasks and containers, and the virtual IPs of services. On an overlay network, it also
+    counts one load balancer address per node.
     """
 
     subnet: str

@@ -1,7 +1,7 @@
 """Alarm rules, and the pure state machine that fires and resolves alarms.
 
-A rule is triggered by an event, or by a ``Finding``: a problem in the "Needs attention" list. In that case the alarm
-uses the finding's message.
+A rule is triggered by an event or by a ``Finding``. A finding is a problem shown in the UI's "Needs attention" list. An
+alarm triggered by a finding uses that finding's message.
 
 To add an alarm, add a ``Rule``. If nothing detects the problem yet, also add a finding with a new ``check`` name in
 ``backends.state.findings``.

@@ -45,11 +45,12 @@ _SEVERITY_ORDER = ("", "ok", "chg", "warn", "err")
 
 
 def describe(event: Event, lookup: ContainerLookup, ahead: float = 0.0) -> Event:
-    """Returns a Docker event with a ``severity`` and a readable ``text``, such as ``healthy → unhealthy``.
+    """Returns a Docker event with a ``severity`` and a readable ``text`` added: ``healthy → unhealthy``.
 
-    Neither is added to a routine event, or to an event that already has a text. ``lookup`` holds the containers as they
-    were just before the event. ``ahead`` is the number of seconds by which the engine's clock is ahead of ours. It is
-    stored in every event.
+    Events that need no explanation, or that already have a text, get neither. ``lookup`` finds containers in the state
+    they had just before the event.
+
+    ``ahead`` is how many seconds the engine's clock is ahead of ours. It is always copied to the returned event.
     """
     describer = _DESCRIBERS.get(event.type) if event.source is _ENGINE and not event.text else None
     level, text = describer(event, lookup) if describer is not None else ("", "")

@@ -12,10 +12,10 @@ from backends.state.service_health import ServiceHealth, service_health
 
 
 def services_health(snapshot: Snapshot, now: float) -> Mapping[str, ServiceHealth]:
-    """Returns the health of every service by ID.
+    """Returns the health of every service, by service ID.
 
-    Cheap enough for every frame: a service is re-evaluated only when it, its tasks or the nodes change, or when the
-    passing of time changes the result.
+    The results are cached, so this is cheap enough to call on every redraw. A service is evaluated again only if it,
+    its tasks or the nodes have changed, or if its result has expired with time.
     """
     return _SERVICES.of(snapshot, now)
 

@@ -15,9 +15,11 @@ R = TypeVar("R")
 class Grouping(Generic[V]):
     """Index that sorts objects into named groups, such as tasks by service ID.
 
-    The objects come from one of a snapshot's immutable maps, such as ``snapshot.tasks``. Given a different map, the
-    index processes only the objects that differ. It learns which ones from ``replaced``, or else by comparing the
-    objects with ``is``. Results depend only on the map passed in, so an older map may follow a newer one.
+    Each lookup passes in an immutable map of the objects, such as ``snapshot.tasks``. If it is not the map of the
+    previous lookup, only the objects that differ are indexed again. The module's function ``replaced`` can announce
+    which objects differ. Otherwise they are found by comparing with ``is``.
+
+    Maps can be passed in any order: a lookup in an older snapshot still gives the right result.
     """
 
     def __init__(self, names: Callable[[V], Iterable[str]], order: Callable[[V], Any]) -> None:
@@ -50,9 +52,9 @@ class Grouping(Generic[V]):
         return members
 
     def ids(self, source: Mapping[str, V], name: str) -> Collection[str]:
-        """Returns the IDs of the objects of ``source`` in group ``name``, unsorted.
+        """Returns the IDs of the objects in ``source`` that belong to the group ``name``, unsorted.
 
-        This is cheaper than ``of()``, but the result is only valid until the next call.
+        This is cheaper than ``of()``. Do not keep the result: the next call on this ``Grouping`` may modify it.
         """
         if source is not self._source:
             self._advance(source)
@@ -97,9 +99,10 @@ class Grouping(Generic[V]):
             self._ids.setdefault(name, {})[key] = None
 
     def note(self, old: Mapping[str, V], new: Mapping[str, V], ids: Collection[str]) -> None:
-        """Records that the map ``new`` differs from ``old`` only in ``ids``, so the next lookup can skip a scan.
+        """Records that only the objects ``ids`` differ between the maps ``old`` and ``new``.
 
-        If many changes pile up without a lookup, the index is cleared so that it does not keep old objects in memory.
+        The next lookup can then update the index for just these objects, instead of scanning all of them. If many
+        changes pile up without a lookup, the index is cleared so that it does not keep old objects in memory.
         """
         if old is self._newest:
             self._newest = new

@@ -12,7 +12,10 @@ from backends.state.relations import relations
 
 
 def monitored_nodes(snapshot: Snapshot) -> set[str]:
-    """Returns the IDs of the nodes to collect metrics from: those whose engine responded or denied access."""
+    """Returns the IDs of the nodes to collect metrics from.
+
+    These are the node that dnet-tui is connected to, and all nodes that respond, even if they deny access.
+    """
     reachable = {id for id, link in snapshot.links.items() if link.state in (LinkState.LIVE, LinkState.DENIED)}
     return {snapshot.node_id, *reachable}
 

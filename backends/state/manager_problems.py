@@ -12,7 +12,10 @@ _RPC = re.compile(r"\brpc error: code = \w+ desc = ")
 
 
 def plain_error(error: str) -> str:
-    """Returns a swarm error without its gRPC prefix, or the standard ``NO_LEADER`` message if there is no leader."""
+    """Simplifies a swarm error message for display by removing its gRPC prefix.
+
+    An error about a missing leader is replaced by the text ``NO_LEADER``.
+    """
     return NO_LEADER if "does not have a leader" in error else _RPC.sub("", error)
 
 

@@ -74,9 +74,9 @@ class Placement(Struct, frozen=True):
 
     @property
     def unknown(self) -> str:
-        """Text that names the cluster volumes that may keep a service from being scheduled; empty if none.
+        """Names the service's CSI cluster volumes if they might prevent scheduling; otherwise empty.
 
-        Only the swarm knows whether such a volume is available on a node. The text is also empty if some node is
+        dnet-tui cannot check whether such a volume is available on a node. The result is also empty if some node is
         certain to be able to run the task.
         """
         open_ = [tuple(t.text for t in v.tests if t.passed is None and t.text) for v in self.nodes if v.fits]
@@ -252,10 +252,11 @@ def _plugins(node: Node, required: set[tuple[str, str]]) -> list[Test]:
 
 
 def _cluster_volumes(service: Service, swarm_message: str) -> list[Test]:
-    """Returns the placement check for a service's CSI cluster volumes; empty if it has none.
+    """Checks whether a service's CSI cluster volumes prevent scheduling. Returns ``[]`` if it has none.
 
-    Only the swarm knows whether such a volume is available, since that depends on the plugin and on other tasks. So the
-    check fails if the scheduler's error, ``swarm_message``, mentions a CSI volume. Otherwise its result is unknown.
+    dnet-tui cannot tell whether such a volume is available, since that depends on the CSI plugin and on the other tasks
+    that use the volume. The check therefore relies on the scheduler's error, ``swarm_message``. It fails if that error
+    mentions a CSI volume. Otherwise its result is unknown.
     """
     names = [m.source for m in service.mounts if m.type == "cluster"]
     if not names:

@@ -76,7 +76,10 @@ def _grouped(containers: Iterable[Container]) -> Mapping[str, Project]:
 
 
 def _ordered(containers: Iterable[Container]) -> tuple[Container, ...]:
-    """Sorts containers in dependency order, and otherwise by name."""
+    """Sorts a Compose project's containers so that each comes after its ``depends_on`` services.
+
+    Otherwise they are sorted by name.
+    """
     named = sorted(containers, key=lambda one: (one.name, one.id))
     graph: TopologicalSorter[str] = TopologicalSorter()
     for container in named:

@@ -208,8 +208,9 @@ class Relations:
     def fullness(self) -> Mapping[str, float]:
         """Estimated fraction of IP addresses in use on each network with an IPv4 subnet, by network ID.
 
-        This is much cheaper than the exact count from ``addresses()``. Use it to find the networks that are worth
-        counting. On a worker, task containers are not included.
+        This is much cheaper than the exact count from ``addresses()``. Use it to find the networks that may be nearly
+        full, and count only those exactly. If dnet-tui is connected to a worker, the estimate omits the containers of
+        swarm tasks.
         """
         s = self.snapshot
 

@@ -116,8 +116,8 @@ def _failed_at(task: Task) -> float:
 def slots_of(tasks: Sequence[Task], nodes: Mapping[str, Node], now: float) -> tuple[SlotHealth, ...]:
     """Groups the tasks of one service by replica, and returns the health of each replica.
 
-    Replicas that were removed by scaling down are omitted, unless they failed recently. If that would leave none, all
-    are returned.
+    A replica that was removed by scaling down is omitted, unless it failed recently. If every replica would be omitted,
+    all of them are returned instead.
     """
     groups: dict[tuple[int, str], list[Task]] = {}
     for t in tasks:
@@ -145,9 +145,11 @@ def service_health(
 ) -> ServiceHealth:
     """Determines a service's health from its tasks. If ``tasks`` is ``None``, uses the engine's task counts.
 
-    Set ``counts_newer`` if the counts were fetched after ``tasks``. The engine's count of running tasks is then
-    preferred. The exception is a difference that tasks on down nodes can explain, because the engine still counts those
-    as running. ``now`` is in seconds since the epoch.
+    Set ``counts_newer`` if the engine's counts were fetched after ``tasks``. Its count of running tasks is then
+    preferred. However, the engine also counts tasks on down nodes as running. If those could explain a higher count,
+    ``tasks`` is used after all.
+
+    ``now`` is in seconds since the epoch.
     """
     slots = slots_of(tasks, nodes, now) if tasks is not None else ()
     running = service.running
@@ -234,9 +236,10 @@ class ExitLoop(Struct, frozen=True):
 
 
 def restarts_immediately(service: Service) -> bool:
-    """Returns whether the service is meant to run continuously: even a task that exits with 0 is restarted.
+    """Returns whether the service is meant to run continuously, so that its tasks restart even after exit 0.
 
-    A restart delay of ``SCHEDULE_DELAY`` or more gives ``False``: such a service is meant to run periodically.
+    A service with a restart delay of ``SCHEDULE_DELAY`` seconds or more does not count. It is meant to run
+    periodically.
     """
     return not service.is_job and service.restart.condition == "any" and service.restart.delay < SCHEDULE_DELAY
 
@@ -276,8 +279,9 @@ def exit_loop(
 def rollback_left_open(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node]) -> bool:
     """Returns whether a service is stuck in ``rollback_started`` although no tasks are left to replace.
 
-    Only swarmkit's updater marks a rollback as completed. The updater never runs for a job. For a global service, it
-    runs only if a task remains on an active node; a node that becomes active later does not trigger it.
+    Swarm marks a rollback as completed only when its rolling updater runs. The updater never runs for a job. For a
+    global service, it runs only if the service has a task on an active node when the rollback starts. Activating a node
+    later does not help.
     """
     update = service.update
     if update is None or update.state != "rollback_started" or service.mode is Mode.REPLICATED:
@@ -304,8 +308,8 @@ def _superseded(service: Service, slots: Sequence[SlotHealth]) -> set[str]:
 def completed_tasks(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node]) -> list[Task]:
     """Returns the tasks that exited with code 0 and that Swarm will not replace right away.
 
-    Only each replica's newest task is considered. Such a replica has either finished for good, or is waiting for its
-    restart delay to pass. Does not apply to jobs.
+    Their replicas have either finished for good or are waiting for the restart delay to pass. Only each replica's
+    newest task is considered. Not meant for services in a job mode.
     """
     always = service.restart.condition == "any"
     if restarts_immediately(service) and not service.restart.max_attempts:
@@ -321,7 +325,7 @@ def completed_tasks(service: Service, tasks: Sequence[Task], nodes: Mapping[str,
 
 
 def _one_shot(base: ServiceHealth, service: Service, done: int) -> ServiceHealth:
-    """Returns the health of a service that is short of replicas only because they have exited with 0."""
+    """Returns the health of a service whose missing replicas have all exited successfully, with code 0."""
     reason = f"{min(done, base.wanted)} of {base.wanted} completed"
     scheduled = any(slot.current is not None and slot.current.desired_state == "ready" for slot in base.slots)
     if scheduled:

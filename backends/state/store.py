@@ -20,13 +20,13 @@ _ORDER = attrgetter("order")
 
 
 def identity(event: Event) -> int:
-    """Returns a key for deduplicating an event that several engines report.
+    """Returns a hash that identifies an event, to detect duplicates when several engines report it.
 
-    The key covers the event's time, object, action and ``source``. It is a hash, so that it does not keep the event in
+    The hash covers the event's time, object, action and ``source``. Storing only a hash saves keeping the event in
     memory.
 
-    The time is ignored for removals of swarm objects, because each manager stamps those with its own clock (moby's
-    ``eventTimestamp``). This is safe, since an ID is removed only once.
+    The time is ignored when a swarm object is removed, because each manager stamps that event with its own clock
+    (moby's ``eventTimestamp``). This is safe, since an object is removed only once.
     """
     if event.scope == "swarm" and event.action == "remove":
         return hash((event.id, event.type, event.source))
@@ -140,8 +140,9 @@ class Store:
         return folded
 
     def update_load(self, load: Mapping[str, NodeLoad]) -> None:
-        """Stores new load metrics, keyed by node ID. An entry with neither metrics nor an error removes the node's
-        entry.
+        """Stores new resource metrics, keyed by node ID.
+
+        To remove a node's metrics, pass an empty ``NodeLoad`` for it.
         """
         merged = {**self.snapshot.load, **load}
         merged = {node_id: node_load for node_id, node_load in merged.items() if node_load.at or node_load.problem}
@@ -164,7 +165,11 @@ class Store:
         return batch if len(new) == len(batch.events) else replace(batch, events=new)
 
     def notify(self, changes: Changes) -> None:
-        """Calls every listener with ``changes``. Also used for changes to state that is kept outside the snapshot."""
+        """Calls every listener with ``changes``.
+
+        It can also be called directly to announce a change that is not stored in the snapshot, such as new traffic
+        data.
+        """
         for listener in tuple(self._listeners):
             try:
                 listener(changes)

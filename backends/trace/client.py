@@ -1,4 +1,7 @@
-"""The step of a network trace that checks the client application, such as for a cached IP or an HTTP proxy."""
+"""The step of a network trace that looks for faults in the client application.
+
+For example, the client may have cached an old IP address, or may send its requests to an HTTP proxy.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ _NO_HTTP |= frozenset({6380, 8883, 9042, 9092, 11211, 27017, 61616})
 
 
 def check(pair: Pair) -> HopOutcome:
-    """Checks for faults in the container that a network trace starts from.
+    """Checks the client container of a network trace for reasons why it cannot reach the target.
 
     It may be connecting to an old IP address of the target. It may hold idle connections that the IPVS load balancer
     has dropped. Or a variable such as ``HTTP_PROXY`` may divert its requests.
@@ -101,7 +104,7 @@ def _live_addresses(pair: Pair) -> set[str]:
 
 
 def _idle(pair: Pair) -> Iterator[NetworkFault]:
-    """Yields a fault if the source holds open connections that the IPVS load balancer has dropped as idle."""
+    """Yields a fault if the IPVS load balancer has dropped idle connections that the client still has open."""
     for network in pair.networks:
         balancer = pair.evidence.view.balancers.get((pair.a.node_id, network.id))
         if balancer is None or not balancer.has_ipvs:
@@ -127,7 +130,10 @@ def _idle(pair: Pair) -> Iterator[NetworkFault]:
 
 
 def _proxy(pair: Pair, name: str) -> Iterator[NetworkFault]:
-    """Yields a fault if the source's proxy variables, such as ``HTTP_PROXY``, send requests for ``name`` to a proxy."""
+    """Yields a fault if the client container would send its requests for the host ``name`` to a proxy.
+
+    This is judged from its environment variables, such as ``HTTP_PROXY`` and ``NO_PROXY``.
+    """
     if pair.port in _NO_HTTP or pair.evidence.protocol != "tcp":
         return
     settings = pair.evidence.view.containers[pair.a.id].environment

@@ -59,7 +59,7 @@ class TraceEnd:
 
 
 def end_of(snapshot: Snapshot, key: Key) -> TraceEnd:
-    """Returns the node, service, task or container ``key`` as the source or target of a trace.
+    """Builds the source or target of a network trace from ``key``, a node, service, task or container.
 
     Raises ``LookupError`` with a message for the user if the object no longer exists.
     """
@@ -171,10 +171,10 @@ def _of_task(snapshot: Snapshot, task: Task) -> TraceEndpoint:
 
 
 def _of_node(snapshot: Snapshot, name: str, node_id: str) -> TraceEndpoint:
-    """Returns a node as the source or target of a trace. Also used for a container on the host network.
+    """Returns a node as the source or target of a network trace. Also used for a container on the host network.
 
-    The node's address on each bridge network is that network's gateway. If the engine reports no gateway, the subnet is
-    used instead.
+    On each bridge network, the node has the gateway address. If the engine reports no gateway, the network's subnet is
+    stored in place of the address.
     """
     bridges = [one for one in snapshot.networks.values() if one.driver == "bridge" and one.node_id == node_id]
     addresses = {one.id: one.ipam.configs[0].gateway or one.subnets[0] for one in bridges if one.subnets}

@@ -103,7 +103,10 @@ def _summary(draft: TraceReport) -> str:
 
 
 def _impact(draft: TraceReport, evidence: Evidence) -> str:
-    """Returns the note at the end of a failed trace: which other sources fail too, and which reach the target."""
+    """Returns a note on how widespread a failed network trace's fault is.
+
+    The note says which other clients have the same fault, and which ones can reach the target.
+    """
     fault = draft.fault
     if fault is None:
         return ""
@@ -125,9 +128,9 @@ def _impact(draft: TraceReport, evidence: Evidence) -> str:
 
 
 def _between(evidence: Evidence, first: TracedPath) -> list[str]:
-    """Returns other pairs of services, such as ``web to db``, that a fault between two nodes may also affect.
+    """Returns other connections, such as ``web to db``, that a fault between two nodes may also affect.
 
-    The two nodes are those at the ends of the traced path ``first``.
+    The two nodes run the source and the target of ``first``, the connection that was traced.
     """
     index, snapshot = relations(evidence.view.snapshot), evidence.view.snapshot
     source_node = next(

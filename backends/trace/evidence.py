@@ -137,10 +137,10 @@ class Tester:
         self._elsewhere: dict[str, bool] = {}
 
     async def evidence(self) -> Evidence:
-        """Runs the network tests of a trace and returns their results.
+        """Tests whether the source can reach the target over the network, and returns the raw results.
 
-        Inspects the source and the target, tests each path between them, and runs further tests where a path fails.
-        Never raises ``BackendError``.
+        First reads the network state of both. Then tests each path between them, and runs further tests on the paths
+        that fail. Never raises ``BackendError``.
         """
         networks = {one.id: one for end in (self._source, self._target) for one in end.networks}
         networks |= {one.id: one for one in self._cluster.snapshot.networks.values() if one.ingress}
@@ -253,7 +253,7 @@ class Tester:
         await asyncio.gather(*(self._connect(endpoint, hosts, (GOSSIP_PORT,), 1.0) for endpoint, hosts in endpoints))
 
     async def _try_mesh(self) -> None:
-        """Tests the path from a node's ingress load balancer to the tasks behind its published port."""
+        """Tests the routing mesh: pings the target service's tasks from the nodes' ingress load balancers."""
         ingress = next((id for id, one in self._cluster.snapshot.networks.items() if one.ingress), "")
         hosts = [
             endpoint.addresses[ingress]
@@ -282,9 +282,9 @@ class Tester:
         await asyncio.gather(self._connect(endpoint, hosts, self._ports), self._ping(endpoint, hosts, sizes, count))
 
     def _hosts(self, endpoint: TraceEndpoint) -> list[str]:
-        """Returns the IP addresses at which ``endpoint`` should be able to reach the trace's target.
+        """Returns the IP addresses to test when tracing from the container or node ``endpoint`` to the target.
 
-        For a service, the virtual IPs come first, then the addresses of the replicas.
+        If the target is a service, its virtual IPs come first, then the addresses of its replicas.
         """
         target = self._target
         if target.host:
@@ -323,7 +323,7 @@ class Tester:
             )
 
     def _sources_with_failures(self, *, each_minute: bool = False) -> list[TraceEndpoint]:
-        """Returns up to eight of the trace's source replicas that have had failed TCP connection attempts.
+        """Returns up to eight of the replicas being tested as clients that have had failed TCP connection attempts.
 
         With ``each_minute``, a replica must average at least one failure per minute.
         """
@@ -370,7 +370,7 @@ class Tester:
     async def _try_elsewhere(self) -> None:
         """Connects to the target from other containers, to tell a faulty node from a faulty target.
 
-        The containers share a network with the target. At most one is used on each node.
+        Uses only containers that share a network with the target, and at most one per node.
         """
         target = next((endpoint for endpoint in self._to if endpoint.id and endpoint.addresses), None)
         tested_ids = {endpoint.id for endpoint in (*self._from, *self._to)}
@@ -415,7 +415,10 @@ class Tester:
         self._rules[endpoint.id or endpoint.node_id] = await self._request(endpoint, responses.Rules, "rules")
 
     async def _retest_and_sniff(self) -> None:
-        """Retests a failing or lossy path while both nodes record the packets that leave and arrive."""
+        """Repeats the tests for the first source and target that fail or lose packets, with a packet capture.
+
+        The capture runs on the source's node and the target's node, to show which packets leave and which arrive.
+        """
         failing = next(
             (
                 (a, b, address)
@@ -459,9 +462,9 @@ class Tester:
     async def _request(
         self, endpoint: TraceEndpoint, kind: type[_Response], do: str, *, limit: float = 2.0, **values: object
     ) -> _Response:
-        """Runs the operation ``do`` in an endpoint's network namespace, through dnet-tui's script on its node.
+        """Runs the test ``do``, such as a ping, in the network namespace of the container or node ``endpoint``.
 
-        Returns an empty response on failure.
+        Returns the response as an instance of ``kind``, which is empty if the test could not be run.
         """
         if endpoint.node_id in self._inaccessible:
             return kind()

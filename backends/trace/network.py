@@ -103,9 +103,10 @@ def _has_address(interface: responses.NetInterface, address: str) -> bool:
 
 
 def _connect(pair: Pair, networks: list[Network], end: TraceEnd, endpoint: TraceEndpoint | None) -> tuple[str, str]:
-    """Returns (command, node to run it on) for attaching a service or container to one of ``networks``.
+    """Returns (command, node to run it on) for attaching ``end`` to one of ``networks``.
 
-    ``end`` is the source or target of a connectivity trace. Both strings are empty if it can join none of the networks.
+    ``end`` is the service or container that is the source or target of a network trace. Both strings are empty if
+    ``end`` cannot join any of the networks.
     """
     for network in networks:
         if end.service is not None and network.is_swarm:
@@ -132,8 +133,8 @@ def without_subnet(pair: Pair) -> NetworkFault | None:
 def _from_node(pair: Pair) -> HopOutcome:
     """Returns why a node cannot reach a container with which it shares no network.
 
-    Either the container is on a macvlan or ipvlan network of that same node, or it is reachable only through a
-    published port.
+    There are two possible reasons. The kernel passes no traffic between a node and its own macvlan or ipvlan
+    containers. Any other container can be reached from the node only through a published port.
     """
     if any(one.driver in _ROUTED for one in pair.target.networks) and not pair.cross_node:
         return failed(

@@ -172,7 +172,7 @@ def _published(pair: Pair) -> HopOutcome:
 
 
 def _own_listeners(pair: Pair) -> set[str]:
-    """Returns the local addresses on which the node's own processes listen on the target port."""
+    """Returns the addresses on which the target's node itself, not a container, listens on ``pair.port``."""
     node = pair.evidence.view.nodes.get(pair.b.node_id) if pair.b is not None else None
     wanted = (pair.port, pair.evidence.protocol)
     return {one.local for one in (node.sockets if node is not None else ()) if (one.port, one.protocol) == wanted}
@@ -184,7 +184,10 @@ def _on_nodes(pair: Pair, publication: PublishedAt) -> str:
 
 
 def _firewall(pair: Pair) -> HopOutcome:
-    """Checks the firewalls of the source's and the target's nodes, unless the target port accepted a connection."""
+    """Checks whether a firewall on the source's or the target's node blocks the traced connection.
+
+    Passes immediately if a test connection to the target port succeeded.
+    """
     if _connect_result(pair) == "open":
         return passed(FILTER, "traffic allowed")
     causes = [FaultCause.FORWARDING_OFF, FaultCause.DOCKER_RULES_LOST, FaultCause.INTERFACE_TAKEN_OVER]

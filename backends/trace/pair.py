@@ -61,9 +61,9 @@ class Pair:
         return tuple(one for one in self.target.networks if one.id in self.a.addresses)
 
     def _name_resolves_elsewhere(self, network: Network) -> bool:
-        """Returns whether the target's name failed to resolve to any of the target's addresses on ``network``.
+        """Returns true if no DNS lookup of the target's name gave one of the target's addresses on ``network``.
 
-        Uses the DNS lookups that were made from the source of the network trace.
+        Uses the lookups already made from the source container of the connectivity test.
         """
         own = {
             *virtual(self.target.service, [network.id]),
@@ -74,7 +74,7 @@ class Pair:
 
     @property
     def address(self) -> str:
-        """The IP address of the traced container on the first network that it shares with the source.
+        """The target container's IP address on the first network that it shares with the source container.
 
         This is never a virtual IP. If the target is a node, it is the node's address.
         """
@@ -119,7 +119,10 @@ class Pair:
     def fault(
         self, cause: FaultCause, message: str, fix: str = "", on: str = "", *evidence: str, node: str = ""
     ) -> NetworkFault:
-        """Creates a ``NetworkFault`` for this path. ``fix`` is a shell command to run on the node named ``on``."""
+        """Creates a ``NetworkFault`` for the connection from this pair's source to its target.
+
+        ``fix`` is a shell command that repairs the fault, and ``on`` is the name of the node on which to run it.
+        """
         return NetworkFault(cause, message, self.where(node), fix, on, tuple(filter(None, evidence)))
 
     def allow_command(self, node_id: str, source: str, *ports: str, arrived: bool = False) -> str:
@@ -134,9 +137,10 @@ class Pair:
         return next((one for one in self.known_faults(*causes) if one.networks and one.address in ("", address)), None)
 
     def known_faults(self, *causes: FaultCause) -> Iterator[NetworkFault]:
-        """Yields the faults found by inspecting the nodes that are relevant to this source and target.
+        """Yields the known faults that could affect traffic from this source to this target.
 
-        Only faults with one of the given ``causes`` are included.
+        These faults were found by reading the nodes' network state, not by sending test packets. Only those with one of
+        the given ``causes`` are included.
         """
         names = {self.node(self.a), *((self.node(self.b),) if self.b is not None else ())}
         ids = {network.id for network in (*self.networks, *self.target.networks)}

@@ -60,11 +60,13 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
 
 
 def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
-    """Returns a fault if the node of the trace's source cannot reach node ``id`` at all.
+    """Returns a fault if the node where a network trace starts cannot reach the node ``id`` at all.
 
     ``id`` defaults to the node of the trace's target. The fault says whether that node is down, or only unreachable
-    from the source's node. Test packets are checked as well as the node's state, because Swarm takes half a minute to
-    mark a node as down.
+    from the starting node.
+
+    Swarm takes half a minute to mark a node as down. So the results of pings and test connections are used in addition
+    to the node's state.
     """
     id = id or (pair.b.node_id if pair.b is not None else "")
     if id in ("", pair.a.node_id):
@@ -136,7 +138,7 @@ def _misaddressed(pair: Pair, id: str) -> NetworkFault | None:
 
 
 def check_node(pair: Pair) -> HopOutcome:
-    """Checks that the source's and the target's nodes are up and can reach each other."""
+    """Checks that the nodes at both ends of a connectivity trace are up and can reach each other."""
     if pair.b is None:
         return unknown(NODE, "the target is not running")
     if cut := unreachable_node_fault(pair):
@@ -158,7 +160,7 @@ def check_node(pair: Pair) -> HopOutcome:
 
 
 def check_gossip(pair: Pair) -> HopOutcome:
-    """Checks that the source's and the target's nodes can exchange gossip (service discovery) on port 7946."""
+    """Checks that the two nodes in a connectivity trace can exchange service discovery gossip on port 7946."""
     if not pair.cross_node or pair.b is None:
         return passed(GOSSIP, "not needed on one node")
     if known := next(pair.known_faults(FaultCause.GOSSIP_BLOCKED), None):

@@ -84,7 +84,7 @@ class TraceReport:
 
     @property
     def first(self) -> TracedPath:
-        """The tested path with the worst result. The report shows this path's steps and fault."""
+        """The tested network path with the worst result. The trace report shows this path's hops and fault."""
         return self.paths[0] if self.paths else TracedPath(self.source, self.target, ())
 
     @property
@@ -98,7 +98,10 @@ class TraceReport:
 
     @property
     def fault(self) -> NetworkFault | None:
-        """The fault on the traced source-to-target path with the worst result; ``None`` if there is no fault."""
+        """The network fault found by the trace; ``None`` if there is none.
+
+        A trace can test several pairs of replicas. This is the fault of the pair with the worst result.
+        """
         return self.first.fault
 
     def record(self) -> dict[str, Any]:

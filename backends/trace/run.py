@@ -14,11 +14,13 @@ from backends.trace.report import TraceReport
 
 
 async def trace(cluster: Cluster, source: Key, target: Key | str, port: int = 0, protocol: str = "tcp") -> TraceReport:
-    """Tests whether ``source`` can reach ``target`` over the network, and reports the result of each hop.
+    """Tests whether ``source`` can reach ``target``, and reports the result of each step, such as DNS.
 
-    ``target`` is the key of a swarm object, or an external address. An empty ``target`` tests the published ``port`` on
-    every node. Hops that cannot be tested are reported as unknown. Raises ``LookupError`` if the source or the target
-    no longer exists.
+    ``target`` is the key of a swarm object, or an external address. If it is an empty string, the published port
+    ``port`` is tested on every node.
+
+    A step that cannot be tested is reported as unknown. Raises ``LookupError`` if the source or the target no longer
+    exists.
     """
     started, snapshot = time.monotonic(), cluster.snapshot
     if target == "":

@@ -215,7 +215,10 @@ def _container_firewall_fault(pair: Pair) -> NetworkFault | None:
 
 
 def _frozen(pair: Pair) -> bool:
-    """Returns whether the target accepts no connections: its processes are stopped or its accept queue is stuck."""
+    """Returns whether the target container of a connectivity test has stopped accepting connections.
+
+    This is so if its processes are suspended, or if connections are waiting in its accept queue.
+    """
     after = pair.evidence.after.get(pair.b.id) if pair.b is not None else None
     inside = after if after is not None and after.interfaces else pair.inside
     return inside is not None and (inside.stopped or any(one.waiting for one in _listeners(inside, pair)))
@@ -315,9 +318,10 @@ def _refused_fault(pair: Pair, listeners: list[responses.Socket]) -> NetworkFaul
 
 
 def _republish(pair: Pair, port: int) -> str:
-    """Returns the ``docker service update`` command that redirects a published port to container port ``port``.
+    """Returns a ``docker service update`` command that points a published port at container port ``port``.
 
-    Returns an empty string if the traced port is not published.
+    For example, it changes ``8080:80`` to ``8080:3000`` if ``pair.port`` is 80 and ``port`` is 3000. Returns an empty
+    string if ``pair.port`` is not published.
     """
     service = pair.target.service
     published_port = (

@@ -95,9 +95,9 @@ class ConnectionTable:
             self._purge(now)
 
     def lost(self, node_id: str, problem: str = "") -> None:
-        """Records that a node is no longer monitored, so its open connections may have closed.
+        """Records that a node is no longer monitored. Its open connections are treated as possibly closed.
 
-        ``problem`` is the reason as a sentence fragment; empty means that the node has left.
+        ``problem`` is the reason, without a final full stop. Leave it empty if the node has left the swarm.
         """
         for (table_node, _), table in self._tables.items():
             if table_node == node_id:
@@ -113,15 +113,15 @@ class ConnectionTable:
     def resume(self, now: float) -> None:
         """Records that traffic monitoring has resumed after a pause.
 
-        The kernel forgets closed connections after 60 seconds. After a longer pause, connections may have been missed,
-        so the period of uninterrupted monitoring starts over.
+        The kernel forgets closed connections after 60 seconds, so a longer pause may have missed some. In that case,
+        the time at which monitoring began is reset.
         """
         if now - self._latest > _TIME_WAIT_SECONDS:
             self._since.clear()
             self._revision += 1
 
     def is_pending(self, node_id: str) -> bool:
-        """Returns whether a node's first report is still pending."""
+        """Returns whether a node has neither sent its first report of network connections nor failed."""
         return node_id not in self._since and node_id not in self._problems
 
     def traffic(self, snapshot: Snapshot, now: float, *, tasks: bool = False) -> Traffic:

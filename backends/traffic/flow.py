@@ -66,7 +66,7 @@ class ListeningPort(Value, frozen=True, kw_only=True):
 
     @property
     def where(self) -> str:
-        """The bound address as display text: ``all its addresses``, ``127.0.0.1 only`` or ``10.0.1.6 only``."""
+        """The addresses that the port listens on, as display text: ``127.0.0.1 only`` or ``all its addresses``."""
         everywhere = not {"0.0.0.0", "::"}.isdisjoint(self.addresses)
         return "all its addresses" if everywhere else f"{', '.join(self.addresses)} only"
 

@@ -185,9 +185,9 @@ class Owners:
         return self.member(holder.node_id, id[:ID_LENGTH]) if id else None
 
     def called(self, service_id: str, node_id: str = "") -> FlowEndpoint:
-        """Returns what to show as the server of a connection to a service.
+        """Returns the task or service to show as the server end of a connection to a service.
 
-        If the service has exactly one active task, this is that task; otherwise it is the service. With ``node_id``,
+        If the service has exactly one active task, returns that task. Otherwise returns the service. With ``node_id``,
         only tasks on that node count.
         """
         tasks = [t for t in self._relations.tasks_of(service_id) if not t.is_over and node_id in ("", t.node_id)]
@@ -220,9 +220,10 @@ class Owners:
         return network is None or network.is_swarm
 
     def callers(self, balancer: Owner, address: str) -> set[Member]:
-        """Returns the containers that may have made a connection that appears to come from a load balancer.
+        """Returns the containers that may have opened a connection whose source address is a load balancer's.
 
-        These are the containers on the load balancer's network and node. ``address`` is the load balancer's IP address.
+        Swarm's load balancer replaces the client's IP address with its own, ``address``. The real client can be any
+        container on the same network and node.
         """
         if balancer.network is None:
             return set()

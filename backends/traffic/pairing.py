@@ -3,8 +3,9 @@
 Sockets are matched by the client's source port. Virtual IPs and the routing mesh preserve that port; only docker-proxy
 changes it.
 
-After a short connection has closed, only the side that closed first still has a socket. If that is the server, the
-client is known only by its address. That address may be a load balancer's or a node's.
+A short connection may have closed before the sockets are read. Only the side that closed first then still has a socket,
+in ``TIME_WAIT``. If that is the server, the client is known only by the address that the server saw. This may be the
+address of a load balancer or a node instead of the client's own.
 """
 
 from __future__ import annotations
@@ -44,10 +45,10 @@ class Lifetime(NamedTuple):
     """True if the connection is treated as closed only because its node is no longer monitored."""
 
     def with_other(self, other: Lifetime) -> Lifetime:
-        """Returns the more reliable record of a connection's lifetime: this one, or ``other`` from its other end.
+        """Returns whichever record of a connection's lifetime is more reliable: ``self`` or ``other``.
 
-        Prefers the end that is still being monitored. If that does not decide, prefers an end that saw the connection
-        close.
+        One record comes from the client's socket and the other from the server's. Prefers the side that is still being
+        monitored. In a tie, prefers a side that saw the connection close.
         """
         if self.unread != other.unread:
             return other if self.unread else self
@@ -180,9 +181,9 @@ class _PairingBuilder:
             self._result.unattributed += 1
 
     def _count_loopback(self, table: ContainerSockets, end: SocketPair, life: Lifetime) -> None:
-        """Adds a loopback connection to the connection totals, without listing it as a client-server pair.
+        """Counts a loopback connection in the totals, without listing it as a client-server pair.
 
-        ``table`` may hold both ends of the connection, but it is counted only once.
+        The connection is counted once, even if both of its sockets are in ``table``.
         """
         other = SocketPair(end.protocol, end.remote, end.remote_port, end.local, end.local_port)
         if life.since >= self._after and end.protocol == "tcp" and (end < other or other not in table.ends):
@@ -245,10 +246,10 @@ class _PairingBuilder:
         self._count(_FlowKey(member.flow_endpoint, called, target.port, end.protocol, target.via, target.network), life)
 
     def _is_forwarded(self, node: Member, group: str, port: int) -> bool:
-        """Returns whether a node's connections to a container's ``port`` come from docker-proxy.
+        """Returns whether the connections from a node to a container's ``port`` are made by docker-proxy.
 
-        docker-proxy only relays connections to a published port, and those are already counted there. ``group`` is the
-        container's service ID, or its own ID if it is standalone.
+        Such a connection only relays one that a client made to a published port, so counting both would count it twice.
+        ``group`` is the container's service ID, or the container ID if it has no service.
         """
         return (node.node_id, group, port) in self._owners.forwarded
 
@@ -301,8 +302,8 @@ class _PairingBuilder:
     def _find_caller(self, arrival: _ServerSocket) -> _FlowKey | None:
         """Identifies a connection's client, server and port when only the server's socket is known.
 
-        Returns ``None`` for a connection that is not shown, such as one from a container to itself, or one between two
-        non-containers.
+        Returns ``None`` for a connection that is not shown: for example, if a container connects to itself, or if
+        neither end is a container.
         """
         member, end, _, target = arrival
         owner = self._owners.owner(member.node_id, end.remote)

@@ -37,7 +37,10 @@ class UnusedPort(Value, frozen=True, kw_only=True):
 
 
 class Unused(Value, frozen=True, kw_only=True):
-    """Dependencies, ports and networks that have had no traffic since ``Traffic.since``."""
+    """Ports, networks and service dependencies that have had no traffic since monitoring began.
+
+    A service depends on another if its configuration names that service, as in ``DB_HOST=db``.
+    """
 
     dependencies: tuple[UnusedDependency, ...] = ()
     """Dependencies without traffic, starting with those whose two services share no network."""
@@ -89,7 +92,7 @@ def _unused_dependencies(traffic: Traffic, snapshot: Snapshot) -> tuple[UnusedDe
 def _references(snapshot: Snapshot) -> list[tuple[Service, Service, str]]:
     """Returns (service, other service, place) for each service whose configuration mentions another service.
 
-    The place is an environment variable, a label or the command.
+    ``place`` says where the mention is: an environment variable, a label or the service's command.
     """
     services = snapshot.services.values()
     return [(one, other.service, other.host.variable) for one in services for other in mentioned(one, snapshot)]
@@ -138,7 +141,7 @@ def _unused_networks(traffic: Traffic, snapshot: Snapshot) -> tuple[Network, ...
 
 
 def _unread(traffic: Traffic, snapshot: Snapshot) -> set[str]:
-    """Returns the IDs of services with tasks on nodes whose connections are not monitored."""
+    """Returns the IDs of the services that have a task on a node for which there is no connection data."""
     tasks = (task for id, _ in traffic.missing for task in relations(snapshot).tasks_on(id))
     return {task.service_id for task in tasks if not task.is_over}
 

@@ -52,7 +52,10 @@ class PlainPipe:
 
 
 class TlsPipe:
-    """``TcpPipe`` that runs TLS over an asyncio stream and, unlike asyncio's own TLS, supports half-close."""
+    """A TLS connection over an asyncio stream, with the same interface as ``TcpPipe``.
+
+    Unlike asyncio's own TLS, it supports half-close: it can end its output and still receive data.
+    """
 
     def __init__(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, context: ssl.SSLContext, host: str
@@ -103,7 +106,7 @@ class TlsPipe:
         await self._flush()
 
     async def write_eof(self) -> None:
-        """Sends ``close_notify``; reading can continue."""
+        """Tells the peer that no more data will be sent (TLS ``close_notify``). Reading can continue."""
         with contextlib.suppress(ssl.SSLError):
             self._tls.unwrap()
         with contextlib.suppress(OSError):

@@ -261,9 +261,9 @@ class SshTransport:
 
     @property
     def _single_session(self) -> bool:
-        """True if requests need SSH sessions, and the server allows only one session at a time.
+        """True if each Docker API connection needs an SSH session, and the server allows only one at a time.
 
-        The event stream would then occupy that session and block all other requests.
+        In that case, streaming Docker events would occupy the only session and block all other requests.
         """
         link, access = self._link, self._access
         return link is not None and access is not None and bool(access.command) and link.sessions.limit < 2
@@ -279,7 +279,7 @@ class SshTransport:
 
     @property
     def shared(self) -> SshTransport:
-        """Returns ``self``, because all API requests over this transport share a single SSH connection."""
+        """The connection that all API requests share. Over SSH, that is this transport itself."""
         return self
 
     @property
@@ -299,9 +299,10 @@ class SshTransport:
 
     @property
     def _limited_sessions(self) -> Sessions | None:
-        """The tracker of the SSH connection's sessions, whose number the server limits.
+        """The object that counts the SSH connection's open sessions against the server's limit.
 
-        It is ``None`` if the connection is down, or if requests go through a forwarded socket and so need no session.
+        It is ``None`` if the connection is down. It is also ``None`` if the engine's socket is forwarded, because
+        forwarding uses no sessions.
         """
         link, access = self._link, self._access
         if link is None or access is None or access.socket or link.report.phase is not LinkPhase.UP:
@@ -348,5 +349,8 @@ def transport_of(spec: EndpointSpec, pool: SshPool, resolver: TargetResolver, *,
 
 
 def default_transport(spec: EndpointSpec) -> SshTransport:
-    """Creates an SSH transport with its own connection pool, which never prompts for a password or host key."""
+    """Creates a non-interactive SSH transport, which never prompts for a password or host key.
+
+    The transport gets its own connection pool.
+    """
     return transport_of(spec, SshPool(), TargetResolver())

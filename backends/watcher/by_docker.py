@@ -34,11 +34,13 @@ async def reports(
     memory: int,
     shown: Callable[[], Collection[str] | None],
 ) -> AsyncIterator[LoadReport]:
-    """Polls Docker's stats API for the running containers, as often as ``_CPU_BUDGET`` allows.
+    """Polls Docker's stats API for the running containers, and yields their metrics.
 
-    ``memory`` is the machine's total memory. The engine reports that value as the limit of an unlimited container.
-    ``shown`` returns the containers on screen, or ``None`` if all are needed. Raises ``BackendError`` if the connection
-    to the engine is lost.
+    Polls are spaced out so that they cost the engine about ``_CPU_BUDGET`` of one core at most. ``shown`` returns the
+    containers on screen, or ``None`` if all are needed. ``memory`` is the machine's total memory. It is needed because
+    the engine reports it as the limit of a container that has no memory limit.
+
+    Raises ``BackendError`` if the connection to the engine is lost.
     """
     loop = asyncio.get_running_loop()
     gate = asyncio.Semaphore(_MAX_CONCURRENT)

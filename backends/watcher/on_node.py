@@ -133,10 +133,12 @@ class WatchedContainer:
             return b""
 
     def sample_cpu(self) -> int:
-        """Reads the container's CPU time into ``self.cpu``. Reopens the cgroup files if the container restarted.
+        """Reads the container's total CPU time into ``self.cpu`` and returns it.
 
-        Returns the CPU time, which callers compare with the previous one to skip idle containers. Returns 0 if the
-        kernel counts only whole clock ticks, because a short burst of activity could then go unnoticed.
+        Callers skip a container as idle if this value has not changed. Some kernels count only whole clock ticks, so a
+        busy container could look idle. On those, 0 is returned instead.
+
+        Reopens the cgroup files if the container has restarted.
         """
         usage = self.read("cpu")
         if not usage and self.group:
@@ -191,10 +193,11 @@ class WatchedContainer:
         return rows
 
     def read_counters(self, now: float) -> "list[float]":
-        """Returns the fields of ``reports.ContainerCounters``, cached while the container uses no CPU.
+        """Returns the container's CPU, memory and I/O counters, in the order of ``reports.ContainerCounters``.
 
-        Returns an empty list if the container has no process on this node: it is just starting, or belongs to another
-        node that shares this kernel.
+        If the container has used no CPU since the last call, the previous values may be reused. Returns an empty list
+        if the container has no process on this node. It is then either just starting, or belongs to another node on the
+        same kernel, as with Docker-in-Docker.
         """
         cpu = self.sample_cpu()
         if cpu and cpu == self.seen and now < self.complete:
@@ -406,10 +409,10 @@ class Pace:
         return now
 
     def end(self, kind: str, part: bool = False, **fields: object) -> None:
-        """Finishes a sample: writes its report to stdout and schedules the next sample.
+        """Finishes one round of measurements: writes its report to stdout and schedules the next round.
 
-        ``kind`` is ``load`` or ``traffic``, and ``fields`` are the report's contents. Set ``part`` if this report is
-        partial and the rest of the sample is still to be read.
+        ``kind`` is ``load`` or ``traffic``, and ``fields`` are the report's contents. Set ``part`` if the round is not
+        complete yet and more reports will follow.
         """
         text = "".join(',"%s":%s' % (name, compact(fields[name])) for name in fields if fields[name])
         now, cpu = time.monotonic(), time.process_time()
@@ -424,7 +427,10 @@ class Pace:
 
 
 class Program:
-    """Main loop of the watcher: reads requests from stdin and writes metrics and socket reports to stdout."""
+    """Main loop of the metrics collector that runs on a node.
+
+    It reads requests from stdin, and writes metrics and socket reports to stdout.
+    """
 
     def __init__(self) -> None:
         self.node = WatchedNode()
@@ -490,10 +496,10 @@ class Program:
         self.load.end("load", node=self.node.read_counters(self.folders), changed=changed, gone=gone)
 
     def read_traffic(self, now: float) -> None:
-        """Reads the containers' sockets, and writes the changes since the last call to stdout.
+        """Reads the containers' sockets and reports to stdout which ones have changed since the last read.
 
-        Stops after using a small amount of CPU time, and continues in the next call. This keeps the CPU and memory
-        reports on schedule.
+        Each call uses only a small amount of CPU time, and leaves any remaining containers for the next call. Otherwise
+        it would delay this script's other job, reporting CPU and memory usage.
         """
         gone = []  # type: list[str]
         if not self.turn:

@@ -1,4 +1,4 @@
-"""The shell command that starts the metrics watcher on a node, and the source code sent to its stdin."""
+"""Provides the shell command and the source code that start dnet-tui's metrics collector on a node."""
 
 from __future__ import annotations
 

@@ -58,10 +58,10 @@ class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
 
     @property
     def fullest_disk(self) -> tuple[int, int]:
-        """(size, free) in bytes of Docker's or containerd's file system, whichever is fuller.
+        """(size, free) in bytes of the fuller of two file systems: Docker's and containerd's.
 
-        If one of the two could not be measured, the other is returned only if it is nearly full. Otherwise the result
-        is (0, 0), meaning unknown.
+        If only one could be measured, that one is returned if it is nearly full. If it is not, the result is (0, 0),
+        meaning unknown, because the unmeasured one could be full.
         """
         disks = [(self.disk, self.disk_free)]
         disks += [(self.image_disk, self.image_disk_free)] if self.image_disk is not None else []
@@ -108,7 +108,7 @@ class SocketChanges(msgspec.Struct, frozen=True):
 
 
 class TrafficReport(msgspec.Struct, frozen=True):
-    """Sockets that changed since the last report."""
+    """A node's report of the container sockets that have changed since its previous report."""
 
     at: float
     every: float
@@ -131,7 +131,7 @@ class ProcessInfo(msgspec.Struct, array_like=True, frozen=True, gc=False):
 
 
 class ProcessReport(msgspec.Struct, frozen=True):
-    """Process list of the container named in ``WatchRequest.processes``."""
+    """The processes of one container, as measured on its node. ``of`` identifies the container."""
 
     of: str
     at: float

@@ -1,4 +1,7 @@
-"""Runs a watcher, a small metrics collector, on each node. They start when the UI first needs their data."""
+"""Runs a small metrics collector, called a watcher, on each node.
+
+The watchers start when the UI first needs their data.
+"""
 
 from __future__ import annotations
 
@@ -65,10 +68,12 @@ _MAX_LINE = 32 << 20
 
 
 class Watchers:
-    """Runs a small metrics collector, the watcher, on each node, and saves the metrics in ``store``.
+    """Runs a small metrics collector, called a watcher, on each node, and saves the metrics in ``store``.
 
-    ``start`` launches the watcher on a node. If that raises ``Unreachable``, Docker's stats API is used instead.
-    ``name_of`` returns the host name of an external IP address. It may block for seconds, so it is called on a thread.
+    ``start(node_id)`` launches a node's watcher. If it raises ``Unreachable``, Docker's stats API is used instead.
+
+    ``name_of(address)`` does a reverse DNS lookup of an IP address outside the swarm. It may block for seconds, so it
+    is called on a thread.
     """
 
     def __init__(

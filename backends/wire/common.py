@@ -1,4 +1,4 @@
-"""Types shared by many Engine objects."""
+"""Types shared by the decoders of Engine API responses."""
 
 from __future__ import annotations
 

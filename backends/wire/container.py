@@ -42,7 +42,7 @@ class Status(NamedTuple):
 
 
 def parse(text: str) -> Status:
-    """Parses ``Up 2 days (healthy)``, ``Exited (137) 3 minutes ago``, ``Restarting (1) 4 seconds ago`` …"""
+    """Parses a container's status text, such as ``Up 2 days (healthy)`` or ``Exited (137) 3 minutes ago``."""
     age = None
     if match := _AGE.search(text):
         age = 0.0 if match["less"] else int(match["n"] or 1) * _UNITS[match["unit"]]

@@ -67,9 +67,10 @@ def _expires(pem: str) -> float | None:
 
 
 def swarm(data: bytes, certificate: bool = True) -> Swarm:
-    """Decodes the swarm's settings without join tokens; raises ``BadResponse`` if malformed.
+    """Decodes the response to ``GET /swarm``, without the join tokens. Raises ``BadResponse`` if malformed.
 
-    With ``certificate``, also reads the root certificate's expiry time, which takes 10 ms the first time.
+    ``certificate=False`` skips parsing the root certificate for its expiry time. The first such parse takes about 10
+    ms.
     """
     s = _SWARM.decode(data)
     spec = s.Spec or _SwarmSpecWire()

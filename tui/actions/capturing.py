@@ -20,9 +20,9 @@ def _open(context: ActionContext) -> None:
 
 
 def _parse_arguments(context: ActionContext) -> tuple[tuple[Key, ...], str]:
-    """Parses the arguments of ``:capture`` into the objects to capture and the capture page's option string.
+    """Parses the arguments of ``:capture`` into (objects to capture, options for the capture page as a string).
 
-    Without names, the selected rows are used. Raises ``ValueError`` on bad input.
+    If the arguments name no objects, the selected rows are used. Raises ``ValueError`` on bad input.
     """
     from backends.capture.options import CaptureOptions
 

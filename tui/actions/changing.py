@@ -1,7 +1,7 @@
 """Actions that change the swarm, such as scaling a service, draining a node or running a docker command.
 
-This module only builds the commands; ``backends.change`` plans and sends them. It is imported lazily, because most
-sessions change nothing.
+This module only builds the commands. The package ``backends.change`` plans and sends them. That package is imported
+lazily, because most sessions change nothing.
 """
 
 from __future__ import annotations
@@ -201,9 +201,10 @@ def removal_lines(keys: Sequence[Key], snapshot: Snapshot) -> tuple[str, ...]:
 
 
 def lines_of(snapshot: Snapshot, keys: Iterable[Key], *args: str) -> tuple[str, ...]:
-    """Builds one docker command per node that has any of the objects: ``docker -H ssh://worker-1 stop web``.
+    """Builds the docker commands that run the subcommand ``args``, such as ``stop``, on the objects ``keys``.
 
-    For the local node, ``-H`` is added only if another node has an object of the same name.
+    There is one command per node, such as ``docker -H ssh://worker-1 stop web``. For the local node, ``-H`` is left out
+    unless another node has an object of the same name.
     """
     groups: dict[str, list[str]] = {}
     for key in keys:
@@ -224,8 +225,8 @@ def lines_of(snapshot: Snapshot, keys: Iterable[Key], *args: str) -> tuple[str, 
 def _tags_to_remove(snapshot: Snapshot, key: Key) -> Sequence[str]:
     """Returns the tags to pass to ``docker rmi`` when the user removes an image.
 
-    Normally these are all its tags, so the image is deleted. A tag that a container uses is left out, unless there
-    would then be nothing to remove.
+    Normally these are all of the image's tags, so that the image is deleted. Tags that containers use are left out. If
+    every tag is in use, all are returned anyway.
     """
     from backends.change.cli.image_reference import with_tag
     from backends.change.image.removal import NO_SUCH_IMAGE, image_removal

@@ -11,7 +11,10 @@ COPIES: tuple[str, ...] = ("name", "id", "command")
 
 
 def copy_text(key: Key, snapshot: Snapshot, what: str = "name") -> str:
-    """Returns the clipboard text for an object. ``what`` is ``name``, ``id`` or ``command`` (see ``show_command``)."""
+    """Returns the text to copy to the clipboard for an object.
+
+    ``what`` is ``name``, ``id`` or ``command``. A command is, for example, ``docker service inspect web``.
+    """
     if what == "id":
         return _id(key, snapshot)
     if what == "command":

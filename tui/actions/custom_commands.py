@@ -48,13 +48,16 @@ class CustomCommand:
         context.ui.prompt("own-command", *context.targets[:1], label=self.name)
 
     def argv(self, snapshot: Snapshot, key: Key) -> tuple[str, ...]:
-        """Returns the program and its arguments with the row's fields substituted."""
+        """Returns the program and its arguments, with placeholders filled in from the object ``key``."""
         row = get(snapshot, key)
         return tuple(_FIELD.sub(lambda match: FIELDS[match[1]](snapshot, key, row), word) for word in self.run)
 
 
 def unknown_field(word: str) -> str:
-    """Returns the name of the first ``{placeholder}`` in an argument that is not in ``FIELDS``; empty if none."""
+    """Returns the first unknown ``{placeholder}`` name in one argument of a user-defined command.
+
+    The known names are the keys of ``FIELDS``. Returns an empty string if all are known.
+    """
     return next((name for name in _FIELD.findall(word) if name not in FIELDS), "")
 
 

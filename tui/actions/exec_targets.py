@@ -50,8 +50,8 @@ def exec_targets(
     Healthy containers come first, then those on the local node. ``can_connect`` says whether dnet-tui can connect to
     other nodes on demand.
 
-    If no container is usable, returns the reason as a string, such as ``web is exited; a shell needs a running
-    container``. In that example, ``needs`` is ``a shell needs``.
+    If no container is usable, returns an error message instead. ``needs`` is a phrase for that message: ``a shell
+    needs`` gives ``web is exited; a shell needs a running container``.
     """
     name = name_of(snapshot, key)
     match key.kind:

@@ -1,4 +1,4 @@
-"""Actions that open forms: create forms from a list, edit and duplicate forms from a row."""
+"""Actions that open the forms for creating, editing and duplicating an object."""
 
 from __future__ import annotations
 

@@ -63,10 +63,10 @@ def _can_forward(context: ActionContext) -> Applies:
 
 
 def _prompt(context: ActionContext) -> None:
-    """Opens the ``:`` command line, prefilled with ``forward`` and the container's lowest exposed port.
+    """Opens the ``:`` command line, prefilled with a command such as ``forward 80``.
 
-    If no port is exposed, the text is ``forward --port``. Without ``--port``, completion would suggest container names
-    there.
+    The port is the lowest one that the selected container exposes. If it exposes none, the text is ``forward --port``,
+    so that completion does not suggest container names.
     """
     declared = exposed(context.ui, context.snapshot, context.targets[0])
     context.ui.edit_command(f"forward {declared[0] if declared else '--port '}")

@@ -83,9 +83,8 @@ def page_action(
 ) -> ActionSpec:
     """Builds an action that is handled by a method of the current page.
 
-    By default, ``id`` determines the handler and the view. For example, the action ``files.up`` calls the handler
-    ``files-up`` and is available in the view ``files``. Pass ``call`` for a different handler, or ``views`` for
-    different views.
+    By default, the action with the ID ``files.up`` is available in the view ``files``, and calls the page's handler
+    named ``files-up``. Pass ``views`` or ``call`` to choose other views or another handler.
     """
     return ActionSpec(
         id=id,

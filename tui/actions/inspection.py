@@ -1,4 +1,4 @@
-"""Inspection actions (describe, YAML, JSON, logs, copy) and the keys of those pages."""
+"""Actions that inspect an object (describe, YAML, JSON, logs, copy), and the key bindings of their pages."""
 
 from __future__ import annotations
 

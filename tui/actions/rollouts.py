@@ -13,7 +13,10 @@ _SERVICE = frozenset({Kind.SERVICE})
 
 
 def _keys(context: ActionContext) -> tuple[Key, ...]:
-    """Returns the keys of the selected services, or else of the service that the current page shows."""
+    """Returns the IDs (``Key``) of the selected services.
+
+    If no service is selected, returns the ID of the service that the current page is about, if any.
+    """
     rows = tuple(key for key in context.targets if key.kind is Kind.SERVICE)
     return rows or tuple(key for key in context.location.scope if key.kind is Kind.SERVICE)[-1:]
 

@@ -29,7 +29,9 @@ def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Co
     """Returns a running container of the service, task or container ``key``, or else an error message.
 
     Prefers healthy containers, then those on the local node. Nodes that we have not connected to yet are ignored.
-    ``needs`` is inserted into the error message to name the action, such as ``a shell needs``.
+
+    ``needs`` is part of the error message. For example, ``a shell needs`` gives "web.1 is exited; a shell needs a
+    running container".
     """
     targets = exec_targets(snapshot, key, can_connect=False, needs=needs)
     if isinstance(targets, str):
@@ -58,7 +60,10 @@ def node_shell_error(snapshot: Snapshot, key: Key, *, can_connect: bool, local_e
 
 
 def _local_shell_error(context: ActionContext) -> str:
-    """Returns why a login shell cannot be opened on the host of the directly connected engine; empty if it can."""
+    """Returns why no login shell can be opened on the host of the engine that dnet-tui was started on.
+
+    Returns an empty string if one can be opened.
+    """
     cluster, snapshot = context.ui.cluster, context.snapshot
     if cluster.nodes is not None and (cluster.nodes.over_ssh or cluster.nodes.local):
         return ""
@@ -155,9 +160,9 @@ _SWITCHES = {"i": "stdin", "t": "tty"}
 
 
 def parse_exec(args: tuple[str, ...] | list[str]) -> ExecLine | str:
-    """Parses ``NAME [-u USER] [-w DIR] [-e K=V] [--] [CMD …]`` or Docker's ``[-it …] NAME CMD …``.
+    """Parses the arguments of ``:exec``. Returns an error message if they are invalid.
 
-    Returns an error message on bad input.
+    The syntax is ``NAME [-u USER] [-w DIR] [-e K=V] [--] [CMD …]``. Docker's order, ``[-it …] NAME CMD …``, also works.
     """
     user = workdir = name = ""
     env: list[str] = []

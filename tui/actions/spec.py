@@ -64,13 +64,13 @@ class Ui(Protocol):
         """Opens the ``:`` command prompt, prefilled with ``text``."""
 
     def change(self, *lines: str, targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
-        """Plans docker commands, asks for confirmation if needed, runs them and reports the result.
+        """Runs docker commands: predicts their effects, asks for confirmation if needed, and reports the result.
 
-        ``targets`` are the selected objects that the commands were built for; pass none if the user typed the names.
-        Nothing is sent if a name in the commands now refers to a different object.
+        ``targets`` are the selected objects that the commands were built for. Nothing is sent if one of their names now
+        refers to a different object. Leave ``targets`` empty if the user typed the names.
 
-        ``typed`` is the text that the user entered at the ``:`` prompt. If the change is refused, the prompt reopens
-        with that text and the reason. ``dry`` only shows the plan.
+        ``typed`` is the text that the user entered at the ``:`` prompt. If the commands are rejected, the prompt
+        reopens with that text and the reason. With ``dry``, the predicted effects are shown and nothing is run.
         """
 
     def prompt(self, what: str, *keys: Key, label: str = "") -> None:

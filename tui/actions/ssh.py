@@ -1,4 +1,7 @@
-"""SSH actions on nodes: reconnect, host keys, SSH settings and pending confirmations."""
+"""UI actions for the SSH connections to nodes, such as reconnecting or showing host keys and settings.
+
+Also has the action that opens the next queued prompt, such as an SSH login question.
+"""
 
 from __future__ import annotations
 

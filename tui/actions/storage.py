@@ -78,11 +78,12 @@ _PRUNE_COMMANDS = (("container", "prune"), ("image", "prune", "--all"), ("builde
 
 
 def _clean(context: ActionContext) -> None:
-    """Removes unused images or volumes: the "clean up" action of the Images and Volumes tables.
+    """Runs the "clean up" action of the Images, Volumes and Disk views.
 
-    It considers the marked rows. If none are marked, it considers all visible rows of the selected row's node.
+    In Images and Volumes, it removes the unused objects among the marked rows. If no rows are marked, it uses all
+    visible rows that are on the same node as the selected row.
 
-    In the Disk view, where each row is a node, it prunes the selected nodes' containers, images and build cache.
+    In Disk, each row is a node. The action prunes the selected nodes' containers, images and build cache.
     """
     from backends.change.cli.flag_error import BadCommand
 

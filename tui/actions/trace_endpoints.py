@@ -34,8 +34,8 @@ def parse_endpoint(text: str) -> tuple[str, int, str] | str:
 def target(snapshot: Snapshot, name: str, port: int, protocol: str) -> Key | str:
     """Resolves the destination of a connectivity trace to the key of a Docker object.
 
-    A host name or IP address outside the swarm is returned unchanged. So is an empty ``name``, which stands for the
-    published ``port`` on every node. Raises ``LookupError`` if nothing matches.
+    A host name or IP address outside the swarm is returned unchanged. An empty ``name`` means "the published ``port``
+    on every node", and returns an empty string. Raises ``LookupError`` if nothing matches.
     """
     if not name:
         if not any((one.port, one.protocol) == (port, protocol) for one in relations(snapshot).ports):

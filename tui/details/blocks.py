@@ -94,9 +94,9 @@ def divider_columns(widths: Sequence[int]) -> tuple[int, ...]:
 
 
 def side_by_side(blocks: Sequence[Block], widths: Sequence[int], height: int, above: Sequence[int] = ()) -> list[Line]:
-    """Renders blocks side by side below their title rule, in exactly ``height`` rows.
+    """Renders ``blocks`` as columns, below one horizontal line that holds their titles.
 
-    If a block overflows, its last row shows the number of omitted rows.
+    The result has exactly ``height`` rows. If a block is too tall, its last row shows the number of omitted rows.
     """
     out = [rule(blocks, widths, above)]
     bodies = [clip_rows(block.rows, height - 1) for block in blocks]

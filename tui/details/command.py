@@ -13,8 +13,9 @@ from tui.text.span import Line
 
 
 def command_lines(command: str, cells: int, style: str = "muted") -> list[Line]:
-    """Wraps a command between arguments to ``cells`` columns, indenting continuation rows by two. An option stays with
-    its value if both fit on a row.
+    """Wraps a command to ``cells`` columns, breaking lines between arguments.
+
+    Continuation rows are indented by two spaces. An option stays with its value if both fit on a row.
     """
     rows: list[str] = []
     current = ""

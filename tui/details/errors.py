@@ -94,9 +94,9 @@ def _head(sheet: Sheet, task: Task, on_node: bool) -> tuple[tuple[str, str], ...
 
 
 def described_failure(key: Key, snapshot: Snapshot) -> Task | None:
-    """Returns the failed task whose last log lines are shown on the describe page of the service or task ``key``.
+    """Returns the newest failed task that had a container. ``key`` is a service, or a single task to check.
 
-    This is the newest failed task that had a container.
+    The detail page of ``key`` shows the last log lines of the returned task.
     """
     own = snapshot.tasks.get(key.id)
     tasks = relations(snapshot).tasks_of(key.id) if key.kind is Kind.SERVICE else (own,) if own is not None else ()

@@ -61,7 +61,7 @@ def _since(row: FindingRow, ctx: RenderContext) -> Line:
 
 
 def _under(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Returns the lines shown below a finding: its full error text and the suggested keys."""
+    """Returns the lines shown below a problem on the Overview page: the full error, and shortcuts to try."""
     f = row.finding
     rows: list[Line] = []
     if f.error:
@@ -74,10 +74,10 @@ def _under(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
 
 
 def _expanded(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Returns the lines shown below a finding (a detected problem) when it is expanded in a narrow pane.
+    """Returns the lines shown below a detected problem when the user expands its row in a narrow pane.
 
-    They contain its error text. If the finding suggests a rollback, a line of keyboard shortcuts is added, because the
-    footer does not show the rollback key.
+    They contain the problem's error text. If a rollback is suggested, a line with its keyboard shortcut follows,
+    because the footer does not show that shortcut.
     """
     f = row.finding
     rows: list[Line] = [((part, ""),) for part in wrap(f.error, max(cells, 20))]

@@ -24,7 +24,7 @@ THREE_COLUMN_WIDTH, TWO_COLUMN_WIDTH = 150, 100
 
 
 def info_title(ctx: RenderContext) -> str:
-    """Returns the name of the engine that the page describes."""
+    """Returns the engine's name for the title of the Info page, or ``this engine`` if it is unknown."""
     engine = ctx.snapshot.engine
     return engine.name if engine is not None and engine.name else "this engine"
 

@@ -49,9 +49,10 @@ def resolved_text(row: NameComparison) -> str:
 def expected_text(row: NameComparison, ctx: RenderContext) -> str:
     """Returns the "expected" column for a DNS name: what the name should resolve to, according to Swarm.
 
-    This is an address such as ``10.0.10.5``, or ``matches`` if the actual answer was correct. For a service on other
-    networks, it names those networks: ``on shop_backend``. While tasks start or stop, it counts them: ``8 tasks, 1
-    changing``.
+    The text is ``matches`` if the DNS answer was correct, and otherwise an address such as ``10.0.10.5``.
+
+    If the named service is only on other networks, the text lists those: ``on shop_backend``. While its tasks are
+    starting or stopping, the text is a count: ``8 tasks, 1 changing``.
     """
     key, expected = row.entry.key, row.addresses
     if key is None:
@@ -121,9 +122,9 @@ def _resolver_note(servers: Sequence[str]) -> Span:
 
 
 def targets(balanced: Sequence[BackendSet], names: DnsReport, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Renders the tasks behind a service's DNS name.
+    """Renders a table of the tasks behind a service's DNS name.
 
-    For each node, the table shows whether the task is in that node's IPVS table and reachable from that node.
+    For each task and node, it shows whether the node can reach the task and has it in its IPVS load balancer.
     """
     sheet, view = Sheet(ctx, cells), names.view
     for entry in balanced:
@@ -171,7 +172,11 @@ def _cell(state: str) -> Line:
 
 
 def _summary_cell(states: Sequence[str], nodes: Sequence[str]) -> Line:
-    """Summarises one task's reachability from all nodes: ``✓ all 12 nodes``, or the worst result and its nodes."""
+    """Summarises which nodes can reach a task, such as ``✓ all 12 nodes``.
+
+    ``states`` has the test result for each of ``nodes``. If some are not OK, shows the worst result and the nodes that
+    had it.
+    """
     nodes_by_state = defaultdict[str, list[str]](list)
     for state, node in zip(states, nodes, strict=True):
         nodes_by_state[state].append(node)

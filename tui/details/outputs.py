@@ -33,7 +33,7 @@ class ComparedLine:
 
     @property
     def differs(self) -> bool:
-        """True unless the line is the same in all outputs."""
+        """True unless the line is the same in all the command outputs being compared."""
         return len(set(self.texts)) > 1
 
 
@@ -85,7 +85,10 @@ def align_lines(columns: Sequence[Sequence[str]]) -> list[ComparedLine]:
 
 
 def executed_results(results: Sequence[ExecResult]) -> list[ExecResult]:
-    """Drops the results where the command never ran, so that an unreachable node is not counted as a difference."""
+    """Returns the results without those where the command never ran, such as on an unreachable node.
+
+    Otherwise, when the outputs are compared, the missing output would count as a difference.
+    """
     return [result for result in results if result.code is not None or result.stdout or result.stderr]
 
 

@@ -1,4 +1,4 @@
-"""Renders the rows of the replica picker dialog."""
+"""Renders the rows of the dialog in which the user chooses a replica to open a shell in."""
 
 from __future__ import annotations
 

@@ -108,7 +108,7 @@ class Tag:
 
 
 def tags(service: Service, typed: str, images: Iterable[Image], ctx: RenderContext) -> list[Tag]:
-    """Returns image suggestions: the service's previous image first, then the images on connected nodes."""
+    """Suggests images for a service: its previous image first, then matching images on connected nodes."""
     current = short_image(service.image)
     repository = current.rpartition(":")[0] if ":" in current.rpartition("/")[2] else current
     before = short_image(service.previous_image)

@@ -118,7 +118,10 @@ def as_json(document: Json) -> str:
 
 
 def render(document: Json, snapshot: Snapshot, now: float, *, form: str = "yaml") -> RawDocument:
-    """Renders inspect output as ``yaml`` or ``json``, annotating IDs, times and sizes. Lines are not wrapped."""
+    """Renders ``docker inspect`` output as YAML or JSON, depending on ``form``.
+
+    IDs, times and sizes get a readable annotation, such as the object's name after an ID. Lines are not wrapped.
+    """
     text = as_yaml(document) if form == "yaml" else as_json(document)
     names = _names(snapshot)
     return RawDocument(text, tuple(_row(row, names, now) for row in text.rstrip("\n").split("\n")))

@@ -25,10 +25,10 @@ class Sheet:
     """Builder for the text of a detail pane or describe page: labelled values, titled sections and tables."""
 
     def __init__(self, ctx: RenderContext, cells: int, *, full: bool = False, label: int = LABEL) -> None:
-        """Creates an empty sheet that is ``cells`` terminal cells wide.
+        """Creates an empty sheet of labelled values that is ``cells`` terminal cells wide.
 
-        With ``full``, nothing is abbreviated, as on an object's full-screen description. ``label`` is the width of the
-        label column.
+        ``label`` is the width of the label column. ``full`` turns off all abbreviation; it is used for the full-screen
+        page that describes an object.
         """
         self.ctx = ctx
         self.cells = max(cells, 20)

@@ -68,7 +68,7 @@ def question_title(question: Question, ctx: RenderContext) -> str:
 def secret_rows(
     question: Question, ctx: RenderContext, cells: int, edit: LineEdit, *, shown: bool, active: bool
 ) -> list[Line]:
-    """Renders a prompt for a secret: the host, the input line, and how long the answer is kept."""
+    """Renders an SSH prompt, such as for a password: the host, the input line, and how long the answer is kept."""
     sheet = Sheet(ctx, cells, label=LABEL)
     sheet.gap()
     nodes = waiting_nodes(question, ctx)
@@ -112,7 +112,10 @@ def secret_rows(
 
 
 def field_row(edit: LineEdit, cells: int, *, hidden: bool, active: bool) -> Line:
-    """Renders an input line on a tinted background; hidden text is a fixed number of dots."""
+    """Renders an input line on a tinted background.
+
+    With ``hidden``, as for a password, the text is shown as a fixed number of dots.
+    """
     style = "strong on_fieldf" if active else "on_field"
     room = max(4, cells - 2)
     bar = (sym("cursor") if active else " ", f"accent {style.split()[-1]}")
@@ -170,7 +173,7 @@ def unknown_key_rows(question: Question, ctx: RenderContext, cells: int) -> list
 
 
 def _fingerprint(sheet: Sheet, label: str, fingerprint: str, style: str = "strong bold") -> None:
-    """Adds a host key's fingerprint to ``sheet``, in full: below its label if it does not fit beside it."""
+    """Adds a host key's full fingerprint to ``sheet``. If it is too long, it goes below the label."""
     if len(fingerprint) <= sheet.cells - sheet.label:
         sheet.fact(label, (fingerprint, style))
         return
@@ -248,7 +251,7 @@ def commands_to_copy(error: HostKeyChanged, name: str) -> str:
 
 
 def known_key_rows(node: Node, access_status: NodeAccessStatus | None, ctx: RenderContext, cells: int) -> list[Line]:
-    """Renders a node's known host key, or why it was rejected."""
+    """Renders the details of a node's SSH host key. If dnet-tui rejected the key, also says why."""
     sheet = Sheet(ctx, cells, label=LABEL)
     sheet.rows.append(BLANK)
     report = access_status.link if access_status is not None else None

@@ -77,7 +77,7 @@ def note(task: Task, ctx: RenderContext, same_error_as: str = "") -> str:
 
 
 def task_detail(task: Task, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """Builds a task's detail view; ``full`` selects the longer version for the describe page."""
+    """Builds a task's detail view; ``full`` selects the longer version that fills a whole page."""
     name = relations(ctx.snapshot).task_name(task)
     sheet = Sheet(ctx, cells, full=full)
     node = ctx.snapshot.nodes.get(task.node_id)

@@ -119,7 +119,7 @@ def _other_paths(sheet: Sheet, report: TraceReport) -> None:
 
 
 def _tested(sheet: Sheet, report: TraceReport) -> None:
-    """Adds a row that lists the nodes on which the network trace ran, each with the access method used."""
+    """Adds a row that lists the nodes on which the trace ran its tests, and how each node was accessed."""
     sheet.gap()
     names = sheet.ctx.snapshot.node_name
     probed = [

@@ -84,7 +84,7 @@ class TrafficRow(Value, frozen=True, kw_only=True):
 
     @property
     def names(self) -> tuple[str, str, str]:
-        """The display names of the client, the server and ``peer``, in that order."""
+        """The display names of the client, the server, and the peer that this row's actions apply to."""
         return _name(self.flow.caller), _name(self.flow.called), _name(self.peer)
 
 
@@ -212,9 +212,10 @@ def row_detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
-    """Adds a client-server pair's connection counts to ``sheet``, in total and per task.
+    """Adds the connection counts between a client and a server to a detail pane, in total and per task.
 
-    Returns the per-task counts as (label, row) pairs, for the compact detail pane.
+    Also returns the per-task counts as one line for the clients and one for the servers, each with its label. The
+    compact version of the pane shows these lines.
     """
     sign = (f"{sym('ok')} ", "ok") if flow.now else (f"{sym('ended')} ", "muted")
     sheet.fact("state", sign, f"{plural(flow.now, 'connection')} to {flow.port}/{flow.protocol}")
@@ -244,9 +245,9 @@ def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
 
 
 def _connections_per_task(flow: Flow, ctx: RenderContext) -> tuple[Counter[str], Counter[str]]:
-    """Breaks down a flow between services: counts its open connections per client task and per server task.
+    """Counts the open connections of ``flow`` per task. Returns (counts by client task, counts by server task).
 
-    Both counters are empty if neither end of the flow is a service.
+    Both counters are empty if neither the client nor the server is a service.
     """
     traffic, counters = ctx.traffic(True), (Counter[str](), Counter[str]())
     if traffic is not None and Kind.SERVICE in {side.kind for side in (flow.caller.key, flow.called.key) if side}:
@@ -311,9 +312,9 @@ def _unused_block(sheet: Sheet, traffic: Traffic) -> None:
 
 
 def _unused_rows(traffic: Traffic, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
-    """Lists what saw no traffic, in at most six rows, for the small detail pane.
+    """Lists the ports, networks and services that saw no traffic, in at most six rows.
 
-    Covers ports, networks, and services that an environment variable refers to but that were never contacted.
+    A service is listed only if an environment variable refers to it, as in ``DB_HOST=db``, but it was never contacted.
     """
     report = unused(traffic, ctx.snapshot)
     rows = [cut_line(_unmet(one), cells) for one in report.dependencies]

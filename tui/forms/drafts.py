@@ -53,8 +53,8 @@ class StoredDraft:
     def applied_to(self, form: Form) -> dict[str, tuple[str, ...]]:
         """Returns the field values that restore this draft in ``form``.
 
-        If the form edits an existing object, the result also has the form's current values for fields that the draft
-        did not change. If it creates an object, only the changed fields are returned.
+        For a form that creates an object, these are only the fields that the draft changed. For a form that edits an
+        existing object, the other fields are included too, with their current values.
         """
         fields, values = all_fields(form.spec), dict(form.values) if form.spec.edits else {}
         for name, texts in self.changed.items():
@@ -94,7 +94,7 @@ class Drafts:
     """
 
     def __init__(self, folder: Path | None) -> None:
-        """If ``folder`` is ``None``, nothing is stored (demo, tests)."""
+        """Stores the drafts of unfinished forms in ``folder``. With ``None``, as in the demo, nothing is stored."""
         self._folder = folder
         self.problem = ""
 

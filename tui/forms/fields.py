@@ -3,8 +3,9 @@
 A field with several values shows them as one string, separated by a comma and a space. A comma alone would not do,
 because mounts and long-form ports contain commas.
 
-Free text, such as ``GREETING=Hello, world``, can contain the separator too. So each field defines what the start of a
-new value looks like. A value that is still ambiguous is put in double quotes, and its own quotes are doubled.
+A value can contain that separator too, as in ``GREETING=Hello, world``. So each field has a pattern for the start of a
+value, and splits only where that pattern follows. A value that would still be split wrongly is put in double quotes.
+Quotes inside it are doubled, as in CSV.
 """
 
 from __future__ import annotations

@@ -8,7 +8,7 @@ from tui.text.span import Line, line
 
 
 def good(text: str) -> Line:
-    """Returns a success hint, such as ``✓ free``."""
+    """Formats ``text`` as a positive hint beside a form field, with a check mark: ``✓ free``."""
     return ((f"{sym('check')} ", "ok"), (text, "muted"))
 
 

@@ -59,9 +59,9 @@ class MergeRow:
 
     @property
     def default(self) -> Side | None:
-        """The side whose value is kept by default: whichever of yours and theirs changed this setting.
+        """Which value to keep by default when the user's edit is merged with someone else's.
 
-        ``None`` if both changed it to different values.
+        This is the value of whoever changed the setting. ``None`` if both changed it to different values.
         """
         if self.conflict:
             return None
@@ -79,16 +79,17 @@ class EditMerge:
     """All differing values, conflicts first."""
 
     def values(self, choices: Mapping[int, Side]) -> dict[str, tuple[str, ...]]:
-        """Returns the form's values after the merge.
+        """Returns the form's values after merging the user's edits with someone else's change.
 
-        ``choices`` says whose value the user chose to keep, by index in ``rows``.
+        ``choices`` maps an index in ``self.rows`` to the side whose value the user chose to keep: yours or theirs.
         """
         return merged(self.now.values, self.rows, choices)
 
     def line(self, choices: Mapping[int, Side]) -> str:
         """Returns the docker command that applies the user's edits, merged with someone else's concurrent changes.
 
-        ``choices`` says whose value to keep for each row. Returns an empty string if there is nothing to change.
+        ``choices`` says whose value to keep for each changed setting, by row index. Returns an empty string if there is
+        nothing to change.
         """
         values, view = self.values(choices), self.form.view
         if values == dict(self.now.values):
@@ -98,9 +99,10 @@ class EditMerge:
 
 
 def merge(form: Form, outcome: Outcome) -> EditMerge | None:
-    """Merges an edit form with the object's current state, after the engine rejected the update as outdated.
+    """Combines the user's edits in ``form`` with changes that someone else made to the object meanwhile.
 
-    Returns ``None`` if the form does not support merging or the current state is unknown.
+    Called after the engine rejected the form's update because the object's version was outdated. Returns ``None`` if
+    the form does not support merging or the object's current state is unknown.
     """
     original, edit = form.gathered.original, form.spec.edit
     if edit is None or edit.rebase is None or original is None or outcome.retry is None:
@@ -216,9 +218,10 @@ def _published(values: Values) -> set[int]:
 
 
 def _on_free_port(name: str, yours: Sequence[str], published: set[int]) -> str:
-    """Returns the ``--publish`` value ``yours[0]`` with the next higher port that is not in ``published``.
+    """Returns the ``--publish`` value ``yours[0]``, changed to use the next free port.
 
-    Returns an empty string if the field ``name`` is not ``publish``, or if the value does not publish exactly one port.
+    For example, port 8080 becomes 8081 unless 8081 is in ``published``. Returns an empty string if ``name``, the form
+    field, is not ``publish``. It is also empty if the value does not publish exactly one port.
     """
     if name != "publish" or not yours:
         return ""

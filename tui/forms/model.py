@@ -139,7 +139,11 @@ class Form:
 
     @property
     def initial_values(self) -> Values:
-        """The values that the form started with: the edited object's, or a create form's prefilled or default ones."""
+        """The values that the form started with.
+
+        For an edit form, they come from the edited object. For a create form, they are the prefilled values or the
+        defaults.
+        """
         return self.saved or self.gathered.values or self._defaults
 
     @property
@@ -172,7 +176,10 @@ class Form:
         self.fill(values_of(self.spec, request))
 
     def load(self, gathered: FormData) -> None:
-        """Applies the data gathered from the engine to the fields that are still empty."""
+        """Stores the data that was fetched from the engine for this form, and prefills the fields from it.
+
+        Text that the user has already entered is kept.
+        """
         fresh = self.gathered.original is None
         typed_into = bool(self._raw) and (self.ready or bool(self.draft_since))
         self.gathered, self.ready = gathered, not gathered.problem
@@ -205,7 +212,7 @@ class Form:
     def reset_field(self) -> None:
         """Resets the focused field to its original value, or undoes the last ``fill``, such as a pasted command.
 
-        In an edit form, the undo happens only if the field is unchanged. In other forms, the undo comes first.
+        If both are possible, a form that edits an existing object resets the field. Any other form undoes the ``fill``.
         """
         field = self.field
         old = (self.saved or self._defaults).get(field.name, ()) if field is not None else ()
@@ -291,7 +298,10 @@ class Form:
 
     @property
     def by_rows(self) -> bool:
-        """True if multi-value fields show one value per row, as they do everywhere but on the form's first page."""
+        """True if multi-value fields show one value per row.
+
+        This is false only on the form's first page, unless the form is showing just the changed fields.
+        """
         return self.page > 0 or self.only_changed
 
     def rows_of(self, field: Field) -> tuple[str, ...]:
@@ -356,7 +366,10 @@ class Form:
         self._enter(row)
 
     def move(self, by: int, *, rows: bool = False) -> None:
-        """Focuses the next or previous field, wrapping around. With ``rows``, also stops at each value of a list."""
+        """Focuses the next (``by`` is 1) or previous (-1) field, wrapping around.
+
+        With ``rows``, first steps through the lines or values of a field that has several.
+        """
         field = self.field
         if (
             rows
@@ -471,7 +484,7 @@ class Form:
         return self.suggestions is not None
 
     def close_list(self) -> None:
-        """Closes the suggestions until the user types or requests them."""
+        """Closes the list of suggestions. It reopens when the user types or asks for suggestions."""
         self.suggestions, self._suggest = None, None
 
     def _open_list(self, *, even_empty: bool) -> None:

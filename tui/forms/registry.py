@@ -60,7 +60,8 @@ def form(form_id: str) -> FormSpec:
 def sent_as(spec: FormSpec) -> str:
     """Returns the docker subcommand that submitting a form runs, such as ``service update``.
 
-    This can differ from ``spec.verb``: the service edit form takes its fields from ``service create``.
+    This is not always ``spec.verb``, the subcommand whose flags define the form's fields. For example, the form that
+    edits a service has the fields of ``service create``, but runs ``service update``.
     """
     words = next((words for words, form_id in BY_SUBCOMMAND.items() if form_id == spec.id), ())
     verb = verb_named(*words)

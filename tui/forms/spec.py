@@ -135,7 +135,7 @@ def no_line(_: FormView) -> None:
 
 @dataclass(frozen=True, slots=True)
 class FieldSpec:
-    """Per-form overrides for one field. All other field properties come from the flag's definition."""
+    """Customizes one field of a form. Anything not set here comes from the field's docker flag."""
 
     label: str = ""
     """Defaults to a label derived from the flag's name."""
@@ -177,7 +177,10 @@ def _same_finding(_: FormView, finding: Diagnostic) -> Diagnostic:
 
 @dataclass(frozen=True, slots=True)
 class ExtraFields:
-    """Form fields that have no docker flag of their own, such as ``mtu``, which is passed through ``--opt``."""
+    """Form fields that have no docker flag of their own.
+
+    For example, the network form's ``mtu`` field is sent as part of ``--opt``.
+    """
 
     flags: tuple[Flag, ...] = ()
     to_flags: Callable[[Values], Values] = _same_values
@@ -290,8 +293,9 @@ class FormSpec:
     """Adds fields that depend on the cluster when the form opens, such as one per node."""
 
     async def gathered(self, cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
-        """Runs the ``gather`` callback, which fetches the form's data. A ``BackendError`` is returned as
-        ``FormData.problem``.
+        """Fetches the data that the form needs, by calling ``self.gather``.
+
+        A ``BackendError`` is not raised. Its message is returned in the result's ``problem`` field.
         """
         assert self.gather is not None
         try:
@@ -305,5 +309,8 @@ class FormSpec:
 
     @property
     def key_of(self) -> Callable[[Request, Snapshot], Key | None] | None:
-        """The function that finds the object a docker command refers to; ``None`` for create forms."""
+        """The function that finds which object a docker command would edit, such as the service to update.
+
+        It is ``None`` if the form creates a new object.
+        """
         return self.edit.key_of if self.edit is not None else None

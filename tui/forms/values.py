@@ -57,7 +57,7 @@ def build(spec: FormSpec, values: Values) -> BuildResult:
 
 
 def values_of(spec: FormSpec, request: Request) -> dict[str, tuple[str, ...]]:
-    """Converts a request to field values; the inverse of ``build``."""
+    """Converts a parsed docker command to the values of a form's fields. This is the inverse of ``build``."""
     values: dict[str, tuple[str, ...]] = dict(request.options.items)
     rest = list(request.arguments)
     for field in arguments(spec):

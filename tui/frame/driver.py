@@ -81,8 +81,8 @@ class FrameDriver(HandoverDriver):
     def send_message(self, message: Message) -> None:
         """Posts a message to the app from any thread.
 
-        Overridden because Textual's implementation creates a task and two futures per message. Key presses and pastes
-        are also reported to the busy indicator, which appears if they are slow to handle.
+        This override is faster than Textual's version, which creates a task and two futures per message. It also
+        reports key presses and pastes to the busy indicator. The indicator appears if the app is slow to handle them.
         """
         if isinstance(message, (Key, Paste)) and not self.held:
             self._working.on_key()
@@ -109,7 +109,8 @@ class FrameDriver(HandoverDriver):
     def reveal(self, over_first_paint: bool) -> None:
         """Starts sending the app's screen output to the terminal. Until this call, the output is discarded.
 
-        With ``over_first_paint``, the next frame is drawn over the startup screen without erasing it first.
+        Set ``over_first_paint`` if the terminal still shows the startup screen. The app then draws over it without
+        erasing it first.
         """
         self.held, self._revealing = False, over_first_paint
 
@@ -146,7 +147,10 @@ class FrameDriver(HandoverDriver):
             super().write(data)
 
     def _send(self) -> None:
-        """Sends the pending frames, or reschedules itself if they are not due yet."""
+        """Writes pending screen changes to the terminal.
+
+        Tries again later if the terminal has not caught up with earlier output, or the screen is still being painted.
+        """
         self._next, now = None, self._loop.time()
         if self.left:
             return

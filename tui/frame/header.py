@@ -30,7 +30,7 @@ _SYMBOLS = {"err": "fail", "warn": "look", "chg": "changing", "ok": "ok", "off":
 
 
 class Banner(Struct, frozen=True):
-    """The values that the header shows at startup, before the ``Session`` that provides them exists."""
+    """The values that the header shows at startup, before there is a connection to the cluster."""
 
     context: str
     endpoint: str
@@ -255,9 +255,10 @@ def folded_events(new: int) -> str:
 
 
 def tab_items(active: str, width: int, reserved: int = 0) -> list[BarItem]:
-    """Returns the items of the tab bar, with the ``active`` view highlighted.
+    """Returns the items of the tab bar, with the tab of the ``active`` view highlighted.
 
-    To leave ``reserved`` cells for a status message, inactive tabs shrink to their key, and then disappear.
+    ``reserved`` columns are kept free for a status message. If space is short, the other tabs show only their shortcut
+    key. If that is not enough, they are hidden.
     """
     full: list[BarItem] = []
     keys_only: list[BarItem] = []

@@ -52,7 +52,7 @@ class History:
         return self.location
 
     def last_in_view(self, view: str) -> Location:
-        """Returns a view's last top-level location, with its sort order, filter and cursor."""
+        """Returns the last state of a view's main list, such as ``services``: its sort order, filter and cursor."""
         return self._by_view.get(view, Location(view))
 
     def parent(self) -> Location | None:

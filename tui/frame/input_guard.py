@@ -64,7 +64,10 @@ class KeyClock:
 
 
 class InputGuard:
-    """Detects key presses that were meant for something else, such as those typed just as a dialog opens."""
+    """Detects key presses that would reach the wrong widget.
+
+    For example, if a dialog opens while the user is typing, the next keys were not meant for the dialog.
+    """
 
     def __init__(self) -> None:
         self.clock = KeyClock()
@@ -83,15 +86,16 @@ class InputGuard:
         """
 
     def interrupt(self) -> None:
-        """Starts ignoring input, so that keys meant for the previously focused widget do not reach the new one.
+        """Starts ignoring input, so that keys the user meant for something else do not trigger actions.
 
-        Called when the focus moves without a key press.
+        Called, for example, when a dialog opens by itself while the user is typing.
         """
         self._ignoring_since = self.clock.now()
 
     def accepts(self, event: events.Key | events.Paste) -> bool:
-        """Returns whether a key or paste should be delivered. After ``interrupt``, input is rejected until the user
-        pauses typing.
+        """Returns whether a key press or paste should be delivered to the focused widget.
+
+        When the focus moves by itself (see ``interrupt``), input is rejected until the user pauses typing.
         """
         now, key = self.clock.event_time(event), getattr(event, "key", "")
         self.count += 1
@@ -108,7 +112,10 @@ class InputGuard:
         return True
 
     def terminal_returned(self) -> None:
-        """Records that a shell or editor has just exited, so that a stray ``ctrl+d`` is ignored for a moment."""
+        """Records that a shell or editor has just exited, so that ``ctrl+d`` is ignored for a moment.
+
+        The user may have pressed ``ctrl+d`` once too often to leave that program.
+        """
         self._eof_until = self.clock.now() + EOF_WINDOW
 
     def is_late_eof(self) -> bool:
@@ -143,10 +150,11 @@ class InputGuard:
         return in_time and key == "enter"
 
     def call_if_fresh_press(self, call: Callable[[], None]) -> None:
-        """Runs ``call`` unless the last key press is the auto-repeat of a held key.
+        """Runs ``call`` unless the last key press came from holding a key down.
 
-        If the key differs from the one before it, ``call`` runs at once. The same key counts only after a pause of
-        ``IDLE_TIME``. In that case ``call`` is delayed briefly, and is cancelled if another key arrives.
+        If the key differs from the previous key, ``call`` runs at once. If it is the same key, it is ignored unless
+        ``IDLE_TIME`` seconds have passed between the two presses. Even then, it may be the first auto-repeat. So
+        ``call`` is delayed briefly, and is cancelled if another key press arrives.
         """
         if self._pause == math.inf:
             call()

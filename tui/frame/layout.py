@@ -40,7 +40,10 @@ class Layout(Struct, frozen=True):
 
 
 def layout(width: int, height: int, detail: str = "normal") -> Layout:
-    """Computes the pane sizes for a screen of ``width`` x ``height`` cells. ``detail`` is one of ``DETAIL_SIZES``."""
+    """Computes the pane sizes for a screen of ``width`` x ``height`` cells.
+
+    ``detail`` is the size of the detail pane: ``normal``, ``bigger`` or ``off``.
+    """
     classes: set[str] = set()
     if width < 80:
         classes.add("-narrow")
@@ -145,8 +148,9 @@ def junctions(areas: Mapping[str, Area]) -> dict[int, str]:
 def overview_areas(width: int, height: int, findings: int, shape: Layout, summary: int = 0) -> dict[str, Area]:
     """Returns the screen area of each pane of the Overview page: problems, swarm summary, then events.
 
-    ``findings`` and ``summary`` are the numbers of rows that the first two panes need. The problems get at most half
-    the height. The events get a quarter (less on a narrow screen), plus any rows that the summary does not need.
+    ``findings`` is the number of rows that the problems need, and ``summary`` the number that the swarm summary needs.
+    The problems get at most half the height. The events get a quarter (less on a narrow screen), plus any rows that the
+    summary does not need.
     """
     if height < 3:
         return {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, height)}

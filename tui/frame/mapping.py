@@ -78,7 +78,7 @@ def problem(draft: MappingDraft, field: str) -> str:
 
 
 def first_problem(draft: MappingDraft) -> str:
-    """Returns the name of the first invalid field, or an empty string if the draft can be saved."""
+    """Returns the first invalid field in a node's edited SSH settings; empty if they can be saved."""
     return next((field for field in FIELDS if problem(draft, field)), "")
 
 
@@ -143,7 +143,8 @@ def ssh_line(draft: MappingDraft, target: SshTarget | None, hostname: str) -> st
 def entries_for(hostname: str, known: Mapping[str, NodeMapping], used: str) -> Sequence[str]:
     """Returns the names under which a node's SSH settings can be saved in the configuration file.
 
-    The choices are ``used`` (the name of the entry that applies now), ``hostname``, and a pattern such as ``worker-*``.
+    The choices are ``used``, ``hostname``, and a pattern such as ``worker-*``. ``used`` is the name of the entry from
+    which the node currently gets its settings.
     """
     stem = hostname.rstrip("0123456789")
     pattern = f"{stem}*" if stem and stem != hostname else ""

@@ -72,7 +72,7 @@ class ContextRow(Struct, frozen=True):
 
 
 class SessionFactory(Protocol):
-    """Interface through which the running app creates sessions and accesses settings."""
+    """Lets the running app read settings and create a ``Session`` (a cluster connection) per Docker context."""
 
     @property
     def history(self) -> CommandHistory:

@@ -104,7 +104,10 @@ def _error_page(title: str, ctx: RenderContext, session: Session, width: int) ->
 
 
 def _suggestions(hint: str) -> list[tuple[str, str]]:
-    """Returns suggested fixes as (label, command) pairs, including any known command found in the error's ``hint``."""
+    """Returns suggested fixes for a failed connection to the engine, as (label, command) pairs.
+
+    If the error's ``hint`` contains a known command, such as ``sudo usermod …``, that command comes first.
+    """
     suggestions: list[tuple[str, str]] = []
     for start in ("sudo usermod", "sudo systemctl", "systemctl start", "newgrp"):
         at = hint.find(start)
@@ -290,8 +293,9 @@ def demo_reason(session: Session) -> str:
 
 
 def as_clause(text: str) -> str:
-    """Prepares a sentence for use inside another: drops the final period and lowercases the first letter, except in an
-    acronym.
+    """Prepares a sentence for use inside another: ``No leader.`` becomes ``no leader``.
+
+    A leading acronym, such as ``SSH``, keeps its capitals.
     """
     part = text.strip().rstrip(".")
     return part[0].lower() + part[1:] if part[1:2].islower() else part

@@ -62,8 +62,10 @@ def title(view: str) -> str:
 def tab_labels(active: str, width: int) -> tuple[tuple[str, str, str, bool], ...]:
     """Returns (view, key, label, is active) for the tabs that fit in ``width`` cells.
 
-    Below 80 columns, only the active view is shown. Below 120 columns, inactive tabs are abbreviated, and so is the
-    active one if space runs out. The last tab, ``0``, stands for all views that have no number key of their own.
+    Below 80 columns, only the active tab is shown. Below 120 columns, inactive tabs are abbreviated. The active tab is
+    abbreviated only if space runs out.
+
+    Each tab is opened with a number key. The last tab has the key ``0`` and stands for all remaining views.
     """
     in_more = active in {name for name, _ in MORE}
     if width < 80:

@@ -26,7 +26,10 @@ class Counts(Struct, frozen=True):
 
 
 class Tally(Struct):
-    """Caches the state counts of a snapshot, and recomputes them only when an object's health changes."""
+    """Counts the nodes and services that are failing, degraded or changing.
+
+    The counts are cached until a node or a service's health changes.
+    """
 
     _inputs: tuple[object, object] = (None, None)
     _last: Counts = Counts()
@@ -52,9 +55,9 @@ def _count_notable(states: Iterable[str]) -> tuple[tuple[str, str, int], ...]:
 
 
 def by_class(counts: tuple[tuple[str, str, int], ...]) -> Mapping[str, int]:
-    """Adds up object counts by colour. For example, all states that are shown as ``err`` get one total.
+    """Adds up the counts of all states that are shown in the same colour, such as ``err`` or ``warn``.
 
-    ``counts`` holds (state, colour, count) items. The result keeps their order, which is worst first.
+    ``counts`` holds (state, colour, count) items, worst first. The result keeps that order.
     """
     out: dict[str, int] = {}
     for _, tone, count in counts:

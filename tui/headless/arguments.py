@@ -296,7 +296,10 @@ class Arguments:
 
 
 def parse(options: StartOptions) -> Arguments:
-    """Parses the sub-command's arguments; global options are set in ``options``. Raises ``UsageError``."""
+    """Parses the sub-command's arguments. Raises ``UsageError``.
+
+    Global options found among the arguments are stored in ``options``.
+    """
     for name in ("view", "theme", "demo_if_none"):
         if getattr(options, name):
             raise UsageError(f"--{name.replace('_', '-')} applies to the interactive UI, not to {options.command}")
@@ -470,7 +473,7 @@ def since(text: str, now: float) -> float:
 def usage(command: str) -> str:
     """Returns the part of a usage line that follows the command's name, such as ``[options] STACK [FILE]``.
 
-    Shell completion derives the argument kinds from this text.
+    Shell completion parses this text too. For example, ``SERVICE`` tells it to suggest service names.
     """
     return _USAGE.get(command, "[options]")
 

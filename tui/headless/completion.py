@@ -209,9 +209,9 @@ class _TypedCommand:
         return ((one.text, one.detail) for one in result.candidates if not one.creates)
 
     def _snapshot(self, *views: str) -> Snapshot:
-        """Fetches the objects that lists such as ``services`` show, so that their names can be completed.
+        """Fetches the objects whose names can be completed. ``views`` names their lists, such as ``services``.
 
-        The result is empty if the engine is remote or too slow.
+        Returns an empty snapshot if the engine is remote or too slow.
         """
         from backends.first_snapshot import first_snapshot
         from backends.model import EMPTY, Kind

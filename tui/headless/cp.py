@@ -88,7 +88,11 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 
 
 async def _confirm(overwrite: Overwrite, name: str, args: Arguments, production: bool) -> None:
-    """Asks the user before a risky overwrite, or any overwrite in production. Raises ``Declined`` if not confirmed."""
+    """Asks the user before a copy overwrites files. Raises ``Declined`` if the user does not confirm.
+
+    Normally it asks only if a file must be overwritten in place, as a bind-mounted file must. If the docker context is
+    marked as production, it asks before every overwrite.
+    """
     loss = " ".join(overwrite.messages(name))
     if production and args.confirm:
         if args.confirm != name:

@@ -38,7 +38,10 @@ _CODES = {
 
 
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
-    """Runs ``do`` and returns the exit code. Raises ``UsageError`` and ``BackendError``."""
+    """Runs ``dnet-tui do``, which plans, confirms and sends a docker command. Returns the exit code.
+
+    Raises ``UsageError`` and ``BackendError``.
+    """
     if print_usage(args):
         return 0
     prepared = await prepare(connection, args, journal_of(connection, args))
@@ -117,7 +120,10 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
 
 
 def _confirm(plan: Plan, args: Arguments, production: bool) -> bool:
-    """Prompts if the plan requires it and returns whether to proceed. Raises ``UsageError`` without a terminal."""
+    """Asks the user to confirm a change if it needs confirmation, and returns whether to proceed.
+
+    Raises ``UsageError`` if it needs to ask and there is no terminal.
+    """
     if plan.fatal or (production and plan.verdict >= ConfirmationLevel.CONFIRM):
         return _confirm_by_name(plan, args)
     if plan.verdict is ConfirmationLevel.DO or args.yes:

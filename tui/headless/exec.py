@@ -95,9 +95,12 @@ def _env(variable: str) -> str:
 
 
 async def run(cluster: Cluster, args: Arguments, tools_image: str = "") -> int:
-    """Runs a command in the named container and returns the command's exit code.
+    """Runs ``dnet-tui exec``: runs a command in the named container and returns the command's exit code.
 
-    ``tools_image`` is used for ``--tools`` if the node has that image. Raises ``UsageError`` and ``BackendError``.
+    ``--tools`` opens a debug shell in the container's network namespace. That shell uses the programs in
+    ``tools_image`` if the node has this image, and otherwise the node's own programs.
+
+    Raises ``UsageError`` and ``BackendError``.
     """
     exec_request = build_request(args)
     with ClusterWatch(cluster) as watch:

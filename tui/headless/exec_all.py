@@ -49,8 +49,10 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
 
 
 async def gather_results(tasks: Sequence[asyncio.Task[_T]], fallbacks: Sequence[_T]) -> tuple[list[_T], bool]:
-    """Awaits ``tasks`` and returns (results, interrupted). After an interrupt, each unfinished task's result is taken
-    from ``fallbacks``.
+    """Awaits ``tasks`` and returns (their results, whether the wait was cancelled).
+
+    If the wait is cancelled, as by ctrl+c, the unfinished tasks are cancelled too. Each of them gets the item at the
+    same index in ``fallbacks`` as its result.
     """
     try:
         return [*await asyncio.gather(*tasks)], False
@@ -150,9 +152,9 @@ def _record(result: ExecResult, differs: bool) -> dict[str, Json]:
 
 
 def _show(group: ResultGroup, reference: ExecResult, style: plain.Style) -> None:
-    """Prints a group of replicas that gave identical output, followed by that output.
+    """Prints the names of a group of replicas that gave identical output, and then that output.
 
-    Lines that do not occur in the ``reference`` output are marked with ``!``.
+    ``reference`` is the result to compare with. Output lines that do not occur in it are marked with ``!``.
     """
     result = group.result
     status = result.problem if result.code is None else f"exit {result.code}"

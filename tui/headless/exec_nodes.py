@@ -28,9 +28,9 @@ def line_of(argv: Sequence[str]) -> str:
 
 
 async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
-    """Runs the command on all nodes or the named one, prints the results and returns the exit code.
+    """Runs a shell command over SSH on all nodes, or only on ``args.node``, and prints the results.
 
-    Raises ``UsageError`` and ``BackendError``.
+    Returns the exit code. Raises ``UsageError`` and ``BackendError``.
     """
     machines = cluster.nodes
     if machines is None:

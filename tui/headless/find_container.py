@@ -1,4 +1,4 @@
-"""Finds containers by name: a service's replicas or a task's container, on one node or all."""
+"""Finds containers by the name of a container, task or service, on one node or on all nodes."""
 
 from __future__ import annotations
 
@@ -43,10 +43,10 @@ class Finder:
         self._cluster, self._watch, self._timeout = cluster, watch, timeout
 
     async def find_one(self, name: str, node: str, *, stopped: bool = False, needs: str = "this needs") -> Container:
-        """Returns the container that a container, task or service name refers to.
+        """Returns the running container that a container, task or service name refers to.
 
-        With ``stopped``, the container need not be running if ``name`` is the container's own name. Raises
-        ``UsageError`` if the name is ambiguous, or ``BackendError`` if nothing matches.
+        With ``stopped``, a container name may also refer to a stopped container. Raises ``UsageError`` if the name is
+        ambiguous, or ``BackendError`` if nothing matches.
         """
         key, snapshot = await self._key(name, node)
         if stopped and key.id in snapshot.containers:
@@ -162,8 +162,10 @@ def resolve_name(
 ) -> Key:
     """Returns the key of the single object that a name refers to.
 
-    Raises ``UsageError`` if the name is ambiguous, or ``NotFound`` if nothing matches. The ``NotFound`` hint mentions
-    the nodes that were not searched: those in ``missing``, or all except ``node``.
+    Raises ``UsageError`` if the name is ambiguous, or ``NotFound`` if nothing matches.
+
+    ``missing`` and ``node`` only affect the hint of ``NotFound``. ``missing`` lists the nodes that could not be
+    searched. ``node`` is the node to which the caller limited the search, if any.
     """
     keys = matches(snapshot, name, kinds)
     if len(keys) > 1:

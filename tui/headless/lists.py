@@ -81,10 +81,9 @@ LISTS: dict[str, ListCommand] = {
 
 
 def filter_of(text: str, table: TableSpec[Any]) -> Filter:
-    """Compiles a ``--filter`` expression for a table.
+    """Parses a ``--filter`` expression into a filter for the table's rows.
 
-    Raises ``UsageError`` if any part is invalid. The UI can show a warning instead, but a script would silently get the
-    wrong rows.
+    Raises ``UsageError`` if any part is invalid. Ignoring that part would silently give a script the wrong rows.
     """
     compiled = compile_filter(text, table)
     if compiled.error:

@@ -1,4 +1,4 @@
-"""``dnet-tui man``: the manual page in roff, made from the option tables."""
+"""``dnet-tui man``: generates the manual page, in roff, from the command-line option definitions."""
 
 from __future__ import annotations
 

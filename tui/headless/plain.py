@@ -103,13 +103,16 @@ def flush() -> None:
 
 
 def print_message(text: str) -> None:
-    """Writes a sanitised message to stderr, prefixed with the program's name."""
+    """Writes a message to stderr, prefixed with ``dnet-tui:``. Control characters are replaced."""
     sys.stderr.write(f"dnet-tui: {clean(text)}\n")
     sys.stderr.flush()
 
 
 def note(text: str) -> None:
-    """Writes a sanitised line to stderr without the program name prefix, for details and progress."""
+    """Writes a detail or progress line to stderr, without the program name as a prefix.
+
+    Control characters are replaced.
+    """
     sys.stderr.write(f"{clean(text)}\n")
     sys.stderr.flush()
 

@@ -109,10 +109,10 @@ def _flush_stdout() -> None:
 
 
 async def _with_signal_handlers(work: Coroutine[None, None, int], caught: list[int]) -> int:
-    """Runs ``work`` and shuts down cleanly on SIGINT, SIGTERM or SIGHUP.
+    """Runs ``work`` and cancels it on SIGINT, SIGTERM or SIGHUP. Appends each signal received to ``caught``.
 
-    Shutdown restores the terminal and cleans up on the engine. A multi-step change is allowed to finish first, except
-    on SIGINT, which is an explicit request from the user to stop.
+    Cancelling lets ``work`` restore the terminal and clean up on the engine. SIGINT cancels at once, since the user
+    asked to stop. The other signals first give a half-sent change time to send its remaining API calls.
     """
     task = asyncio.ensure_future(work)
     finishing: list[asyncio.Task[None]] = []
@@ -214,9 +214,9 @@ async def _run(options: StartOptions, config: Settings, args: Arguments) -> int:
 
 @contextlib.asynccontextmanager
 async def _connected(options: StartOptions, config: Settings, args: Arguments) -> AsyncIterator[ConnectedCluster]:
-    """Connects to the cluster chosen on the command line and yields it, possibly while still connecting.
+    """Starts connecting to the cluster chosen on the command line, and yields the connection.
 
-    Raises ``BackendError`` for an invalid engine address.
+    The connection may not be established yet. Raises ``BackendError`` for an invalid engine address.
     """
     async with contextlib.AsyncExitStack() as stack:
         marks, context = ContextSettings(), "demo"
@@ -278,8 +278,8 @@ def _makes_changes(args: Arguments) -> bool:
 def _confirm_without_config(args: Arguments) -> None:
     """Asks the user to confirm a change if dnet-tui runs in a container without the user's configuration file.
 
-    That file may mark the cluster as read-only or production, and those safeguards would be missed. Without a terminal,
-    ``--yes`` is required. Raises ``UsageError`` if the change is not confirmed.
+    Without that file, safeguards such as read-only mode do not apply. If there is no terminal to ask on, ``--yes`` is
+    required. Raises ``UsageError`` if the change is not confirmed.
     """
     if args.yes:
         plain.print_message(own_container.NO_GUARDS)

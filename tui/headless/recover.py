@@ -31,7 +31,10 @@ def notice(connection: ConnectedCluster, args: Arguments) -> None:
 
 
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
-    """Runs ``recover`` and returns the exit code. Raises ``UsageError`` and ``BackendError``."""
+    """Runs ``dnet-tui recover``, which lists, finishes, undoes or discards interrupted changes.
+
+    Returns the exit code. Raises ``UsageError`` or ``BackendError``.
+    """
     action, *ids = args.positionals or ("",)
     if (args.positionals and action not in _ACTIONS) or len(ids) > 1:
         raise UsageError("recover takes finish, undo or discard, and the ID of one change")

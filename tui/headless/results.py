@@ -43,7 +43,7 @@ class ExecResult:
 
 @dataclass(frozen=True, slots=True)
 class ResultGroup:
-    """Replicas with the same result."""
+    """Replicas in which an executed command gave the same result."""
 
     results: tuple[ExecResult, ...]
     differs: bool
@@ -64,9 +64,10 @@ def grouped(results: Sequence[ExecResult]) -> list[ResultGroup]:
 
 
 def worst(results: Sequence[ExecResult], any_skipped: bool) -> int:
-    """Returns the overall exit code of a command run in several replicas or nodes: the highest of their codes.
+    """Returns the overall exit code of a command that ran in several replicas or on several nodes.
 
-    If all succeeded but some were skipped as unreachable (``any_skipped``), returns 3.
+    This is the highest of their exit codes. If that is 0 but unreachable replicas or nodes were skipped
+    (``any_skipped``), returns 3.
     """
     code = max((result.effective_code for result in results), default=0)
     return code or (_EXIT_INCOMPLETE if any_skipped else 0)

@@ -166,7 +166,10 @@ def _unknown_nodes_reason(snapshot: Snapshot) -> str:
 
 @dataclass(frozen=True, slots=True)
 class ConnectedCluster:
-    """The cluster that a command operates on, with its context's settings. It may still be connecting."""
+    """The cluster that a CLI command operates on, with the settings of its docker context.
+
+    The connection may not be established yet.
+    """
 
     cluster: Cluster
     context: str = ""

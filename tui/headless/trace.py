@@ -1,4 +1,4 @@
-"""``trace``: diagnoses why one endpoint cannot reach another."""
+"""``dnet-tui trace``: diagnoses why a service or container cannot reach a target, such as ``db:5432``."""
 
 from __future__ import annotations
 

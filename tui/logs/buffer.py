@@ -40,9 +40,10 @@ Entry = LogLine | LogNote
 class LogBuffer:
     """Stores the most recent log entries, and tracks which of them are shown.
 
-    It keeps up to ``limit`` lines and ``MAX_BYTES``. All entries are shown, unless ``only_hits`` limits them to search
-    matches, or some tasks or containers are hidden. An entry keeps its index when older ones are dropped. ``first`` is
-    the index of the oldest entry still stored.
+    It keeps at most ``limit`` lines and ``MAX_BYTES`` bytes. The user can hide the entries of some tasks or containers,
+    or show only search matches (``self.only_hits``).
+
+    An entry keeps its index when older ones are dropped. ``self.first`` is the index of the oldest entry still stored.
     """
 
     def __init__(self, limit: int = 100_000) -> None:
@@ -120,9 +121,10 @@ class LogBuffer:
             index += 1
 
     def append(self, batch: LogBatch, *, past: bool = False) -> None:
-        """Appends a batch of log lines, preceded by a note if lines were skipped.
+        """Appends a batch of log lines. If lines were skipped before the batch, adds a note that says so.
 
-        ``past`` marks lines written before the stream opened, which are sorted by timestamp however late they arrive.
+        Set ``past`` for old lines, written before the log was opened. They are always sorted into place by timestamp. A
+        live line that arrives very late stays at the end instead.
         """
         if batch.skipped:
             self.skipped += batch.skipped
@@ -250,6 +252,6 @@ class LogBuffer:
         ]
 
     def lines(self) -> list[LogLine]:
-        """Returns the visible lines, for saving."""
+        """Returns the log lines that are not filtered out, sorted by time, for saving to a file."""
         self.sort_by_time()
         return [entry for entry in (self[i] for i in range(len(self))) if isinstance(entry, LogLine)]

@@ -1,7 +1,7 @@
 """Streams a log into a buffer, without losing or repeating lines when a connection or node fails.
 
-Service logs normally come through a manager. If the manager stops relaying a node's lines, they are read from that
-node's own engine.
+Service logs normally come through a manager. If the manager stops relaying a node's lines, those lines are read
+directly from that node's engine.
 """
 
 from __future__ import annotations
@@ -51,7 +51,10 @@ class _Replay:
         self._over = False
 
     def __call__(self) -> bool:
-        """Records that lines have just arrived, and returns whether they are old lines rather than live output."""
+        """Records that log lines have just arrived, and returns whether they are history rather than live output.
+
+        Lines count as history until the stream first pauses, or for at most ``BACKLOG_TIMEOUT`` seconds.
+        """
         now = self._clock()
         self._over = self._over or now - self._started > BACKLOG_TIMEOUT or now - self._last > BACKLOG_IDLE
         self._last = now
@@ -76,10 +79,10 @@ class LogFeed:
         name: str = "",
         outages: Outages | None = None,
     ) -> None:
-        """Several feeds can write to one ``buffer``. They must then share ``outages`` and have different names.
+        """Creates the feed. Several feeds can write to one ``buffer``, to show their logs together.
 
-        ``name`` is the prefix of the notes that this feed adds to the log, such as a note about a lost connection.
-        Sharing ``outages`` ensures that an unresponsive node is reported only once.
+        Such feeds need different values for ``name``, which prefixes their status notes, as in ``web: …``. They must
+        also share one ``outages`` object, so that an unresponsive node is reported only once.
         """
         self._cluster = cluster
         self._key = key
@@ -141,9 +144,9 @@ class LogFeed:
 
     @property
     def over(self) -> str:
-        """Why the log has ended or is about to end, as a sentence fragment; otherwise empty.
+        """Why the log has ended or is about to end, as a sentence fragment; empty if it continues.
 
-        Unlike ``ended``, this is already set while the last lines are still arriving.
+        This is already set while the last lines are still arriving, whereas ``self.ended`` is not.
         """
         return self.ended or (self._why_over() if self._is_over() else "")
 
@@ -340,11 +343,11 @@ class LogFeed:
     async def _newest(self) -> list[LogLine] | None:
         """Fetches the newest log line of each task, skipping nodes that do not respond.
 
-        Returns ``None`` if the manager does not respond. Raises ``NotFound`` if the object whose log this is was
-        removed.
+        Returns ``None`` if the manager does not respond. Raises ``NotFound`` if the service or other source of the log
+        was removed.
 
-        The request uses ``follow``. After a network partition, a manager may reject a plain log request for a node, yet
-        still stream that node's logs.
+        The request sets ``follow`` on purpose. After a network partition, a manager may serve a node's logs with
+        ``follow`` but reject the same request without it.
         """
         first: dict[str, LogLine] = {}
         last: dict[str, LogLine] = {}
@@ -413,11 +416,13 @@ class LogFeed:
         return {node.id for node in nodes if node.state == "down" and self._tasks_on(node.id)}
 
     def _note_missing(self, missing: set[str]) -> list[float]:
-        """Updates which nodes' logs are read directly from their own engines, instead of through the manager.
+        """Switches to reading a node's logs from its own engine while the manager does not relay them.
 
-        ``missing`` has the IDs of the nodes whose lines the manager no longer relays. For each node that has recovered,
-        direct reading stops, and the time at which it went missing is returned. The caller must request the log again
-        from that time.
+        ``missing`` has the IDs of the nodes whose logs the manager currently does not relay. Direct reading stops for
+        any node that is no longer in this set.
+
+        Returns the time at which relaying stopped, for each node that has recovered. The caller must request the log
+        again from that time.
         """
         since: list[float] = []
         for node_id in self._unrelayed.keys() - missing:
@@ -440,8 +445,8 @@ class LogFeed:
     async def _read_direct(self, task: Task, last: float | None) -> None:
         """Reads a task's log directly from the engine on its node, retrying after errors.
 
-        ``last`` is the time of the last log line received from that node. It is used to report since when the log is
-        missing.
+        ``last`` is the time of the last log line received from that node. If reading fails, the user is told that the
+        log is missing from that time on.
         """
         while True:
             try:
@@ -506,7 +511,10 @@ class LogFeed:
     # Log drivers
 
     async def _explain(self) -> None:
-        """Adds a note if the log is empty because its log driver cannot be read. Managers do not report this case."""
+        """Adds a note to an empty log if its log driver does not support reading.
+
+        The note is needed because a manager returns no error in this case.
+        """
         self.unreadable = await unreadable(self._cluster, self._key)
         if self.unreadable is not None:
             self._buffer.add_note(f"▲ {self._name}{self.unreadable.reason}", "warn")

@@ -141,8 +141,11 @@ def _unescaped(text: str) -> str:
 def reader(name: str) -> Callable[[str], str | None]:
     """Returns a function that extracts the field ``name`` from a JSON or logfmt log line.
 
-    That function returns ``None`` if the field is absent. Lines are not fully parsed, since a search scans many. The
-    level is also found in unstructured lines.
+    That function returns ``None`` if the field is absent. For speed, it searches the text instead of parsing the whole
+    line.
+
+    If ``name`` is ``level`` or a synonym such as ``severity``, the function also recognizes a log level such as
+    ``ERROR`` in a plain text line.
     """
     levels = name.lower() in LEVELS
     names = tuple(one.lower() for one in LEVELS) if levels else (name.lower(),)

@@ -57,9 +57,9 @@ class LastLinesReader:
 
 
 async def fetch_last_lines(cluster: Cluster, task: Task) -> LastLogLines:
-    """Fetches a task's last log lines from the managers, falling back to the engine on the task's node.
+    """Fetches a task's last log lines from a manager or, failing that, from the engine on the task's node.
 
-    The fallback also detects whether the container still exists.
+    If that engine reports that the container was removed, the result's ``problem`` says so.
     """
     snapshot = cluster.snapshot
     node = snapshot.nodes.get(task.node_id)

@@ -36,15 +36,17 @@ class Outages:
     def lost(self, feed: object, why: object) -> None:
         """Records that ``feed``, a ``LogFeed``, lost its connection.
 
-        Adds a "connection lost" note to the log, unless a feed is already disconnected.
+        Adds a "connection lost" note to the log. If several feeds are disconnected at the same time, only the first
+        adds the note.
         """
         if not self._lost:
             self._buffer.add_note(f"▲ connection lost: {why}", "warn")
         self._lost.add(feed)
 
     def connected(self, feed: object) -> None:
-        """Records that a ``LogFeed`` has reconnected or ended. When no disconnected feed remains, adds a
-        ``reconnected`` note to the log.
+        """Records that the log stream ``feed`` has reconnected or ended.
+
+        Adds a ``reconnected`` note to the log once no stream is disconnected any more.
         """
         if feed in self._lost:
             self._lost.discard(feed)
@@ -81,8 +83,8 @@ class Outages:
     def fill_gaps(self, lines: Iterable[LogLine]) -> None:
         """Updates the log's ``logs missing`` notes when the missing lines arrive after all.
 
-        If one of ``lines`` comes from a node's outage, the note for that outage now says that its lines were read
-        later.
+        Each note covers a period in which a node did not respond. If one of ``lines`` is from that node and period, the
+        note is changed to say that the lines were read later.
         """
         for gap in tuple(self._closed):
             if any(line.node_id == gap.node_id and gap.since < (line.time or 0.0) < gap.until for line in lines):

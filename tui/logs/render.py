@@ -142,10 +142,10 @@ def _short_name(service: Service) -> str:
 
 
 def label(snapshot: Snapshot, source: str, service_id: str = "") -> tuple[str, str]:
-    """Returns (label, node name) for the task or container with ID ``source``, such as ``("api.3", "worker-1")``.
+    """Returns (label, node name) for the task or container ID ``source``, such as ``("api.3", "worker-1")``.
 
-    An unknown source is labelled with its short ID. ``service_id`` is the service whose log the source wrote to; it is
-    used to label tasks that the swarm has removed.
+    ``service_id`` is the service whose log is being shown. It is used to label tasks that the swarm has already
+    removed. Any other unknown source is labelled with its short ID.
     """
     task = snapshot.tasks.get(source)
     if task is not None:

@@ -81,10 +81,12 @@ def _expression(text: str) -> tuple[re.Pattern[str], str]:
 
 
 def _field(name: str, sign: str, value: str, typing: bool) -> tuple[Callable[[str], bool], str]:
-    """Returns (predicate on log lines, error message) for a search term such as ``status>499``.
+    """Parses a log search term that tests a field, such as ``status>499``.
 
-    If a line has no field ``name``, it matches if it contains the term as plain text. With ``!=``, such a line always
-    matches.
+    Returns a predicate on log lines, and an error message that is empty if the term is valid.
+
+    A line without the field is searched for the whole term as text instead. The exception is ``!=``: ``status!=200``
+    matches every line that has no ``status``.
     """
     read, typed = reader(name), f"{name}{sign}{value}"
     rank = _rank if name.lower() in LEVELS else _number

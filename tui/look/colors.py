@@ -100,9 +100,10 @@ ANSI: Final[Mapping[str, int]] = {
 def rgb_of_index(index: int) -> tuple[int, int, int]:
     """Returns an RGB colour that Rich converts back to exactly this 256-colour index (16 to 255).
 
-    Textual converts every palette colour to RGB, and Rich then picks the nearest index. That round-trips for the colour
-    cube. For greys, Rich uses 25 lightness steps that do not match the terminal's (8, 18, … 238), so the middle of
-    Rich's step is used.
+    This is needed because Textual converts all colours to RGB, and Rich then picks an index again.
+
+    For most colours, the terminal's own RGB value works. For greys it can give the wrong index, because Rich divides
+    them into 25 steps of its own. So for a grey, this returns the middle of the matching Rich step.
     """
     if 232 <= index <= 255 or index == 231:
         level = 255 if index == 231 else round((index - 231) * 255 / 25)

@@ -76,7 +76,8 @@ ASCII: Final[Mapping[str, str]] = {**_OTHER, **dict(SYMBOLS.values())}
 def sym(name: str, ascii: bool = False) -> str:
     """Returns a symbol by name, such as ``✓`` for ``check``; raises ``KeyError`` for an unknown name.
 
-    In ASCII mode, symbols are converted when they are drawn, so pass ``ascii`` only if the layout depends on it.
+    ``ascii`` selects the symbol's ASCII replacement. This is needed only for layout calculations: in ASCII mode,
+    symbols are replaced automatically when drawn.
     """
     return SYMBOLS[name][ascii]
 

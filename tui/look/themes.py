@@ -131,9 +131,10 @@ def theme(choice: ColorMode) -> Theme:
 
 
 def install(app: App[Any], choice: ColorMode) -> None:
-    """Registers the theme for a colour mode and activates it.
+    """Registers and activates the Textual theme for the colour mode ``choice``.
 
-    The app must be created with ``ansi_color=choice.ansi`` (or set ``app.ansi_color`` when the depth changes).
+    The caller must also set the app's ``ansi_color`` to ``choice.ansi``, both at startup and when the colour depth
+    changes.
     """
     app.register_theme(theme(choice))
     app.theme = choice.name

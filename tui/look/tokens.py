@@ -197,9 +197,9 @@ class Palette:
         return Style.parse(" ".join(sorted(attributes))) + Style(color=foreground, bgcolor=background)
 
     def _over(self, fore: str, back: str) -> Color:
-        """Returns the colour of text on a PRODUCTION or STAGING badge.
+        """Returns the colour for text in the style ``fore`` on a PRODUCTION or STAGING badge.
 
-        Normal text has the same colour there in the dark and light themes.
+        Normal text gets a fixed colour, usually white, regardless of whether the theme is dark or light.
         """
         if fore not in ("text", "strong", "onaccent"):
             return self.color(fore)

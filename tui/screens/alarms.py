@@ -70,7 +70,7 @@ class AlarmWatcher:
         )
 
     def _schedule_check(self, seconds: float) -> None:
-        """Schedules a check in ``seconds``, unless one is due sooner."""
+        """Schedules a check for alarms in ``seconds``, unless one is already scheduled sooner."""
         loop = asyncio.get_running_loop()
         if self._next is not None:
             if self._next.when() <= loop.time() + seconds:
@@ -102,8 +102,8 @@ class AlarmWatcher:
     def notify(self, fired: Sequence[Alarm]) -> None:
         """Announces alarms by bell, toast, terminal notification or a user-configured command.
 
-        Each alarm's rule selects which of these are used. A test alarm has no rule, so it uses all those that at least
-        one rule selects.
+        Each alarm's rule selects which of these channels to use. A test alarm has no rule, so it uses the channels of
+        all rules combined.
         """
         channels = {rule.id: rule.channels for rule in self.state.rules}
         channels[""] = sum(channels.values(), ())
@@ -190,8 +190,8 @@ class AlarmWatcher:
     def go(self) -> None:
         """Handles the ``!`` key: opens the alarm list.
 
-        If the key was pressed on a notification about a single alarm, opens the affected service, node or other object
-        instead.
+        If a notification about a single alarm was on screen, goes to the affected object instead, such as a service or
+        node.
         """
         read = bool(self._message) and self._message in self._screen.toast.dismissed_text
         key = self._unread[0].key if read and len(self._unread) == 1 else None

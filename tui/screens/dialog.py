@@ -57,8 +57,8 @@ class Button(Struct, frozen=True):
 class Dialog:
     """Base class for a dialog's content and key handling. ``at`` is the index of the focused field or button.
 
-    ``y``, ``n``, ``esc``, ``tab`` and ``enter`` work the same in every dialog. A subclass's ``press`` method may
-    consume these keys only as text input.
+    ``y``, ``n``, ``esc``, ``tab`` and ``enter`` work the same in every dialog. A subclass must not give them another
+    meaning in ``press``, except for typing into a text field.
     """
 
     docked = True
@@ -88,7 +88,7 @@ class Dialog:
 
     @property
     def yes(self) -> str:
-        """The action name of the button that the ``y`` key presses; empty if the dialog has no such button."""
+        """The ID of the confirm button, which the ``y`` key presses; empty if the dialog has no such button."""
         return next((button.act for button in self.buttons() if button.act in (self.confirm_act, "closed")), "")
 
     def all_keys(self) -> Sequence[tuple[str, str]]:
@@ -134,7 +134,7 @@ class Dialog:
         return False
 
     def act(self, name: str) -> bool:
-        """Runs the dialog's handler for an action ID, such as ``conflict.theirs``. Returns ``False`` if it has none."""
+        """Runs the dialog's handler for the action ``name``. Returns ``False`` if the dialog has no such handler."""
         return False
 
     def paste(self, text: str) -> None:

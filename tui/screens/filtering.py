@@ -18,8 +18,8 @@ _MAX_HISTORY = 50
 class FilterInput:
     """The input line in which the user types a filter. It receives all key presses while it is open.
 
-    It starts empty, as in ``less`` and k9s. Until the user types something, ``up`` and ``down`` browse earlier filters,
-    starting with the one in effect. After that, they move the cursor in the list.
+    It starts empty, as in ``less`` and k9s. Until the user types something, the ``up`` and ``down`` keys browse earlier
+    filters, starting with the current one. Once the user has typed, these keys move the cursor in the filtered list.
     """
 
     def __init__(self, screen: ScreenUi) -> None:

@@ -1,4 +1,4 @@
-"""Base of the panes directly above the footer: command completions and prompts."""
+"""Base class of the panes that open directly above the footer: command completions and prompts."""
 
 from __future__ import annotations
 
@@ -44,11 +44,14 @@ class FooterPopup(Widget):
 
     @cached_property
     def _screen(self) -> ScreenUi:
-        """The main screen. Cached, because timers can still redraw while the widgets are being unmounted at exit."""
+        """The main screen.
+
+        Cached, because a timer can still redraw this widget at exit, when ``self.screen`` is no longer available.
+        """
         return cast(ScreenUi, self.screen)
 
     def redraw(self) -> None:
-        """Redraws the pane and its key hints in the footer."""
+        """Redraws the popup, and updates the key hints in the footer."""
         if self.is_open:
             self.display = True
             self.fit()
@@ -61,7 +64,7 @@ class FooterPopup(Widget):
         self._screen.chrome.footer()
 
     def fit(self) -> None:
-        """Lays out the pane for the screen size."""
+        """Sizes the popup for the current screen and places it just above the footer."""
         if not self.is_open:
             return
         width, height = self._screen.size

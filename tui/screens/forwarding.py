@@ -1,4 +1,4 @@
-"""Starts a port forward from the UI. If the two ports in ``PORT:LOCAL`` seem reversed, offers to swap them."""
+"""Starts a port forward from the UI. If the container port and local port seem swapped, offers to fix that."""
 
 from __future__ import annotations
 
@@ -9,7 +9,10 @@ from tui.screens.yes_no import YesNo
 
 
 async def forward(screen: ScreenUi, kind: str, id: str, name: str, port: str, local: str, all_users: str) -> None:
-    """Opens a port forward; offers to swap the ports if they seem reversed. Raises ``BackendError``."""
+    """Forwards the local port ``local`` to a container's ``port``. Raises ``BackendError``.
+
+    If the user seems to have typed the two ports in the wrong order, offers to swap them.
+    """
     screen.hint(f"checking port {port} of {name}")
     try:
         opened = await screen.forwards.add(Key(Kind(kind), id), name, int(port), int(local), all_users=bool(all_users))

@@ -57,7 +57,11 @@ async def prepare_node_access(
 
 
 async def _sweep(cluster: Cluster, node_id: str) -> None:
-    """Removes the resources that a killed dnet-tui process left on a node."""
+    """Removes leftover helper containers from a node, ignoring errors.
+
+    dnet-tui uses these containers to inspect the node. One is left behind if dnet-tui is killed between creating and
+    starting it.
+    """
     with contextlib.suppress(BackendError):
         await sweep(await cluster.engine_at(node_id))
 
@@ -65,7 +69,7 @@ async def _sweep(cluster: Cluster, node_id: str) -> None:
 class HelperConsentDialog(Dialog):
     """Dialog that asks for permission to start helper containers, which have root-equivalent access to nodes.
 
-    It lists the nodes concerned. The default button does not start them.
+    It lists the affected nodes. The default answer is no.
     """
 
     docked = False

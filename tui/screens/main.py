@@ -1,4 +1,7 @@
-"""The only screen: header, tab bar, a page and the footer. Everything else is a page or a dialog on it."""
+"""The app's only Textual screen. It holds the header, the tab bar, the current page and the footer.
+
+All other parts of the UI are pages or dialogs on this screen.
+"""
 
 from __future__ import annotations
 
@@ -567,7 +570,10 @@ class MainScreen(Screen[None]):
         )
 
     def on_paste(self, event: events.Paste) -> None:
-        """Routes pasted text to the active input. If there is none, a pasted Docker command opens the command line."""
+        """Passes pasted text to the active input, such as a dialog or the filter.
+
+        If no input takes the text and it is a Docker command, it is put into the ``:`` prompt for editing.
+        """
         event.stop()
         self.toast.dismiss_on_input(event)
         accepted = self.input_guard.accepts(event)
@@ -863,9 +869,10 @@ class MainScreen(Screen[None]):
     def defer_until_confirmed(self, retry: Callable[[], object]) -> bool:
         """Asks for confirmation before a change if the user's config file is missing. Returns whether it asked.
 
-        This happens when dnet-tui runs in a container without that file, so that safeguards such as ``readonly`` do not
-        apply. If the result is ``True``, the caller must not make the change. ``retry`` is called later if the user
-        agrees.
+        The file can be missing when dnet-tui runs in a container. Safeguards set in it, such as ``readonly``, then do
+        not apply.
+
+        If the result is ``True``, the caller must not make the change. ``retry`` is called later if the user agrees.
         """
         if not self.config_missing or self.session.demo or self.readonly:
             return False
@@ -917,7 +924,7 @@ class MainScreen(Screen[None]):
         return self._change_flow
 
     def change(self, *lines: str, targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
-        """Plans Docker commands, confirms them once, runs them and reports the result."""
+        """Runs the docker commands in ``lines``, with one confirmation for all, and reports the result."""
         self.change_flow.lines(lines, targets, typed, dry)
 
     def prompt(self, what: str, *keys: Key, label: str = "") -> None:

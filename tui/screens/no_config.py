@@ -13,9 +13,10 @@ from tui.screens.yes_no import YesNo
 
 
 async def confirm(screen: ScreenUi, proceed: Callable[[], object]) -> None:
-    """Asks whether to make changes without the safeguards of the user's configuration file.
+    """Warns that the user's configuration file is not mounted, and asks whether to make changes anyway.
 
-    If the user confirms, calls ``proceed`` and does not ask again.
+    This happens when dnet-tui runs in a container. The file's read-only and production safeguards then do not apply. If
+    the user confirms, calls ``proceed`` and does not ask again.
     """
     messages = (own_container.NO_GUARDS, own_container.CONFIG_HINT)
     if await YesNo.ask(screen, "Make changes without safeguards?", messages, "continue"):

@@ -31,7 +31,7 @@ class OwnKeysPage(Page):
     def accepts_action(self, action: ActionSpec) -> bool:
         """Returns whether ``action``, one of this page's own key bindings, can run right now.
 
-        If it cannot, the key press goes to ``type_key`` and then to the global key bindings.
+        If it cannot, the page may handle the key as typed text (``type_key``). Otherwise the global key bindings apply.
         """
         return True
 
@@ -46,8 +46,9 @@ class OwnKeysPage(Page):
         """Called after the page has handled a key press. Subclasses can redraw here."""
 
     def consume_key(self, event: events.Key) -> bool:
-        """Runs the page action bound to a key, or else passes the key to ``type_key``. Returns whether the key was
-        handled.
+        """Handles a key press, and returns whether it was consumed.
+
+        Runs the page's action for the key. If there is none, passes the key to ``type_key`` as text input.
         """
         screen = self.ui
         keymap = screen.keymap
@@ -66,7 +67,7 @@ class OwnKeysPage(Page):
         return True
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
-        """Runs one of the page's own actions, triggered by a key, the palette or a click."""
+        """Runs the action ``name``. Uses this page's ``action_handlers`` entry, or else the base class."""
         own = self.action_handlers.get(name)
         if own is None:
             return super().act(name, arguments)

@@ -135,7 +135,7 @@ class Page(Widget):
 
     @property
     def candidates(self) -> Sequence[Key]:
-        """The marked objects, or all visible objects if none is marked."""
+        """The objects whose rows the user has marked for a bulk action; all visible objects if none is marked."""
         return ()
 
     @property
@@ -207,5 +207,5 @@ class Page(Widget):
         return False
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
-        """Runs a named page action. Returns ``False`` if it does not apply."""
+        """Runs the page's action ``name``, such as ``clear-marks``. Returns ``False`` if it does not apply."""
         return False

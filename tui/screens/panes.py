@@ -1,4 +1,7 @@
-"""Positions a page's widgets from the page size alone. CSS is ignored, so panes never shift."""
+"""Positions a page's widgets, using only the page's width and height.
+
+CSS is ignored, so a pane does not move when its content changes.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,10 @@ class PlannedLayout(Layout):
         self._plan = plan
 
     def arrange(self, parent: Widget, children: list[Widget], size: Size, greedy: bool = True) -> list[WidgetPlacement]:
-        """Positions each child widget in the region that ``plan`` gives it. Children without a region are hidden."""
+        """Positions each child widget in the region that the constructor's ``plan`` callback returns for it.
+
+        Children without a region are hidden.
+        """
         regions = self._plan(size.width, size.height)
         return [
             # Title rules are drawn on top, so that they cover the first row of a list without column titles.

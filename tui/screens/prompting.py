@@ -81,14 +81,18 @@ class PromptScheduler:
             self._open_login(question)
 
     def done(self, node_id: str) -> None:
-        """Records that the user's attempt to connect to a node has ended. Reverses ``expect_login``.
+        """Records that the user is no longer trying to connect to a node.
 
-        From now on, SSH prompts for that node may be deferred again instead of opening immediately.
+        During the attempt, the node's SSH prompts opened immediately (see ``expect_login``). From now on they may be
+        queued while the user is busy.
         """
         self._requested_nodes.pop(node_id, None)
 
     def open_next(self) -> None:
-        """Opens the first prompt that is waiting for the user. If an unfocused dialog is open, focuses it instead."""
+        """Opens the next queued question for the user, such as a confirmation or an SSH password prompt.
+
+        If a dialog is already open but does not have the focus, focuses that dialog instead.
+        """
         dialog = self.screen.dialog
         if dialog.content is not None and not dialog.active:
             dialog.activate(True)
@@ -202,7 +206,8 @@ class PromptScheduler:
     def on_nodes_changed(self) -> None:
         """Opens a waiting SSH login prompt, if it is for a node that the user asked to connect to.
 
-        Called whenever a node's SSH status changes, because only that status tells which node a prompt belongs to.
+        Called whenever a node's SSH status changes. A prompt does not name its node, so it can be matched to one only
+        after the node's status shows that it is waiting for the prompt.
         """
         if self.screen.dialog.content is None and self._requested_nodes and not self.screen.input_has_focus:
             now = asyncio.get_running_loop().time()

@@ -46,9 +46,9 @@ def banner(app: DnetApp, title: str, command: str) -> str:
 
 
 def outcome(title: str, command: str, ending: HandoverEnd, code: int | None, *, node: bool = False) -> tuple[str, bool]:
-    """Returns (message, is an error) to tell the user how a shell or command ended.
+    """Describes how a shell or command ended. Returns the message and whether it is an error.
 
-    ``title`` is the name of the container that it ran in or, if ``node`` is set, of the node.
+    ``title`` names the container in which the command ran. If ``node`` is set, it names a node instead.
     """
     title = f"on {title}" if node else f"in {title}"
     if ending.problem:
@@ -121,10 +121,13 @@ class _Cancelled(Exception):
 
 
 async def _tools(app: DnetApp, node_id: str) -> tuple[str, str]:
-    """Chooses whether a debug shell takes its programs from a tools image or from the node.
+    """Chooses where a debug shell gets its programs: from the configured tools image, or from the node itself.
 
-    Returns the image, or an empty string for the node, and a description to print when the shell opens. If access to
-    the node needs a privileged container, asks the user first. Raises ``_Cancelled`` if the user declines.
+    Returns (image, description). The image is empty if the node's programs are used. The description is printed when
+    the shell opens.
+
+    If using the node's programs needs a privileged container, asks the user first. Raises ``_Cancelled`` if the user
+    declines.
     """
     from backends.probe.probes import PrivilegeMethod
     from backends.probe.tools import has_image
@@ -152,8 +155,8 @@ async def _close_and_report(app: DnetApp, session: ExecSession, text: str, *, ba
 def _lost_notice(title: str, command: str, ending: HandoverEnd, code: int | None, key: Key) -> str:
     """Returns the notice to print in the terminal when a shell ends unexpectedly.
 
-    The user may still be typing into the shell. The notice asks for a key press before the app resumes, so that those
-    keys do not trigger shortcuts.
+    The notice asks the user to press enter or ctrl+] to return to the app. Without this pause, text still being typed
+    for the shell would trigger the app's shortcuts.
     """
     text, _ = outcome(title, command, ending, code, node=key.kind is Kind.NODE)
     hint = "the shell has ended; press ctrl+] or enter to return"

@@ -64,7 +64,10 @@ def suggest_targets(snapshot: Snapshot, key: Key) -> list[TraceSuggestion]:
 
 
 def suggest_sources(snapshot: Snapshot) -> list[TraceSuggestion]:
-    """Returns suggested sources for a trace to a published port: nodes (as external clients), then services."""
+    """Suggests where a connectivity trace to a published port could start: nodes first, then services.
+
+    A node stands for a client outside the swarm.
+    """
     nodes = sorted(one.name for one in snapshot.nodes.values() if one.state == "ready")
     services = sorted(one.name for one in snapshot.services.values())
     return [
@@ -86,17 +89,19 @@ def _service_of(snapshot: Snapshot, key: Key) -> Service | None:
 
 
 class TracePrompt(Prompt):
-    """Prompt that asks for the missing end of a network trace, which tests whether one end can reach the other.
+    """Prompt for the source or target of a network trace, which tests whether the source reaches the target.
 
-    For a selected object, it asks for the target. For a selected published port, it asks for the source.
+    If the user selected an object such as a service, that is the source, and the prompt asks for the target. If the
+    user selected a published port, that is the target, and the prompt asks for the source.
     """
 
     has_input = True
 
     def __init__(self, screen: ScreenUi, key: Key | None, port: str = "") -> None:
-        """Pass either ``key`` or ``port``. The prompt asks for the other end of the network trace.
+        """Pass either ``key`` or ``port``.
 
-        ``key`` is the trace's source. ``port`` is its target, a published port such as ``:8080``.
+        ``key`` is the source of the network trace; the prompt then asks for the target. ``port`` is the target, a
+        published port such as ``:8080``; the prompt then asks for the source.
         """
         self._screen, self._key, self._port = screen, key, port
         self._location = screen.location
@@ -123,10 +128,10 @@ class TracePrompt(Prompt):
 
     @property
     def _chosen(self) -> str:
-        """The source or target that Enter would submit.
+        """The source or target of the network trace that pressing Enter would submit.
 
-        This is the typed text. If nothing is typed, or the user has moved down the suggestions, it is the selected
-        suggestion.
+        This is normally the typed text. If nothing is typed, or the user has moved down the list of suggestions, it is
+        the selected suggestion.
         """
         suggestions = self._suggestions()
         if self._edit.text and (self._at == 0 or not suggestions):
@@ -154,7 +159,10 @@ class TracePrompt(Prompt):
         return out
 
     def _resolve(self) -> Location | str:
-        """Returns the trace page to open for the source or target that the user entered, or an error message."""
+        """Returns the network trace page to open for the source or target that the user entered.
+
+        Returns an error message if the input is invalid.
+        """
         if self._key is None:
             source = find(self._snapshot, self._chosen, KINDS)
             return source if isinstance(source, str) else Location("trace", (source,), argument=self._port)

@@ -21,7 +21,7 @@ class YesNo(Prompt):
     def __init__(
         self, screen: ScreenUi, title: str, messages: Sequence[str], confirm_label: str, answer: Callable[[bool], None]
     ) -> None:
-        """``confirm_label`` is the footer hint for ``y``, such as ``send``."""
+        """``confirm_label`` describes the ``y`` key in the footer, such as ``send``."""
         self._screen, self._title, self._messages = screen, title, messages
         self._confirm_label, self._on_answer = confirm_label, answer
         self._on_yes = False

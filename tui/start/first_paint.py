@@ -1,7 +1,7 @@
 """Renders the first screen (a list or the Overview) at start-up, before Textual is loaded. Does no I/O.
 
-The output is identical to what the app renders from the same snapshot, except for key hints and events.
-``tests/tui/test_first_paint.py`` compares the two.
+The output must match what the app later renders from the same data, except for the key hints and the list of Docker
+events. ``tests/tui/test_first_paint.py`` checks this.
 """
 
 from __future__ import annotations

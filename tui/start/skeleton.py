@@ -1,7 +1,7 @@
-"""Draws an outline of the start view with plain escape codes, while the heavy modules are imported.
+"""Draws a placeholder screen at startup, while slow modules such as Textual are still being imported.
 
-This module keeps its own imports to a minimum. The app paints over the outline. :meth:`Skeleton.restore` returns the
-terminal to its original state, even if start-up fails.
+To appear quickly, it uses plain escape codes and imports as little as possible. The app later paints over it.
+:meth:`Skeleton.restore` returns the terminal to its original state, even if startup fails.
 """
 
 from __future__ import annotations

@@ -39,10 +39,10 @@ _MIN_SIZE = (40, 10)
 
 
 class Startup:
-    """Handles startup while Textual is still loading, and holds the state that the app then takes over.
+    """Runs the start of the program, while Textual is still being imported.
 
-    That state is the settings, the screen painted so far, the cluster snapshot that it shows, and any keys typed in the
-    meantime.
+    It holds the state that the app later takes over: the settings, the screen drawn so far, the cluster data on that
+    screen, and any keys typed in the meantime.
     """
 
     def __init__(self, options: StartOptions, skeleton: Skeleton, requests: FirstRequests | None) -> None:

@@ -41,7 +41,10 @@ class Takeover:
         """Queued keys and pastes."""
 
     async def catch_up(self, cluster: Cluster) -> None:
-        """Connects to the cluster, then waits briefly for it to load the data that the start-up screen shows."""
+        """Connects to the cluster, then waits briefly until it has loaded the objects already on screen.
+
+        Those objects were fetched separately at start-up, to draw a first screen before the app was ready.
+        """
         if self.snapshot is not None:
             await cluster.start()
             await _until(lambda: self._caught_up(cluster))

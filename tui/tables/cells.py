@@ -55,7 +55,7 @@ def age_column(
 
 
 def labels_column(labels: Callable[[R], Mapping[str, str]], **options: Unpack[ColumnOptions]) -> Column[R]:
-    """Returns a table column of Docker labels, shown only when the table's extra (wide) columns are on."""
+    """Returns a table column of Docker labels. By default, it is shown only in the table's wide mode."""
     options.setdefault("wide", True)
     return Column("labels", "LABELS", 24, lambda r, m: muted(labels_text(labels(r))), **options)
 

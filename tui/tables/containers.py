@@ -99,8 +99,8 @@ def _row(snapshot: Snapshot, location: Location, key: Key) -> ContainerRow | Non
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
     """Returns the keys of the container rows to rebuild after ``changes``, or ``None`` for all rows.
 
-    A row is rebuilt if its container or task changed. If a service changed, only those of its containers that no longer
-    have their swarm-assigned name are rebuilt. All rows are rebuilt if a node's name may have changed.
+    A row is rebuilt if its container or task changed. A service change affects only renamed containers, because their
+    displayed name comes from the service. All rows are rebuilt if a node's name may have changed.
     """
     engine = snapshot.engine if snapshot.node_id not in snapshot.nodes else None
     if Kind.NODE in changes.kinds or (engine is not None and engine.key in changes.keys):

@@ -47,7 +47,8 @@ class DoctorResult(Value, frozen=True, kw_only=True):
     def rows(self) -> Iterable[DoctorRow]:
         """Yields the table rows: the network faults, worst first, followed by summary rows.
 
-        The summaries cover the nodes that could not be checked, the checks that passed, and earlier runs.
+        The summary rows show which nodes could not be checked, how many checks passed, and the history of earlier
+        ``:doctor`` runs.
         """
         from backends.doctor.examine import is_minor
 

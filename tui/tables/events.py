@@ -201,9 +201,11 @@ def _footer(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line
 def _record(row: EventRow, ctx: RenderContext) -> Record:
     """Returns an event as a JSON object.
 
-    ``source`` is ``engine`` for a Docker event, ``derived`` for one inferred by polling, ``gap`` where events may be
-    missing, or ``stream`` where the event stream ended or resumed. ``time_nano`` uses the node's clock, which is
-    ``clock_ahead`` seconds ahead; ``time`` uses the local clock.
+    The ``source`` field is ``engine`` for a real Docker event, or ``derived`` for one inferred by polling. ``gap``
+    marks a point where events may be missing. ``stream`` marks a point where the event stream ended or resumed.
+
+    ``time`` uses the local clock, and ``time_nano`` the node's clock. ``clock_ahead`` is the number of seconds by which
+    the node's clock is ahead.
     """
     event, snapshot = row.event, ctx.snapshot
     return {

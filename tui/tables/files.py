@@ -1,4 +1,4 @@
-"""The file browser's table: a directory in a container, a file preview, and file transfers in progress."""
+"""Renders the container file browser: the directory listing, a file preview and running file transfers."""
 
 from __future__ import annotations
 

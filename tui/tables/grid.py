@@ -1,4 +1,4 @@
-"""The grid view: the nodes table with a symbol for every task below each node."""
+"""The grid view: a table of nodes in which each node's tasks are shown below its row, one symbol per task."""
 
 from __future__ import annotations
 

@@ -34,10 +34,10 @@ def load_columns(
     drop_order: int = 3,
     ids: Sequence[str] = ("cpu", "memory", "net", "disk"),
 ) -> tuple[Column[R], ...]:
-    """Returns the table columns for CPU, memory, network and disk usage, in that order, with the IDs in ``ids``.
+    """Returns the table columns for CPU, memory, network and disk usage, in that order.
 
-    The first ``shown`` columns are visible whenever they fit. The others appear only when the table is sorted by one of
-    these metrics.
+    ``ids`` are their column IDs. The first ``shown`` columns are visible whenever they fit. The others appear only in
+    the table's wide mode, or when the table is sorted by one of these four columns.
     """
 
     def column(at: int) -> Column[R]:
@@ -60,9 +60,10 @@ def load_columns(
 
 
 def load_measures(key: Callable[[R], Key]) -> Mapping[str, Callable[[R, RenderContext], float]]:
-    """Returns a getter for each resource metric that a filter can compare, as in ``cpu>50%`` or ``mem>1g``.
+    """Returns the functions that read a row's resource usage, for filters such as ``cpu>50%`` or ``mem>1g``.
 
-    The getters are keyed by field name. Names ending in ``%`` are for percentages.
+    They are keyed by metric name. For example, ``mem`` gives bytes, and ``mem%`` gives the percentage of the memory
+    limit.
     """
     cpu, memory = _value(key, lambda load: load.cpu), _value(key, lambda load: load.memory)
     share = _value(key, lambda load: 100 * load.memory / load.memory_limit if load.memory_limit else -1.0)

@@ -217,9 +217,10 @@ class TableModel(Generic[R]):
         return moved
 
     def settle(self) -> bool:
-        """Sorts and filters the rows again if they are out of date. Returns whether any row moved.
+        """Sorts and filters the rows again if that is overdue. Returns whether any row moved.
 
-        Rows can be out of order after new metrics arrive, or after ``update(hold=True)``, which keeps them in place.
+        It becomes overdue when new metrics arrive. It also does after ``update(hold=True)``, which updates rows without
+        moving them.
         """
         if self.settled:
             return False
@@ -286,10 +287,10 @@ class TableModel(Generic[R]):
     # Cursor
 
     def _keep_cursor(self, before: list[Key], by_user: bool) -> None:
-        """Keeps the same row selected after an update.
+        """Keeps the cursor on the same row after the table's rows have changed.
 
-        If that row disappeared, nothing is selected. If the user filtered it out (``by_user``), the next row is
-        selected.
+        If that row is gone, no row is selected. However, if the user hid it with a filter (``by_user``), the cursor
+        moves to the next row.
         """
         if self.pending_cursor is not None and self.pending_cursor in self._rank_of:
             self._select(self.pending_cursor)
@@ -331,8 +332,8 @@ class TableModel(Generic[R]):
     def cursor_to_restore(self) -> Key | None:
         """Key of the row to select when the user returns to this table.
 
-        Normally this is the selected row. If that row has disappeared, its key is still returned. Failing that, this is
-        ``pending_cursor``, a row that is to be selected as soon as it appears.
+        This is the row that was last selected, even if it has since disappeared. If no row was selected, it is
+        ``pending_cursor``: a row that the table is waiting to select once it appears.
         """
         return self.cursor or (self.lost[0] if self.lost is not None else self.pending_cursor)
 

@@ -1,4 +1,4 @@
-"""The DNS names table: what a container's resolver returns, next to what the swarm expects."""
+"""The table of DNS names: the addresses that a container resolves, next to those the swarm assigned."""
 
 from __future__ import annotations
 
@@ -50,7 +50,10 @@ def _group(row: NameComparison, _: RenderContext) -> tuple[int, str]:
 
 
 def names_table(names: Callable[[], DnsReport | None]) -> TableSpec[NameComparison]:
-    """Returns the definition of the DNS table. ``names`` returns the lookups, or ``None`` while loading."""
+    """Returns the definition of the DNS table.
+
+    ``names`` is a function that returns the DNS lookup results, or ``None`` while they are loading.
+    """
 
     def rows() -> Sequence[NameComparison]:
         result = names()

@@ -52,7 +52,7 @@ def ranker(spec: TableSpec[R], sort: str, reverse: bool) -> Callable[[Key, R, Re
     """Returns a function that computes a table row's sort key.
 
     Rows sort first by their group heading, then by the column ``sort``, then by the columns in ``spec.order``.
-    ``reverse`` inverts only the first of these columns.
+    ``reverse`` inverts only the column ``sort`` or, if that is empty, the first column in ``spec.order``.
     """
     by_id = {column.id: column for column in spec.columns}
     parts: list[tuple[Column[R], bool]] = []

@@ -108,10 +108,11 @@ def _swarm_record(item: Config | Secret, ctx: RenderContext) -> Record:
 
 
 def _affected(kind: Kind, users: frozenset[Kind]) -> Callable[[Snapshot, Location, Changes], Iterable[Key] | None]:
-    """Returns a callback that tells which rows of a table of ``kind`` objects to rebuild after a change.
+    """Returns a callback that tells which rows of a table to rebuild after the cluster changes.
 
-    Normally the callback returns the keys of the changed objects. ``users`` are the kinds that can use those objects,
-    as containers use volumes. If an object of such a kind changed, the callback returns ``None``, which means all rows.
+    The table lists objects of ``kind``, such as volumes. ``users`` are the kinds that use them, such as containers. If
+    a container changed, the callback returns ``None``, meaning all rows. Otherwise it returns the keys of the changed
+    volumes.
     """
 
     def affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:

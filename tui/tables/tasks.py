@@ -53,10 +53,10 @@ _CACHE: dict[str, tuple[Sequence[Task], _TaskStatuses]] = {}
 
 
 def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
-    """Returns (is past, error, same error as) for each task of a service, by task ID.
+    """Returns a ``(past, error, same_error_as)`` tuple for each task of a service, by task ID.
 
-    These become the ``TaskRow`` fields ``past``, ``error`` and ``same_error_as``. The result is cached until one of the
-    tasks changes.
+    ``past`` is true if the task is kept only as history. ``error`` is the error text to show. ``same_error_as`` names
+    another row that already shows that error, such as ``slot 3``. The result is cached until one of the tasks changes.
     """
     tasks = relations(snapshot).tasks_of(service_id)
     cached = _CACHE.get(service_id)
@@ -94,10 +94,10 @@ def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
 
 
 def _current_task(mates: Sequence[Task]) -> Task | None:
-    """Returns the task that represents a replica slot, given all of that slot's tasks (``mates``).
+    """Returns the task to show for a replica slot, given all of that slot's tasks (``mates``).
 
-    If all of them are meant to be shut down or removed, the newest is returned only if it failed or completed.
-    Otherwise the slot counts as unused, and the result is ``None``.
+    Returns ``None`` if the slot is no longer in use, for example after scaling down. This is the case if Swarm wants
+    all its tasks shut down or removed, and the newest neither failed nor completed.
     """
     desired = [t for t in mates if t.desired_state not in ("shutdown", "remove")]
     newest = max([t for t in desired if not t.is_over] or desired or mates, key=lambda t: t.created or 0.0)
@@ -153,8 +153,8 @@ def _row(snapshot: Snapshot, location: Location, key: Key) -> TaskRow | None:
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
     """Returns the keys of the task rows to rebuild after ``changes``, or ``None`` for all rows.
 
-    A changed task or service affects all tasks of that service, since their rows refer to each other. A node change
-    affects all rows.
+    If a task or service changed, all tasks of that service are rebuilt, because a task's row also depends on the
+    service's other tasks. If a node changed, all rows are rebuilt.
     """
     keys: set[Key] = set()
     for key in changes.keys:

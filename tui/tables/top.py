@@ -99,10 +99,11 @@ def _record(row: ContainerRow, ctx: RenderContext) -> Record:
 
 
 def _nodes(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]:
-    """Renders the per-node lines below the ``:top`` table.
+    """Renders the lines below the ``:top`` table that summarize each node's resource usage.
 
-    Nodes without metrics come first, then a line on the cost of collecting metrics. Each remaining node follows with
-    its CPU, memory and free disk space, starting with those that are low on resources.
+    Nodes without metrics come first. Next is a line that says how much load collecting the metrics causes. Then come
+    the other nodes, with their CPU, memory and free disk space. Among these, nodes that are low on resources come
+    first.
     """
     snapshot = ctx.snapshot
     unread = [*unconnected_rows(ctx, location, Kind.CONTAINER, cells)]

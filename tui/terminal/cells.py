@@ -73,7 +73,10 @@ class Styles:
         return self.mark(blank_style(self.of[mark]))
 
     def cells(self, text: str) -> Cells | None:
-        """Parses text with ANSI style codes into cells. Returns ``None`` if any character's width is uncertain."""
+        """Splits text with ANSI style codes into terminal cells, each with a character and a style.
+
+        Returns ``None`` if the text has a character whose width may differ between terminals.
+        """
         if text in self._texts:
             return self._texts[text]
         if len(self._texts) >= _CACHE_SIZE:
@@ -101,10 +104,10 @@ def width(text: str) -> int:
 
 
 def differing(old: Cells, new: Cells) -> Iterator[tuple[int, Cells]]:
-    """Yields (start, cells) for each run of cells in which ``new`` differs from ``old``.
+    """Yields ``(start, cells)`` for each stretch of a terminal line in which ``new`` differs from ``old``.
 
-    ``UNKNOWN`` placeholders in ``new`` are skipped. Nearby runs are merged. Runs are extended to whole words, so that
-    terminal recordings and screen readers get readable text.
+    Cells of ``new`` whose content is unknown (``UNKNOWN``) are skipped. Stretches that are close together are merged.
+    Each is extended to whole words, so that terminal recordings and screen readers get readable text.
     """
     if old == new:
         return

@@ -34,8 +34,9 @@ def passthrough(code: str, environ: Mapping[str, str]) -> str:
 
 
 async def copy_and_report(text: str, what: str, environ: Mapping[str, str]) -> str:
-    """Returns the status message for a clipboard copy. Inside tmux, also copies ``text`` through tmux.
+    """Returns the status message to show after ``text`` was sent to the terminal's clipboard.
 
+    Inside tmux, first copies ``text`` again with the ``tmux`` command, because tmux may have blocked the first attempt.
     ``what`` names the text in the message, such as ``the fingerprint``.
     """
     name = what or "text"

@@ -83,8 +83,8 @@ class _TerminalWriter:
 class HandoverDriver(LinuxDriver):
     """Textual terminal driver that can hand the terminal over to another program, such as a shell.
 
-    The app's output is dropped while that program runs. The driver also accepts any byte as input, and shuts the app
-    down cleanly on a signal or when the terminal closes.
+    The app's output is dropped while that program runs. Unlike Textual's own driver, it does not crash on input that is
+    not UTF-8. It also shuts the app down cleanly on a signal or when the terminal closes.
     """
 
     _handed_over = False
@@ -147,8 +147,8 @@ class HandoverDriver(LinuxDriver):
     def resume_application_mode(self) -> None:
         """Takes back control of the terminal after the app was suspended, and repaints everything.
 
-        If the app did not give up the terminal, as with SIGSTOP, it only repaints. A process that was continued in the
-        background stops itself again until it is brought to the foreground.
+        After SIGSTOP, the app never gave up the terminal, so this only repaints. If the app is resumed in the
+        background, as with ``bg``, it stops again until it is in the foreground.
         """
         if self._handed_over:
             self._wait_for_foreground()
@@ -161,9 +161,9 @@ class HandoverDriver(LinuxDriver):
     def _wait_for_foreground(self) -> None:
         """Blocks until this process is in the terminal's foreground.
 
-        Calls ``tcdrain``, for which the kernel suspends a background process with SIGTTOU. Setting the terminal modes
-        would suspend it too. But on resuming, that call could overwrite the raw mode that a SIGCONT handler has just
-        set.
+        It calls ``tcdrain``, which makes the kernel suspend a background process with SIGTTOU. ``tcsetattr`` would do
+        that too, but is unsafe here. It completes after the process resumes, so it could undo the raw mode that the
+        SIGCONT handler has just set.
         """
         while True:
             try:

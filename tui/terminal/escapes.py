@@ -36,7 +36,10 @@ class Escape(Struct, frozen=True):
 
 
 class Escapes:
-    """Separates presses of the escape key from the rest of the terminal input, leaving bracketed pastes intact."""
+    """Tells presses of the escape key apart from escape sequences in terminal input.
+
+    Pasted text (a bracketed paste) is passed on unchanged.
+    """
 
     def __init__(self) -> None:
         self._held = ""
@@ -89,9 +92,9 @@ def may_be_paste(text: str) -> bool:
 def _bracket_paste(text: str) -> str:
     """Wraps ``text`` in bracketed-paste markers if it looks pasted, so that its newlines do not act as Enter.
 
-    This is needed because GNU screen and the Linux console do not mark pastes. Text looks pasted if more than
-    ``MAX_TYPED`` characters arrive in one read. Shorter text may be keys typed while the connection stalled. A run of
-    the same character counts as one, since it may be a held key.
+    This is needed because GNU screen and the Linux console do not mark pastes. ``text`` is the result of one read from
+    the terminal. It looks pasted if it has more than ``MAX_TYPED`` characters; fewer may be keys typed while the
+    connection stalled. A repeated character, as in ``jjjj``, counts once, since it may be a held key.
     """
     pasted = may_be_paste(text) and sum(1 for _ in groupby(text)) > MAX_TYPED
     return f"{_BEGIN}{text}{_END}" if pasted else text

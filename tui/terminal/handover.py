@@ -1,7 +1,7 @@
 """Connects the real terminal to an exec session: raw bytes both ways, window size updates and a detach key.
 
-The event loop keeps running, and with it event streams and keepalives. Input is read on the loop; output is written by
-its own thread, since a slow or stopped (``^S``) terminal blocks writes.
+The event loop keeps running, so Docker event streams and keepalives continue. Input is read on the loop. Output is
+written by a separate thread, since a slow or stopped (``^S``) terminal blocks writes.
 """
 
 from __future__ import annotations
@@ -130,7 +130,10 @@ def window(descriptor: int) -> tuple[int, int]:
 
 
 class _Handover:
-    """Forwards input, output and window size between the terminal and an exec session until it ends or is detached."""
+    """Connects the user's terminal to an exec session until the session ends or the user detaches.
+
+    Forwards input, output and window size changes.
+    """
 
     def __init__(self, session: ExecSession, source: int, sink: int, typed: bytes) -> None:
         self._session = session
@@ -157,7 +160,10 @@ class _Handover:
             self._spawn(self._resize(), "handover-resize")
 
     async def _resize(self) -> None:
-        """Sends the terminal's size to the session, one request at a time, since concurrent ones could be reordered."""
+        """Sends the terminal's size to the exec session.
+
+        Only one resize request is sent at a time, because concurrent requests could arrive out of order.
+        """
         try:
             while self._resize_pending:
                 self._resize_pending = False
@@ -240,11 +246,13 @@ def discard_input(source: int = 0) -> None:
 async def wait_for_enter(
     message: str = "", *, source: int = 0, sink: int = 1, any_key: bool = False, typed: bool = False
 ) -> None:
-    """Prints ``message`` after a shell has ended, and discards input until the user asks to return to the app.
+    """Prints ``message`` after a shell has ended, then waits until the user asks to return to the app.
 
-    This keeps input meant for the shell from running as commands in the app. Returns on the detach key, ``ctrl+c``,
-    ``ctrl+d``, ``enter`` on an empty line, or when the terminal closes; with ``any_key``, on any key. ``typed`` means
-    that the current line already has text.
+    Other input is discarded, so that text meant for the shell does not trigger actions in the app.
+
+    The wait ends on ``ctrl+]``, ``ctrl+c``, ``ctrl+d``, or ``enter`` on an empty line. It also ends if the terminal
+    closes. With ``any_key``, every key ends it. Set ``typed`` if the user was in the middle of a line; the first
+    ``enter`` is then ignored.
     """
     loop = asyncio.get_running_loop()
     back = asyncio.Event()

@@ -4,8 +4,10 @@ Textual resends every line of a changed region in full. A typical update is abou
 SSH, the extra bytes cause a noticeable delay.
 
 This module filters Textual's output (``textual._compositor``, ``render_segments``). That output consists of cursor
-moves, each followed by styled text. If the display width of a text is uncertain, the text is sent unchanged and its row
-is forgotten.
+moves, each followed by styled text.
+
+Terminals disagree on the width of some characters. Text with such characters is sent unfiltered, and the remembered
+content of its row is discarded.
 """
 
 from __future__ import annotations
@@ -59,10 +61,10 @@ class ScreenMemory:
         self._rows.pop(y, None)
 
     def add_frame(self, frame: str, height: int = 0) -> None:
-        """Queues a frame of Textual's terminal output until :meth:`changes` is called.
+        """Queues one frame of Textual's terminal output until :meth:`changes` is called.
 
-        Text that is already queued is dropped if this frame overwrites it. ``height`` is the screen height. It is used
-        to recognize a full-screen frame, which rewrites every row with one write per row.
+        Queued text from earlier frames is dropped if this frame covers it. ``height`` is the screen height. It is
+        needed to recognize a frame that redraws the whole screen.
         """
         fields = _MOVE.split(frame)
         moves = zip(fields[1::3], fields[2::3], fields[3::3], strict=True)
@@ -141,8 +143,9 @@ class ScreenMemory:
         catch_up()
 
     def _ends_by(self, start: int, text: str, x: int) -> bool:
-        """Returns whether ``text`` written at column ``start`` ends before column ``x``; ``False`` if its width is
-        unknown.
+        """Returns whether ``text``, written at column ``start``, ends before column ``x``.
+
+        Returns ``False`` if the width of ``text`` is unknown.
         """
         cells = self._styles.cells(text)
         return cells is not None and start + len(cells.text) <= x

@@ -14,7 +14,8 @@ _MAX_LENGTH = 200
 def notification_sequence(text: str, environ: Mapping[str, str]) -> str:
     """Returns the escape sequence that makes the terminal show ``text`` as a desktop notification.
 
-    It is wrapped for an enclosing tmux or GNU screen. Terminals without notifications ignore it.
+    Inside tmux or GNU screen, the sequence is wrapped so that it passes through to the real terminal. Terminals without
+    notifications ignore it.
     """
     term = environ.get("TERM", "")
     # Semicolons separate fields.

@@ -113,10 +113,10 @@ class Pen:
             self._at = None
 
     def _stretches(self, cells: Cells, ground: str) -> list[tuple[str, int, int]]:
-        """Splits a screen row into the runs of cells that must be written, as (style ID, start, end).
+        """Returns the parts of a screen row that must be written to the terminal, as (style ID, start, end).
 
-        ``ground`` is the style in which the row was just erased, so spaces in that style are skipped. Words in the same
-        style form one run if only a few spaces separate them, as in ``up 3 h``.
+        The row has just been erased in the style ``ground``, so spaces in that style need not be written. Nearby words
+        in the same style, such as ``up 3 h``, are returned as one part.
         """
         runs: list[tuple[str, int, int]] = []
         for run in _RUN.finditer(cells.marks):

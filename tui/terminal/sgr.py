@@ -1,4 +1,4 @@
-"""Terminal styles (ECMA-48 SGR), and the shortest sequence from one style to another."""
+"""Terminal text styles (SGR escape codes), and the shortest code that switches from one style to another."""
 
 from __future__ import annotations
 
@@ -78,6 +78,7 @@ def blank_style(style: str) -> str:
 def with_foreground_of(pen: str, background: str) -> str:
     """Returns an ANSI style (SGR) that combines the foreground colour of the style ``pen`` with ``background``.
 
-    Used for drawing blanks. The next word usually has the same foreground, so keeping it saves an escape sequence.
+    Used for drawing spaces, where the foreground colour is invisible. Leaving that colour unchanged saves an escape
+    sequence, because the next word usually has the same colour.
     """
     return ";".join(filter(None, (parts(pen)[1], background)))

@@ -1,4 +1,7 @@
-"""Measures, truncates, pads and wraps text in terminal cells. Raw input is sanitized with ``clean``."""
+"""Measures, truncates, pads and wraps text in terminal cells.
+
+Untrusted text must go through ``clean``, which replaces control characters with visible glyphs.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ ELLIPSIS = "…"
 
 
 def width(text: str) -> int:
-    """Returns the width of text in terminal cells. The text must already have been sanitized with ``clean``."""
+    """Returns the width of text in terminal cells. Control characters must first be replaced with ``clean``."""
     return len(text) if text.isascii() else cell_len(text)
 
 
@@ -25,7 +28,7 @@ def line_width(row: Iterable[Span]) -> int:
 
 
 def head(text: str, cells: int) -> str:
-    """Returns the longest prefix of sanitized text that fits in ``cells``."""
+    """Returns the longest prefix of ``text`` that fits in ``cells``. ``text`` must have no control characters."""
     if text.isascii() or cells <= 0:
         return text[: max(cells, 0)]
     used = 0
@@ -37,7 +40,10 @@ def head(text: str, cells: int) -> str:
 
 
 def tail(text: str, cells: int) -> str:
-    """Returns the longest suffix of sanitized text that fits in ``cells``; it never starts with a combining mark."""
+    """Returns the longest suffix of ``text`` that fits in ``cells`` terminal cells.
+
+    The result never starts with a combining mark. ``text`` must already have been sanitized with ``clean``.
+    """
     if cells <= 0:
         return ""
     if text.isascii():
@@ -54,11 +60,12 @@ def tail(text: str, cells: int) -> str:
 
 
 def cut_text(text: str, cells: int, truncate: Truncation = "r") -> str:
-    """Shortens ``text`` to ``cells`` columns, marking the cut with ``…``. The text must be sanitized.
+    """Shortens ``text`` to ``cells`` columns, marking the cut with ``…``.
 
-    ``truncate`` says which part is dropped: ``r`` the end, ``w`` the end but only at a word boundary, ``m`` the middle,
-    ``l`` the start. With ``l``, a path is cut at a slash, and an image reference loses its name before it loses its
-    tag.
+    ``text`` must be free of control characters (see ``clean``). ``truncate`` says which part is dropped: ``r`` the end,
+    ``w`` whole words at the end, ``m`` the middle, ``l`` the start.
+
+    With ``l``, a path is cut at a slash, as in ``…/shop/api``. An image's tag is kept as long as possible.
     """
     if width(text) <= cells:
         return text
@@ -102,10 +109,10 @@ def _cut_path(text: str, cells: int) -> str:
 
 @lru_cache(maxsize=2048)
 def fit_image(image: str, cells: int) -> str:
-    """Shortens an image reference to at most ``cells`` columns, keeping the tag as long as possible.
+    """Shortens an image reference to at most ``cells`` columns by cutting from the left.
 
-    The digest is always dropped if there is a tag. If the text is still too long, the registry and path are cut first,
-    then the image name.
+    The registry and path are cut first, then the image name, and the tag last. If there is a tag, the digest is always
+    dropped.
     """
     text = clean(image)
     name, at, digest = text.partition("@")
@@ -199,8 +206,9 @@ def _slice(spans: Iterable[Span], start: int, end: int) -> Line:
 
 
 def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
-    """Returns the character range of each wrapped row of sanitized text. The first row is at most ``first`` cells wide,
-    the others at most ``cells``.
+    """Wraps ``text`` and returns the (start, end) character offsets of each row.
+
+    The first row is at most ``first`` cells wide, and the others at most ``cells``. ``text`` must already be sanitized.
     """
     out: list[tuple[int, int]] = []
     start, room = 0, max(first, 1)

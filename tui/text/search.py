@@ -10,7 +10,7 @@ from tui.text.span import Line, Span
 
 
 class Match(NamedTuple):
-    """A search match: its row and character range in the sanitized text."""
+    """A search match: its row and character range, counted after ``clean`` has replaced control characters."""
 
     row: int
     start: int

@@ -43,7 +43,7 @@ class Bar(CachedWidget):
 
     @property
     def placed(self) -> Sequence[PlacedItem]:
-        """The visible items with their positions."""
+        """The items that fit in the bar at its current width, with their positions."""
         if self._placed_for != self.size.width:
             self._placed = place_items(self._left, self._right, self.size.width)
             self._placed_for = self.size.width

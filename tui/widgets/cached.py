@@ -13,8 +13,8 @@ from textual.widget import Widget
 class CachedWidget(Widget):
     """Widget that caches its rendered lines until :meth:`refresh` is called.
 
-    Textual often requests lines that have not changed. On each frame, it renders every widget that lies in the smallest
-    rectangle around all changes.
+    The cache helps because Textual often asks for unchanged lines. It draws one rectangle around all changes on the
+    screen, and renders every widget inside that rectangle again.
     """
 
     ALLOW_SELECT = False
@@ -26,7 +26,7 @@ class CachedWidget(Widget):
 
     @property
     def size(self) -> Size:
-        """The size of the whole region, since the widget has no border or padding."""
+        """The widget's size. It equals ``region.size``, because the widget has no border or padding."""
         return self.region.size
 
     def refresh(self, *regions: Region, repaint: bool = True, layout: bool = False, recompose: bool = False) -> Self:
@@ -43,8 +43,7 @@ class CachedWidget(Widget):
     ) -> None:
         """Repaints the rows that differ between ``old`` and ``new``, and those where the scroll bar has moved.
 
-        ``bars`` has the rows that the scroll bar's handle covered before and covers now. They are counted from row
-        ``top``.
+        ``bars`` is (old rows, new rows) of the scroll bar's handle. These row numbers are relative to row ``top``.
         """
         width, height = self.size.width, max(len(old), len(new))
         if not width or not self.size.height:

@@ -147,8 +147,9 @@ class LinesView(Scrolled, can_focus=True):
         return len(self._matches)
 
     def step(self, by: int) -> int:
-        """Moves to the next (1) or previous (-1) match, wrapping around. Returns its 1-based number, or 0 if there is
-        none.
+        """Moves to the next (``by=1``) or previous (``by=-1``) search match, wrapping around.
+
+        Returns the match's 1-based number, or 0 if there are no matches.
         """
         if self._matches:
             self._current = (self._current + by) % len(self._matches)
@@ -205,7 +206,7 @@ class LinesView(Scrolled, can_focus=True):
         self._thumb = self._scroll.thumb(len(self._lines))
 
     def render_lines(self, crop: Region) -> list[Strip]:
-        """Applies a new size before painting, so that the first frame at that size is already correct."""
+        """Renders the visible lines. After a resize, redoes the layout first, so that the first frame is correct."""
         if self._fits != self.size:
             self._fit()
         return super().render_lines(crop)
@@ -217,7 +218,7 @@ class LinesView(Scrolled, can_focus=True):
         return painter.strip(line, width, edge=edge)
 
     def on_resize(self, event: events.Resize) -> None:
-        """Posts ``Resized``, so that the owner renders the lines for the new width."""
+        """Posts ``Resized``, so that the page or pane containing this widget renders new lines for the new width."""
         if self._fits != self.size:
             self._screen = []
             self._sync()

@@ -150,7 +150,7 @@ class LogView(Scrolled, can_focus=True):
 
     @property
     def matches(self) -> int:
-        """Number of matching lines."""
+        """The number of log lines that match the current search."""
         return len(self.buffer.hits)
 
     @property
@@ -171,8 +171,9 @@ class LogView(Scrolled, can_focus=True):
             self.update()
 
     def step(self, by: int) -> int:
-        """Moves to the next (1) or previous (-1) match, wrapping around. Returns its 1-based number, or 0 if there is
-        none.
+        """Moves to the next (``by=1``) or previous (``by=-1``) search match, wrapping around.
+
+        Returns the match's 1-based number, or 0 if there are no matches.
         """
         hits = self.buffer.hits
         if not hits:

@@ -61,7 +61,10 @@ _DEFAULT: list[Painter] = []
 
 
 def painter_of(widget: Widget) -> Painter:
-    """Returns the painter of the widget's app, or a dark truecolor painter if the app has none."""
+    """Returns the app's ``Painter``, which converts styled lines to Textual's format in the current theme.
+
+    If the widget's app has none, returns a default one with the dark theme.
+    """
     painter = getattr(widget.app, "painter", None)
     if isinstance(painter, Painter):
         return painter

@@ -81,13 +81,14 @@ def place_columns(
 ) -> tuple[PlacedColumn, ...]:
     """Returns the table columns that fit into a width of ``cells``, with their positions and widths.
 
-    If space is short, the extra columns of ``wide`` mode are dropped first. The others follow in the order of
-    ``Column.drop_order``. As a last resort, the remaining columns shrink.
+    ``wide`` adds the columns that are normally hidden. If space is short, these are dropped first. Other columns are
+    then dropped by ``Column.drop_order``. As a last resort, the remaining columns shrink.
 
-    ``first`` is the ID of the sort column. Columns with the same ``Column.group`` as that one are dropped last.
+    ``first`` is the ID of the column that the table is sorted by. The columns in its ``Column.group`` are dropped last.
 
-    ``content`` holds measurements of the actual cell texts. With it, name columns grow into the space that other
-    columns do not use. If names still do not fit, optional columns that are mostly empty are dropped.
+    ``content`` gives the measured widths of the cell texts. If it is passed, columns that hold names take over the
+    space that other columns do not use. If the names still do not fit, optional columns that are mostly empty are
+    dropped.
     """
     group = next((column.group for column in spec.columns if column.id == first), "")
     room = cells - LEFT - RIGHT
@@ -131,10 +132,10 @@ def place_columns(
 
 
 def _stretch(columns: Sequence[Column[Any]], sizes: list[int], spare: int) -> list[int]:
-    """Widens the columns in ``sizes`` by ``spare`` cells in total, or narrows them if ``spare`` is negative.
+    """Adds ``spare`` cells in total to the column widths ``sizes``. A negative ``spare`` narrows the columns.
 
-    The flexible column (declared with width 0) is adjusted first. Anything left is spread over columns such as name and
-    image, which grow to at most twice their width.
+    The column that fills the remaining space (``Column.width == 0``) is adjusted first. The rest of the difference is
+    spread over columns such as name and image. None of these grows to more than twice its width.
     """
     rest = [index for index, column in enumerate(columns) if column.width == 0]
     soft = [index for index, column in enumerate(columns) if column.truncate != "r" and column.width]
@@ -256,7 +257,7 @@ def under_lines(
 
 
 def _overflow(cell: Line, size: int) -> Line:
-    """Returns the part of a cell's text that does not fit into ``size`` cells, split at a word boundary."""
+    """Returns the end of a table cell's text that does not fit in ``size`` columns, split between words."""
     text = clean(plain(cell))
     if width(text) <= size:
         return ()
@@ -265,10 +266,11 @@ def _overflow(cell: Line, size: int) -> Line:
 
 
 def lines_needed(spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext, cells: int) -> int:
-    """Returns the number of lines that ``rows`` need at a width of ``cells``.
+    """Returns the number of screen lines that the table rows ``rows`` need at a width of ``cells``.
 
-    If only the selected row is expanded, space is reserved for the tallest row, so that the panes below the list do not
-    shift as the cursor moves.
+    A row can have extra lines below it, such as an error. A narrow table may show these only for the selected row. In
+    that case, the result allows for the row with the most extra lines, so that the height stays the same as the cursor
+    moves.
     """
     rows = list(rows)
     slots = place_columns(

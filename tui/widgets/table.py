@@ -134,8 +134,9 @@ class ResourceTable(Scrolled, can_focus=True):
     def update_metrics(self, ctx: RenderContext, resort: bool) -> None:
         """Redraws the visible rows with new CPU, memory, network and disk metrics.
 
-        With ``resort``, the rows are also sorted and filtered by the new values. Sorting a large table is slow, so it
-        waits until the user stops typing. It is also spaced out to use at most ``SORT_TIME_SHARE`` of the elapsed time.
+        With ``resort``, the rows are also sorted and filtered by the new values. Sorting a large table is slow, so the
+        sort is delayed until the user stops pressing keys. Sorts are also spaced out so that they take at most
+        ``SORT_TIME_SHARE`` of the time.
         """
         self._table.tick(ctx.now, ctx)
         if resort or self._table.first:
@@ -157,11 +158,11 @@ class ResourceTable(Scrolled, can_focus=True):
     ) -> None:
         """Shows only the rows that match ``predicate``.
 
-        If no row matches, the table shows ``text``, the filter as the user typed it, and the hint that ``explain``
-        returns.
+        ``text`` is the filter as the user typed it. If no row matches, the table shows ``text`` and the hint that
+        ``explain`` returns.
 
-        ``within`` is an optimization: a broader predicate that matches everything ``predicate`` does. If it is the
-        current filter, only the visible rows are tested.
+        ``within`` is an optimization: a broader predicate that matches every row that ``predicate`` matches. If the
+        table is already filtered by ``within``, only the visible rows are tested.
         """
         self._explain = explain
         self._look = replace(self._look, filter_text=text if predicate is not None else "")
@@ -260,9 +261,9 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def left_key(self) -> Key | None:
-        """Key of the row to select when the user returns to this list; see ``TableModel.cursor_to_restore``.
+        """Key of the row to select when the user returns to this list.
 
-        Some tables keep the cursor on the top row until the user moves it. For those, this is ``None`` until then.
+        It is ``None`` if the table keeps its cursor on the top row by default and the user has not moved the cursor.
         """
         table = self._table
         return None if table.spec.cursor_stays_on_top and not table.moved_by_user else table.model.cursor_to_restore
@@ -281,8 +282,8 @@ class ResourceTable(Scrolled, can_focus=True):
     def targets(self) -> tuple[Key, ...]:
         """Keys of the objects that an action applies to: the visible marked rows, or else the row under the cursor.
 
-        The row under the cursor is left out if its object has disappeared, or if the cursor has just moved there
-        automatically.
+        The row under the cursor does not count if its object no longer exists. It also does not count just after the
+        table itself has moved the cursor, because the user probably meant the previous row.
         """
         if not self.marks and self._clock() - self._jumped < JUMP_GUARD:
             return ()
@@ -322,7 +323,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self._moved()
 
     def _lines_as_rows(self, by: int) -> int:
-        """Returns how many rows the cursor must move to cover ``by`` screen lines, since a row can span several."""
+        """Converts a cursor move of ``by`` screen lines into table rows. A row can be several lines high."""
         table = self._table
         index = table.model.index(table.model.cursor)
         line = min(max(table.row_lines.top(index) + by, 0), table.row_lines.lines - 1)
@@ -411,8 +412,9 @@ class ResourceTable(Scrolled, can_focus=True):
     def _apply(self, change: Callable[[], Delta], *, by_user: bool = False) -> None:
         """Calls ``change`` to update the table's rows, keeping the cursor on the same screen line if possible.
 
-        Set ``by_user`` if the user changed the filter or sort order. The cursor then always follows the selected
-        object. Otherwise, a cursor that the user has not moved may stay on the top row.
+        The cursor normally follows the selected object. In some tables, though, it stays on the top row until the user
+        first moves it. Pass ``by_user`` for a change of filter or sort order; the cursor then always follows the
+        object.
         """
         table = self._table
         anchor, model = table.anchor(), table.model
@@ -455,7 +457,10 @@ class ResourceTable(Scrolled, can_focus=True):
     # Drawing
 
     def _sync(self) -> None:
-        """Repaints the lines that differ from the screen, and posts messages for cursor and count changes."""
+        """Repaints the lines that have changed.
+
+        Also posts a Textual message if the cursor has moved or the row counts have changed.
+        """
         table = self._table
         now = self._clock()
         old, bars = self._screen, self._thumb

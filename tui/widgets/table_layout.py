@@ -129,7 +129,8 @@ class TableLayout:
     def changed(self, delta: Delta, anchor: tuple[Key | None, int]) -> None:
         """Updates the layout after the rows have changed as ``delta`` describes.
 
-        ``anchor`` is the result of calling :meth:`anchor` before the change; that row stays on its screen line.
+        ``anchor`` is the (row key, screen line) that :meth:`anchor` returned before the change. That row is kept on the
+        same screen line.
         """
         by = self.model.sort or next(iter(self.spec.order), "")
         first = next((column.id for column in self.spec.columns if column.id == by and column.group), "")
@@ -159,7 +160,10 @@ class TableLayout:
             self._pin_foot()
 
     def relayout(self, anchor: tuple[Key | None, int]) -> None:
-        """Recomputes the rows' line positions, keeping the ``anchor`` row on its screen line if possible."""
+        """Recomputes the line on which each row is drawn.
+
+        ``anchor`` is (row key, screen line). If possible, the table scrolls so that this row stays on that line.
+        """
         model, spec = self.model, self.spec
         self._pin_foot()
         spaced = self.width >= SPACED_HEADINGS_WIDTH and spec.extra_lines is not None
@@ -318,10 +322,11 @@ class TableLayout:
         return True
 
     def tick(self, now: float, measured: RenderContext | None = None) -> bool:
-        """Re-renders the visible rows so that ages stay current. Returns whether any row changed.
+        """Re-renders the visible rows so that times such as the age column stay current.
 
-        Rows that rarely change are re-rendered less often. When new metrics arrive, pass the render context that
-        contains them as ``measured``: all visible rows are then re-rendered.
+        Returns whether any row changed. Rows that rarely change are re-rendered less often.
+
+        ``measured`` is a render context with new metrics, such as CPU usage. Passing it re-renders all visible rows.
         """
         model = self.model
         if model.ctx is None:

@@ -84,7 +84,10 @@ def _versions(options: OptionSet, table: FlagTable, api_version: str) -> Iterato
 
 
 def _choices(options: OptionSet, table: FlagTable) -> Iterator[Diagnostic]:
-    """Checks enumerated values, which the CLI passes through unchecked and the engine rejects."""
+    """Yields an error for each flag value that is not among the flag's fixed choices.
+
+    The docker CLI does not check these values, but the engine rejects them.
+    """
     for name, values in options.items:
         choices = table[name].choices
         if name in ("isolation", "mode"):

@@ -1,6 +1,7 @@
-"""Reads the docker CLI's registry credentials: ``config.json``, credential helpers and ``DOCKER_AUTH_CONFIG``.
+"""Reads the docker CLI's registry credentials.
 
-Unreadable credentials are an error: without them, the engine would report that the image does not exist.
+They come from ``config.json``, credential helpers and ``DOCKER_AUTH_CONFIG``. Credentials that cannot be read raise an
+error. Continuing without them would make the engine report, misleadingly, that a private image does not exist.
 """
 
 from __future__ import annotations
@@ -50,7 +51,10 @@ def registry_auth(image: str) -> str:
 
 
 def _from_environment(server: str) -> tuple[Mapping[str, str], BadCommand | None]:
-    """Returns (credentials, error) from ``DOCKER_AUTH_CONFIG`` (docker 28.3), which overrides ``config.json``."""
+    """Reads the credentials for the registry ``server`` from the ``DOCKER_AUTH_CONFIG`` variable.
+
+    Returns (credentials, error). Since docker 28.3, this variable overrides ``config.json``.
+    """
     text = os.environ.get("DOCKER_AUTH_CONFIG", "")
     try:
         auths = docker_config.fields(docker_config.parse_first_json(text.encode("utf-8", "surrogateescape"))).get(
@@ -65,7 +69,10 @@ def _from_environment(server: str) -> tuple[Mapping[str, str], BadCommand | None
 
 
 def _from_file(config: docker_config.DockerConfig, server: str) -> Mapping[str, str]:
-    """Returns credentials from ``auths``, whose keys may be URLs (written by old docker versions)."""
+    """Returns the credentials for the registry ``server`` from the ``auths`` section of docker's config.
+
+    Old docker versions wrote the keys of ``auths`` as URLs, so these are matched by their host.
+    """
     named = server if server in config.auths else next((key for key in config.auths if _host(key) == server), "")
     entry = config.auths.get(named, {})
     if "damaged" in entry:

@@ -123,11 +123,11 @@ class FlagTable(dict[str, Flag]):
     ) -> None:
         """Builds the table from the flags of one docker subcommand.
 
-        ``aliases`` maps old flag names that the docker CLI still accepts to current ones, such as ``net`` to
-        ``network``.
+        ``aliases`` maps old flag names to current ones, such as ``net`` to ``network``. The docker CLI still accepts
+        the old names.
 
-        ``ignored`` flags are accepted but have no effect. They only affect the docker CLI's terminal handling, or the
-        CLI ignores them too.
+        ``ignored`` lists flags that dnet-tui accepts but does not act on. In the docker CLI, these flags either do
+        nothing or only control the terminal.
         """
         super().__init__((flag.name, flag) for flag in flags)
         self.aliases = aliases

@@ -1,4 +1,7 @@
-"""Separates flags from arguments like spf13/pflag, with the same error messages."""
+"""Splits a command's words into flags and arguments, exactly as the docker CLI does.
+
+The rules and error messages are those of spf13/pflag, the Go library that the CLI uses.
+"""
 
 from __future__ import annotations
 
@@ -98,8 +101,9 @@ class _FlagReader:
             letters = letters[1:] if flag.is_bool and value is None else ""
 
     def _take(self, flag: Flag, value: str | None, word: Word, description: str) -> None:
-        """Sets a flag to its inline value, as in ``--name=web``. Without an inline value, a bool flag becomes ``true``
-        and any other flag consumes the next token.
+        """Sets a flag's value. ``value`` is the text after ``=``, as in ``--name=web``.
+
+        If ``value`` is ``None``, a bool flag becomes ``true``, and any other flag takes the next argument as its value.
         """
         if value is not None:
             self._set(flag, value, word.tail(value))

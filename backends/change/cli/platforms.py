@@ -24,7 +24,10 @@ _ALIASES = {
 
 
 def platform_json(text: str) -> str:
-    """Returns the platform as a JSON query parameter for the API. Raises ``BadCommand``."""
+    """Converts a platform such as ``linux/amd64`` to the JSON that the Engine API expects in a query.
+
+    Raises ``BadCommand``.
+    """
     parts = text.lower().split("/")
     if len(parts) == 1:
         parts = [parts[0], platform.machine()] if parts[0] in _SYSTEMS else ["linux", parts[0]]
@@ -43,8 +46,10 @@ def platform_json(text: str) -> str:
 
 
 def canonical_platform(fields: Mapping[str, str]) -> str:
-    """Formats an Engine API platform object as ``os/architecture/variant``. Default variants are normalized, so that
-    equivalent platforms get the same name.
+    """Formats an Engine API platform object as ``os/architecture/variant``.
+
+    Equivalent platforms get the same name: ``linux/arm64/v8`` becomes ``linux/arm64``, and ``linux/arm`` becomes
+    ``linux/arm/v7``.
     """
     architecture = fields.get("architecture", "")
     variant = fields.get("variant") or ("v7" if architecture == "arm" else "")

@@ -29,17 +29,19 @@ def locate_in_words(errors: Iterable[FlagError], words: Sequence[str]) -> tuple[
 
 
 def position_of(text: str, flag: str, message: str = "") -> tuple[int, int]:
-    """Returns the (start, end) offsets of a flag, or of an argument given by its upper-case name; (-1, -1) if absent.
+    """Returns the (start, end) offsets of ``flag`` in the command line ``text``; (-1, -1) if it is absent.
 
-    If there are several occurrences, picks the one that ``message`` mentions.
+    ``flag`` may also name a positional argument, such as ``IMAGE``. If the flag occurs several times, picks the
+    occurrence that the error ``message`` mentions.
     """
     (error,) = locate_in_line((FlagError(message, flag),), text)
     return error.start, error.end
 
 
 def typed_command(words: tuple[Word, ...]) -> tuple[AnyVerb, tuple[Word, ...]] | None:
-    """Returns the docker subcommand of a command line, such as ``service create``, and the tokens after it; ``None`` if
-    there is no known subcommand.
+    """Splits a command line into its docker subcommand, such as ``service create``, and the remaining tokens.
+
+    Returns ``None`` if there is no known subcommand.
     """
     rest = docker_words(words)
     if isinstance(rest, FlagError) or len(rest) < 2:

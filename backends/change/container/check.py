@@ -57,8 +57,9 @@ def valid_name(name: str, field: str) -> Iterator[Diagnostic]:
 
 
 def rename(request: ContainerRename, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Checks that the container exists and that its new name is valid and unused. Warns if the container is on an
-    overlay network.
+    """Checks that the container exists and that its new name is valid and unused.
+
+    Warns if the container is on an overlay network, because engines refuse to rename such containers.
     """
     yield from unknown((request.name,), snapshot, Kind.CONTAINER)
     yield from valid_name(request.new_name, "NEW_NAME")

@@ -44,8 +44,9 @@ def path_of(name: str) -> str:
 def action_compiler(
     action: str, timeout: float | None = None
 ) -> Callable[[MultiTargetRequest, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns a function that compiles a command such as ``docker stop`` into one ``POST /containers/NAME/ACTION`` per
-    container.
+    """Returns a function that records the API calls for a command such as ``docker stop``.
+
+    That function records one ``POST /containers/NAME/ACTION`` per container.
     """
 
     async def compile(request: MultiTargetRequest, recorder: Recorder, env: CommandEnvironment) -> None:
@@ -85,7 +86,10 @@ async def rename(request: ContainerRename, recorder: Recorder, env: CommandEnvir
 
 
 async def update(request: ContainerUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``docker update``, and the current limits for the plan and for undo."""
+    """Records the API calls for ``docker update``.
+
+    Also records each container's current limits, so that the change can be previewed and undone.
+    """
     if not request.options.items:
         raise refuse("you must provide one or more flags when using this command", "", "such as --memory 512m")
     body = limits(request.options)

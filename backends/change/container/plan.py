@@ -44,9 +44,9 @@ def title(verb: str, names: Sequence[str], snapshot: Snapshot) -> str:
 
 
 def _task_notes(targets: Sequence[Container], effect: str, snapshot: Snapshot) -> Iterator[str]:
-    """Yields notes that tell the user which of the containers ``targets`` are swarm tasks, one per service.
+    """Yields a note for each service that has tasks among the containers ``targets``.
 
-    ``effect`` is the text that says what the command means for such a task.
+    An example is ``web.1 is a task of web: the swarm starts a replacement.`` ``effect`` is the text after the colon.
     """
     for service in sorted({container.service_name for container in targets if container.service_name}):
         names = [container.name for container in targets if container.service_name == service]
@@ -171,8 +171,9 @@ def update(request: ContainerUpdate, snapshot: Snapshot, compiled: Compiled | No
 
 
 def _current_value(before: object, name: str) -> str:
-    """Returns a container's current value for the ``docker update`` flag ``name``, formatted as on the command line;
-    empty if unset. ``before`` is the container's ``HostConfig``.
+    """Returns a container's current value for the ``docker update`` flag ``name``; empty if unset.
+
+    The value is formatted as on the command line. ``before`` is the container's ``HostConfig``.
     """
     if name == "restart":
         policy = as_object(nested(as_object(before), "RestartPolicy"))
@@ -198,8 +199,9 @@ def undo_update(request: ContainerUpdate, compiled: Compiled, snapshot: Snapshot
 def undo_by(
     opposite: type[MultiTargetRequest], note: str = ""
 ) -> Callable[[MultiTargetRequest, Compiled, Snapshot], Undo]:
-    """Returns an undo function that runs the ``opposite`` command on the same containers, such as ``start`` after
-    ``stop``.
+    """Returns a function that builds the undo of a container command, such as ``start`` to undo ``stop``.
+
+    The undo runs ``opposite`` on the same containers.
     """
     return lambda request, *_: Undo(opposite(names=request.names), note)
 
@@ -223,8 +225,9 @@ def undo_rename(request: ContainerRename, compiled: Compiled, snapshot: Snapshot
 
 
 def pruned(request: ContainerPrune, snapshot: Snapshot) -> list[Container]:
-    """Returns the containers that ``docker container prune`` would remove: the node's stopped containers that match the
-    filters.
+    """Returns the containers that ``docker container prune`` would remove.
+
+    These are the node's stopped containers that match the filters.
     """
     stopped = (
         c for c in snapshot.containers.values() if c.node_id in ("", snapshot.node_id) and c.state not in RUNNING

@@ -83,7 +83,7 @@ def requested_ports(request: ContainerCreate) -> list[tuple[int, str]]:
 def taken_ports(snapshot: Snapshot, node_id: str = "") -> dict[tuple[int, str], str]:
     """Maps each (port, protocol) in use on a node to the name of the service or container that uses it.
 
-    An empty ``node_id`` means ``snapshot.node_id``.
+    The default node is the one whose engine ``snapshot`` was taken from.
     """
     node_id = node_id or snapshot.node_id
     return {

@@ -325,7 +325,7 @@ def _id_file(typed_path: str, env: CommandEnvironment) -> str:
 
 
 async def run(request: ContainerRun, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``docker run -d``: create, then start."""
+    """Adds the API requests for ``docker run -d`` (create, then start) to ``recorder``, to be sent later."""
     await create(request, recorder, env)
     recorder.write("POST", f"/containers/{CREATED}/start")
 

@@ -1,7 +1,8 @@
-"""The flags of ``docker run`` and ``docker create``, in the order used by forms and rendered commands.
+"""The flags of ``docker run`` and ``docker create``.
 
-Names, help, types and API versions are those of docker/cli 29 (``cli/command/container/opts.go``). ``docker run``
-always detaches here, so flags that concern the CLI's terminal are ignored.
+Forms and generated command lines list the flags in this order. Names, help, types and API versions come from docker/cli
+29 (``cli/command/container/opts.go``). dnet-tui always runs containers detached, so it ignores flags that concern the
+docker CLI's terminal.
 """
 
 from __future__ import annotations

@@ -42,8 +42,9 @@ def _summary(
 
 
 def undo(request: ContainerCreate, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Returns the ``docker rm`` command that removes the new container and its anonymous volumes; only a hint if the
-    container has no ``--name``.
+    """Returns the ``docker rm`` command that removes the new container and its anonymous volumes.
+
+    Without ``--name``, the container's name is not known yet, so the result has only a note for the user.
     """
     name = request.options.text("name")
     if not name:

@@ -1,4 +1,4 @@
-"""The parsed forms of ``docker run`` and ``docker create``: image, command and flags."""
+"""Classes that hold a parsed ``docker run`` or ``docker create`` command: image, command and flags."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Registers each ``docker container`` subcommand with its check, compile, plan and undo functions."""
+"""Registers each ``docker container`` subcommand with the functions that implement it.
+
+These validate the command, build its API calls, describe its effects and undo it.
+"""
 
 from __future__ import annotations
 

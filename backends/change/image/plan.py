@@ -90,7 +90,7 @@ def undo_tag(request: ImageTag, compiled: Compiled, snapshot: Snapshot) -> Undo:
 
 
 def _variants(request: ImageRemove, snapshot: Snapshot) -> str:
-    """Returns the ``--platform`` values of ``docker rmi`` as a list for display.
+    """Returns the ``--platform`` values of ``docker rmi`` as text, such as ``linux/amd64 and linux/arm64``.
 
     Empty for the classic image store, which has one platform per image and always removes the whole image.
     """
@@ -186,9 +186,10 @@ def _named_images(request: ImageRemove, snapshot: Snapshot) -> dict[str, Image]:
 async def read_platforms(
     request: ImageRemove, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment
 ) -> tuple[ImageRemove, Snapshot]:
-    """Adds the available platforms of the images named in ``docker rmi --platform`` to the snapshot.
+    """Looks up which platforms are stored for each image named in ``docker rmi --platform``.
 
-    Image listings omit platforms, so each image is inspected. The request is returned unchanged.
+    Each image is inspected, because the engine's image list omits platforms. Returns the unchanged request, and a copy
+    of ``snapshot`` that includes the platforms.
     """
     images = dict(snapshot.images)
     for image in _named_images(request, snapshot).values() if _variants(request, snapshot) else ():

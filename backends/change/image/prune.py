@@ -53,10 +53,12 @@ def service_images(snapshot: Snapshot) -> ServiceImages:
 
 
 def _keys(reference: str) -> set[str]:
-    """Returns the keys for looking up an image reference in ``ServiceImages``.
+    """Returns the keys by which an image reference is matched against the images that services use.
 
-    For ``nginx:1.28@sha256:…``, these are ``nginx:1.28`` and the digest's first 12 hex digits. The digest key omits the
-    repository. With the containerd image store, it therefore also matches the image ID.
+    For ``nginx:1.28@sha256:…``, the keys are ``nginx:1.28`` and the digest's first 12 hex digits.
+
+    The second key has no repository name, so it can also match an image ID. With the containerd image store, an image's
+    ID is its digest.
     """
     name, _, digest = with_tag(reference).partition("@")
     hexadecimal = _ID.fullmatch(digest or reference)
@@ -121,10 +123,10 @@ def _mounted(snapshot: Snapshot, store: ImageStore) -> set[str]:
 
 
 def _prunes_parents(request: ImagePrune, snapshot: Snapshot) -> bool:
-    """Returns whether the plan may assume that untagged parent images are pruned too.
+    """Returns whether ``image prune`` can be expected to also remove the untagged parents of removed images.
 
-    False for a filtered prune on the containerd image store. There, each parent must match the filters itself, and that
-    cannot be checked because the engine does not list parent images.
+    This is false if the command has filters and the engine uses the containerd image store. Each parent must then match
+    the filters too. dnet-tui cannot check that, because the engine does not list parent images.
     """
     return not (request.filters and uses_containerd(snapshot))
 
@@ -139,8 +141,9 @@ def steps(request: ImagePrune, snapshot: Snapshot) -> tuple[ApiCall, ...]:
 
 
 def needs_engine(request: ImagePrune, snapshot: Snapshot) -> bool:
-    """Returns whether only the engine can tell which images match the prune's filters. This is the case for ``until``
-    with the containerd image store.
+    """Returns whether only the engine can tell which images match the prune's filters.
+
+    This is the case for the ``until`` filter when the engine uses the containerd image store.
     """
     return "until" in request.filters and uses_containerd(snapshot)
 

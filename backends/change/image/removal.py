@@ -1,5 +1,6 @@
-"""Predicts what ``docker rmi`` does in the classic and containerd image stores, and whether an image can be pulled
-again. Does no I/O.
+"""Predicts what ``docker rmi`` removes, and whether a removed image can be pulled again.
+
+Supports both the classic and the containerd image store. Does no I/O.
 """
 
 from __future__ import annotations
@@ -33,9 +34,10 @@ class ImageRemoval:
 def image_removal(
     references: Sequence[str], snapshot: Snapshot, *, force: bool = False, prune_parents: bool = True
 ) -> ImageRemoval:
-    """Predicts the effect of running ``docker rmi`` for each reference on the snapshot's node.
+    """Predicts the effect of running ``docker rmi`` for each image in ``references``.
 
-    If the engine would refuse one reference, the later ones are still processed.
+    The prediction is for the node that ``snapshot`` was taken from. As with ``docker rmi``, an image that cannot be
+    removed does not stop the remaining ones from being removed.
     """
     store = ImageStore(snapshot, force=force, prune_parents=prune_parents)
     refused = {reference: reason for reference in references if (reason := store.remove(reference))}
@@ -76,8 +78,9 @@ def uses_containerd(snapshot: Snapshot) -> bool:
 
 
 def container_users(resource: Image | Volume, snapshot: Snapshot) -> tuple[str, str]:
-    """Returns two comma-separated lists of the containers that use an image or a volume: the running ones and the
-    stopped ones.
+    """Returns the names of the containers that use an image or volume, as (running, stopped).
+
+    Each of the two is a comma-separated string.
     """
     index = relations(snapshot)
     if isinstance(resource, Image):

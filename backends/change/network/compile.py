@@ -203,8 +203,9 @@ async def disconnect(request: NetworkDisconnect, recorder: Recorder, env: Comman
 
 
 async def remove(request: NetworkRemove, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``docker network rm``. Each network is inspected first, as the CLI does to warn about
-    removing the ingress network.
+    """Records the API calls for ``docker network rm``.
+
+    Like the docker CLI, it inspects each network first. The CLI does that to warn before removing the ingress network.
     """
     for name in request.names:
         path = f"/networks/{name_segment('network', name)}"

@@ -76,8 +76,9 @@ def replace_ingress(request: Request, snapshot: Snapshot) -> Request:
 
 
 def _targets(service: Service) -> list[str]:
-    """Returns the ``--publish-rm`` values that unpublish a service's ingress ports. Docker then also removes host-mode
-    ports with the same target port.
+    """Returns the ``--publish-rm`` values, such as ``80/tcp``, that unpublish a service's ingress ports.
+
+    Each value names a target port, so Docker also removes any host-mode port with that target port.
     """
     return list(dict.fromkeys(f"{port.target}/{port.protocol}" for port in service.ports if port.mode == "ingress"))
 

@@ -1,5 +1,7 @@
-"""Predicts how joining or leaving a network affects a container: its default gateway, its peers, and the services that
-refer to it by name.
+"""Predicts how joining or leaving a network affects a container.
+
+This covers the container's default gateway, the other containers that it can reach, and the services that refer to it
+by name.
 """
 
 from __future__ import annotations
@@ -18,8 +20,8 @@ def gateway_network(container: Container, network: Network, priority: int, snaps
 
     Returns (network name, whether the gateway is unchanged). The name is empty if there is no gateway.
 
-    As in libnetwork, the network with the highest gateway priority wins, and ties go to the first name. Internal
-    networks provide no gateway. Overlay networks provide theirs through ``docker_gwbridge``.
+    As in libnetwork, the network with the highest gateway priority wins. On a tie, the name that sorts first wins.
+    Internal networks provide no gateway. An overlay network provides one through ``docker_gwbridge``.
     """
     index = relations(snapshot)
     attached_networks = [n for n in snapshot.networks.values() if index.attachment(container, n) is not None]

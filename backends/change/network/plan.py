@@ -71,8 +71,9 @@ def after_create(request: NetworkCreate, snapshot: Snapshot) -> Snapshot:
 
 
 def after_remove(request: NetworkRemove, snapshot: Snapshot) -> Snapshot:
-    """Returns the snapshot as it would be after ``network rm``. If several nodes have a network of that name, only the
-    one on the request's node is removed.
+    """Returns the snapshot as it would be after ``network rm``.
+
+    If several nodes have a network with the given name, only the one on ``request.node`` is removed.
     """
     node = find_node(snapshot, request.node) if request.node else None
     node_view = seen_from(snapshot, node.id) if node is not None else snapshot
@@ -161,7 +162,7 @@ def _removed(names: Sequence[str], snapshot: Snapshot) -> tuple[str, ...]:
 
 
 def _used(users: Users) -> str:
-    """Returns a phrase such as ``is used by web and 2 containers``."""
+    """Returns a phrase that names a network's services and standalone containers: ``is used by web and db``."""
     names = [service.name for service in users.services] + [c.name for c in users.containers if not c.service_id]
     return f"is used by {listing(names)}" if names else "is used"
 
@@ -177,7 +178,10 @@ def pruned(request: NetworkPrune, snapshot: Snapshot) -> tuple[Network, ...]:
 
 
 def _own(snapshot: Snapshot) -> tuple[str, ...]:
-    """Returns the two ``Network.node_id`` values that mean "on the connected engine": empty, and its node ID."""
+    """Returns the values that ``Network.node_id`` can have for a network on the connected engine.
+
+    These are the empty string and the ID of that engine's node.
+    """
     return ("", snapshot.node_id)
 
 

@@ -20,7 +20,7 @@ _COMPOSE = "com.docker.compose.project"
 
 @dataclass(frozen=True, slots=True)
 class UnusedNetwork:
-    """An unused network that the prune can remove."""
+    """An unused network that ``network prune`` can remove."""
 
     network: Network
     node: str
@@ -71,9 +71,11 @@ def plan_pruning(
 ) -> NetworkPruning:
     """Determines which networks a prune of the given nodes removes and which it keeps.
 
-    An unused network is removed only if it is at least ``older`` seconds old, has ``label`` (``KEY`` or ``KEY=VALUE``)
-    and passes ``allowed``, which applies docker's ``pruneFilters``. ``missing`` has (node name, reason) for the nodes
-    that could not be checked.
+    An unused network is removed only if it passes three filters. It must be at least ``older`` seconds old. It must
+    have ``label`` (``KEY`` or ``KEY=VALUE``), if given. And it must pass ``allowed``, which applies ``pruneFilters``
+    from docker's ``config.json``.
+
+    ``missing`` lists the nodes that could not be checked, as (node name, reason) pairs.
     """
     unused: list[UnusedNetwork] = []
     swarm: list[Network] = []

@@ -1,5 +1,6 @@
-"""Builds the commands that create a swarm-scoped macvlan or ipvlan network: a config-only network on each node, with
-its own IP range, and then the network itself.
+"""Builds the commands that create a swarm-scoped macvlan or ipvlan network.
+
+First, each node gets a ``--config-only`` network with its own IP range. Then the swarm network is created from these.
 """
 
 from __future__ import annotations

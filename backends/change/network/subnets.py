@@ -61,7 +61,7 @@ def read(text: str) -> Subnet | None:
 
 
 def used_subnets(snapshot: Snapshot, routes: Iterable[SubnetRoute] = ()) -> tuple[UsedSubnet, ...]:
-    """Returns the subnets known to be in use: by swarm networks, networks of the queried nodes, and routes."""
+    """Returns the subnets known to be in use, by the networks in ``snapshot`` or by the host ``routes``."""
     used: list[UsedSubnet] = []
     for network in snapshot.networks.values():
         if network.config_only:
@@ -117,7 +117,10 @@ def pools(snapshot: Snapshot, overlay: bool) -> tuple[tuple[str, int], ...]:
 
 
 def free_subnets(used: Sequence[UsedSubnet], ranges: Iterable[tuple[str, int]], count: int = 3) -> tuple[str, ...]:
-    """Returns up to ``count`` free subnets from the given pools."""
+    """Returns up to ``count`` subnets that do not overlap any in ``used``.
+
+    ``ranges`` has the address pools to pick from, each with the prefix length to use: ``("10.0.0.0/8", 24)``.
+    """
     subnets: list[str] = []
     for base, length in ranges:
         pool = read(base)

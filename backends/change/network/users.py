@@ -77,8 +77,9 @@ def summarize_users(users: Sequence[NetworkUser]) -> str:
 
 
 def seen_from(snapshot: Snapshot, node_id: str) -> Snapshot:
-    """Returns the snapshot as if it had been taken from the engine on ``node_id``, so that names resolve to that node's
-    objects first.
+    """Returns the snapshot as the engine on ``node_id`` would see it.
+
+    A name such as ``bridge`` then resolves to that node's own object first.
     """
     if node_id in ("", snapshot.node_id) or snapshot.engine is None:
         return snapshot
@@ -93,7 +94,10 @@ def seen_from(snapshot: Snapshot, node_id: str) -> Snapshot:
 
 
 def name_of(network: Network, snapshot: Snapshot) -> str:
-    """Returns the network's name if that is unambiguous in the swarm and on its node, otherwise its ID."""
+    """Returns the network's name, or its ID if the name could also refer to another network.
+
+    Local networks on different nodes can share a name without being ambiguous.
+    """
     alike = [n for n in snapshot.networks.values() if n.name == network.name and n.id != network.id]
     near = [n for n in alike if network.is_swarm or n.is_swarm or n.node_id == network.node_id]
     return network.id if near else network.name

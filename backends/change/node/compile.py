@@ -14,7 +14,7 @@ from backends.change.steps import Recorder, name_segment
 
 
 async def update(request: NodeUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``docker node update``."""
+    """Builds the API calls for ``docker node update`` and adds them to ``recorder``, to be sent later."""
     options = request.options
 
     def edit(spec: Spec, name: str) -> bool:
@@ -47,9 +47,10 @@ def set_role(role: str) -> Callable[[MultiTargetRequest, Recorder, CommandEnviro
 
 
 async def _edit_nodes(names: Iterable[str], edit: Callable[[Spec, str], bool], recorder: Recorder) -> None:
-    """Plans an update of each named node: fetches its spec, lets ``edit`` modify it, and records the API call.
+    """Records an API call that updates each named node, without sending it.
 
-    ``edit`` returns false if the node already has the requested role. A warning is then recorded instead of the call.
+    ``edit(spec, name)`` modifies a copy of the node's spec. For ``node promote`` and ``node demote``, it returns false
+    if the node already has the requested role. A warning is then recorded instead of the call.
     """
     for name in names:
         node = await recorder.get(f"/nodes/{name_segment('node', name)}")

@@ -267,10 +267,10 @@ def _displaced_tasks(
 
 
 def _is_failing(tasks: Iterable[Task], live: Sequence[Task], now: float) -> bool:
-    """Returns whether a service appears to be failing, judging by when its failed tasks were created.
+    """Returns whether any of a service's ``tasks`` has failed recently.
 
-    A failed task counts if it was created within ``FAILURE_WINDOW``, or if it is newer than every running task in
-    ``live``.
+    A failed task is recent if it was created in the last ``FAILURE_WINDOW`` seconds. It is also recent if it is newer
+    than all of the service's running tasks, which are passed as ``live``.
     """
     since = min(now - FAILURE_WINDOW, max((task.created or 0.0 for task in live), default=now))
     return any(task.failed and (task.created or 0.0) > since for task in tasks)

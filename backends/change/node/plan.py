@@ -184,14 +184,18 @@ def undo_update(request: NodeUpdate, compiled: Compiled, snapshot: Snapshot) -> 
 
 
 def undo_role(inverse: type[NodePromote | NodeDemote], compiled: Compiled) -> Undo:
-    """Returns the ``inverse`` command (promote or demote) for the nodes whose role was changed."""
+    """Returns the command that undoes a ``node promote`` or ``node demote``.
+
+    ``inverse`` is the opposite command. It is applied only to the nodes whose role really changed.
+    """
     names = tuple(target.name for target in compiled.changed)
     return Undo(inverse(names=names)) if names else Undo()
 
 
 def after_update(request: NodeUpdate, snapshot: Snapshot) -> Snapshot:
-    """Returns the snapshot with the node marked as drained or paused, if the update does that, so that later commands
-    are checked against the new availability.
+    """Returns the snapshot as it will be after ``docker node update`` drains or pauses a node.
+
+    Later commands are checked against this snapshot. Any other update leaves the snapshot unchanged.
     """
     value, node = request.options.text("availability").lower(), find_node(snapshot, request.name)
     if node is None or value not in ("drain", "pause"):

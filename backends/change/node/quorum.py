@@ -81,8 +81,9 @@ def demoting(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
 
 
 def leaving(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
-    """Returns the effect of managers leaving with ``--force`` or shutting down. They become unreachable but still count
-    towards the total.
+    """Returns how the quorum changes if managers shut down or run ``docker swarm leave --force``.
+
+    Such managers become unreachable, but still count towards the total number of managers.
     """
     going = [node for node in nodes if is_manager(node)]
     before = votes(snapshot)
@@ -98,7 +99,7 @@ def leaving(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
 
 
 def promoting(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
-    """Returns the effect of promoting workers."""
+    """Returns how promoting ``nodes`` to managers would change the quorum."""
     coming = [node for node in nodes if not is_manager(node)]
     before = votes(snapshot)
     up = sum(1 for node in coming if node.state == "ready")

@@ -25,7 +25,7 @@ class NodeWatch:
 
 
 def evaluate_node(watch: NodeWatch, snapshot: Snapshot) -> Convergence:
-    """Returns whether a node has reached the state in ``watch``, with a progress message."""
+    """Returns whether a node's role change or drain has finished, with a progress message."""
     if watch.role == "worker" and watch.node_id == snapshot.node_id and snapshot.manager_problem:
         return Convergence(ConvergenceState.CONVERGED, f"{watch.name} is a worker: it cannot list swarm objects.")
     node = snapshot.nodes.get(watch.node_id)

@@ -26,8 +26,8 @@ _RESOURCES = (
 def _without(task_ids: Collection[str], snapshot: Snapshot) -> Snapshot:
     """Returns the snapshot with the given tasks removed, for simulating the scheduler after they stop.
 
-    The result claims to list all tasks, even if only some were fetched. That is safe here, because all tasks that
-    reserve resources were fetched.
+    The result is marked as having the complete task list, even if only some tasks were fetched. That is safe here,
+    because the fetched tasks include all that reserve resources.
     """
     tasks = {id: task for id, task in snapshot.tasks.items() if id not in task_ids}
     return replace(snapshot, tasks=tasks, listed={Kind.TASK: 0.0, **snapshot.listed})
@@ -121,10 +121,10 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
 
 
 def may_stay_pending(effects: Iterable[PredictedEffect], reason: str) -> Iterator[PredictedEffect]:
-    """Yields a "may stay pending" warning for each task in ``effects`` that stops before its successor starts.
+    """Yields a warning for each task in ``effects`` whose replacement may stay pending.
 
-    Used when the nodes cannot fit all replacements, but it is unknown which ones will stay pending. Each warning is an
-    ``EVICT`` effect with ``certain=False``.
+    Used when the nodes cannot fit all replacement tasks, and it is unknown which ones will not fit. Tasks updated with
+    ``start-first`` are skipped, because they keep running. Each warning is an ``EVICT`` effect with ``certain=False``.
     """
     for effect in effects:
         if effect.action in (Action.REPLACE, Action.MOVE) and not _starts_first(effect):

@@ -132,7 +132,7 @@ class PredictedEffect:
 
     @property
     def starts_task(self) -> bool:
-        """Whether this effect may start a task. ``self.owner`` names the task's service."""
+        """Whether this effect may start a new task."""
         return self.kind == "task" and self.action in (Action.START, Action.REPLACE, Action.MOVE, Action.RENEW)
 
     def as_missing(self) -> PredictedEffect:

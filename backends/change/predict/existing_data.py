@@ -21,10 +21,10 @@ from backends.state.wording import listing
 async def with_missed_data(
     service: Service, effects: list[PredictedEffect], snapshot: Snapshot, inspector: Inspector
 ) -> list[PredictedEffect]:
-    """Returns ``effects`` plus warnings that new tasks may start on a node that lacks their volume's data.
+    """Returns ``effects`` plus a warning for each named volume whose data new tasks may not find.
 
-    There is one warning per named volume at risk. The warnings are based on querying the nodes, so each replaces a less
-    informed entry in ``effects`` about the same volume.
+    This happens if a task starts on a node that does not have the data. The nodes are queried to check this. If
+    ``effects`` already has such a warning for a volume, the new warning replaces it.
     """
     if not service.mounts:
         return effects
@@ -44,10 +44,10 @@ async def with_missed_data(
 async def _missed_data(
     service: Service, in_use: Collection[str], snapshot: Snapshot, inspector: Inspector
 ) -> list[PredictedEffect]:
-    """Warns about named volumes whose data is on one node while the service's new tasks may start on another.
+    """Warns if a service's new tasks may start on a node that lacks the data of one of their named volumes.
 
-    Skips the volumes in ``in_use``, which the service already mounts. Other nodes are queried only if a volume may be
-    affected.
+    ``in_use`` names the volumes that the service already mounts; these are skipped. The nodes are asked for their
+    volumes only if there is a volume left to check.
     """
     eligible = {node.id for node in eligible_nodes(service, snapshot)}
     # Even if the mount requests a network share: an existing local volume of that name keeps its settings.
@@ -83,7 +83,7 @@ async def _missed_data(
 async def _task_nodes(name: str, snapshot: Snapshot, inspector: Inspector) -> tuple[set[str], set[str]]:
     """Returns two sets of node IDs: where running tasks mount the volume ``name``, and where past tasks did.
 
-    Only the manager is queried, so unreachable nodes are included too.
+    The data comes from the manager's task list, so it also covers nodes that cannot be reached.
     """
     running, past = set[str](), set[str]()
     for service in snapshot.services.values():

@@ -23,7 +23,8 @@ async def unless_in_use(effect: PredictedEffect, stacks: Collection[str], inspec
     The engine refuses to remove such an object, so the returned effect has ``Action.KEEP``. Any other effect is
     returned unchanged.
 
-    Containers on any node count as users. So do services, except those that belong to ``stacks``.
+    An object is in use if a service refers to it or, for a network, if a container on any node is attached. ``stacks``
+    names the stacks being removed; their services do not count.
     """
     if effect.action is not Action.REMOVE or effect.kind not in (Kind.NETWORK, Kind.SECRET, Kind.CONFIG):
         return effect

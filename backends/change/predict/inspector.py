@@ -21,7 +21,10 @@ NODE_TIMEOUT = 5.0
 
 
 class Inspector:
-    """Sends read-only queries to the target engine and other nodes while a change is planned; caches responses."""
+    """Runs the read-only API queries needed to predict a change's effects, and caches the responses.
+
+    It can query both the engine that will receive the change and the engines of other nodes.
+    """
 
     def __init__(
         self,
@@ -37,7 +40,10 @@ class Inspector:
         self._timed_out: set[str] = set()
 
     async def read_other_tasks(self) -> None:
-        """Loads more tasks into ``self.snapshot``: those of services that the change may affect indirectly."""
+        """Adds to ``self.snapshot`` the tasks that the planned change could affect indirectly.
+
+        For example, another service's pending task may start when the change frees memory.
+        """
         if self._other_tasks is not None:
             self.snapshot = await self._other_tasks(self.snapshot)
 

@@ -2,11 +2,13 @@
 
 Pending tasks may start, because the change frees reservations or host ports.
 
-Running tasks may be rejected. Whenever the swarm updates a node object, swarmkit's constraint enforcer
-(``manager/orchestrator/constraintenforcer``) checks the tasks on that node. It rejects those that violate their
-constraints or exceed the node's resources. Unlike the scheduler, it also counts the reservations of pending global
-tasks and, before Docker 29.6, of completed jobs. It goes through the tasks in ID order, so a pending task can displace
-a running one.
+Running tasks may be rejected. Whenever a node object is updated, swarmkit checks that node's tasks again
+(``manager/orchestrator/constraintenforcer``). It rejects tasks that violate their constraints or exceed the node's
+resources.
+
+This check can reject a task that the scheduler accepted, because it counts more reservations. It includes those of
+pending global tasks and, before Docker 29.6, of completed jobs. It adds them up in order of task ID, so a pending task
+with a lower ID can displace a running one.
 """
 
 from __future__ import annotations
@@ -33,7 +35,10 @@ _MAX_NEW_CLAIMS = 1000
 
 @dataclass(frozen=True, slots=True)
 class _Claim:
-    """The CPU and memory that one task reserves on a node, as counted by swarmkit's constraint enforcer."""
+    """The CPU and memory that one task reserves on a node.
+
+    Follows swarmkit's constraint enforcer, which stops tasks that no longer fit on their node.
+    """
 
     service: Service
     resources: Resources
@@ -47,10 +52,10 @@ class _Claim:
 
     @property
     def may_run(self) -> bool:
-        """Whether the task might run at some point, even if it is not running now.
+        """Whether the task might start running even though the node lacks the resources for it.
 
-        A new replica may start before Swarm rejects it for exceeding the node's resources. A job may run again after
-        such a rejection.
+        This is true in two cases. A new task of a replicated service may start before Swarm rejects it. A job's task
+        may be run again after Swarm has rejected it.
         """
         return self.service.is_job or (self.task is None and not self.service.mode.is_global)
 
@@ -61,11 +66,11 @@ class _Claim:
 
 
 def affected_services(snapshot: Snapshot) -> list[str]:
-    """Returns the IDs of the services whose tasks a change to some other object could affect.
+    """Returns the IDs of the services whose tasks must be fetched before any change can be predicted.
 
-    Their tasks must be fetched before predicting any change. There are two groups. The first is services that reserve
-    resources or host ports. The second is jobs and services with an unfinished update, whose tasks may have an older
-    spec.
+    A change to another object can affect these tasks indirectly. Services that reserve resources or host ports are
+    included, because they compete for room on the nodes. Jobs and services with an unfinished update are included,
+    because their tasks may have an older spec.
     """
     ids = {
         service.id
@@ -88,10 +93,12 @@ def affected(
     *,
     several_writes: bool,
 ) -> list[PredictedEffect]:
-    """Predicts a change's side effects on other tasks. For example, freed memory may let a pending task start.
+    """Predicts a change's side effects on tasks that it does not change directly.
+
+    For example, stopping one task may free enough memory for a pending task to start.
 
     ``effects`` are the change's direct effects. ``written`` has the IDs of the nodes that the change may update.
-    ``services`` (by name) and the nodes in ``snapshot`` must already include the change.
+    ``services`` is keyed by name. Both ``services`` and the nodes in ``snapshot`` must show the state after the change.
     """
 
     def effects_on(node_ids: Set[str]) -> list[PredictedEffect]:
@@ -125,11 +132,11 @@ def affected(
 def unsettled(
     effect: PredictedEffect, crowded: Sequence[Node], services: Mapping[str, Service]
 ) -> Iterator[PredictedEffect]:
-    """Yields ``effect``, followed by a warning if the affected task's replacement may stay pending.
+    """Yields ``effect``, plus a warning if it replaces a task and the new task may stay pending.
 
-    The warning is added if the replacement could be scheduled on a node in ``crowded``. Reservations on those nodes
-    exceed their capacity. Scheduling there is unpredictable: the swarm rejects tasks, which can both free and consume
-    capacity.
+    ``crowded`` are the nodes on which tasks reserve more resources than the node has. The swarm rejects and reschedules
+    tasks on such nodes, so their free resources cannot be predicted. The warning is added if the new task could be
+    placed on one of them.
     """
     service = services.get(effect.owner) if effect.kind == "task" and effect.certain else None
     if service is not None and _reserves(service.resources):
@@ -214,9 +221,10 @@ def _reserved(claim: _Claim) -> tuple[int, int]:
 
 
 def _excess(claims: Sequence[_Claim], node: Node) -> list[_Claim]:
-    """Returns the tasks that the swarm may reject because the reservations on the node exceed its capacity.
+    """Returns the tasks that the swarm may reject because the node lacks the CPU or memory that they reserve.
 
-    A task that is too large for the node by itself does not put the others at risk.
+    A task that would not fit even on the empty node is always returned. Its reservation is then ignored when checking
+    whether the remaining tasks fit.
     """
     excess = [claim for claim in claims if is_too_small(node, claim.resources)]
     rest = [claim for claim in claims if not is_too_small(node, claim.resources)]
@@ -238,9 +246,10 @@ def _admitted(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterato
 
 
 def _resumed(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[PredictedEffect]:
-    """Predicts the effects of blocked rolling updates that may now continue.
+    """Predicts the further effects of stalled rolling updates that ``effects`` may allow to continue.
 
-    An update is blocked while its new task is pending. It continues if ``effects`` let that task start.
+    An update stalls while its new task is pending. It continues if that task can start, for example because another
+    task freed memory on a node.
     """
     starting = {e.owner for e in effects if (e.action, e.kind) == (Action.START, "task") and not e.certain}
     seen = {effect.id for effect in effects}

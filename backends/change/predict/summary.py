@@ -62,10 +62,10 @@ def when_deleted(volume: PredictedEffect) -> str:
 
 
 def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Iterator[str]:
-    """Yields warnings about the predicted effects of a change, such as lost data, tasks that stay pending and unknown
-    outcomes.
+    """Yields warnings about a change's predicted effects, such as lost data or tasks that stay pending.
 
-    Pass ``moves=False`` to omit warnings about moving tasks, if the plan already lists those in a table.
+    ``moves=False`` omits the warnings about tasks that move to other nodes. Use it if those tasks are already shown in
+    a table.
     """
     volumes = lost_volumes(effects)
     for delayed in (False, True):

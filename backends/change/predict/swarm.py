@@ -37,10 +37,10 @@ def node_updated(before: Node, after: Node) -> Iterator[PredictedEffect]:
 
 
 def quorum_risks(nodes: list[Node], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields a warning effect if promoting ``nodes`` makes the managers' quorum fragile.
+    """Yields a warning if promoting ``nodes`` to managers would put the quorum at risk.
 
-    That is the case if the promotion lowers the number of manager failures that the swarm can survive to zero, or loses
-    the quorum.
+    There are two cases: the swarm could no longer survive the failure of one manager, or it would lose its quorum at
+    once.
     """
     change: QuorumChange = promoting(nodes, snapshot)
     if nodes and change.after.fault_tolerance <= 0 and change.after.fault_tolerance < change.before.fault_tolerance:
@@ -50,7 +50,7 @@ def quorum_risks(nodes: list[Node], snapshot: Snapshot) -> Iterator[PredictedEff
 def node_removed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """Predicts the effects of ``docker node rm``.
 
-    Removing a worker that is down is marked as recoverable, because only its entry in the node list is lost.
+    Removing a worker that is down does not count as a permanent loss: only its entry in the node list is deleted.
     """
     idle = node.state == "down" and not is_manager(node)
     yield PredictedEffect(Action.REMOVE, "node", node.name, node.id, recoverable=idle)
@@ -96,8 +96,10 @@ def initialized(body: Spec, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def joined(snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the effects of this engine joining a swarm. The global services that will start tasks on it are not known
-    yet.
+    """Yields the predicted effects of ``docker swarm join`` on this engine.
+
+    The swarm's services are unknown before joining. One uncertain effect therefore stands for all tasks that may start
+    on the new node.
     """
     name = snapshot.node_name(snapshot.node_id)
     yield PredictedEffect(Action.JOIN, "swarm", node=name)

@@ -40,7 +40,10 @@ class SpecUpdate:
 
     @property
     def ports_changed(self) -> bool:
-        """Whether the update before this one changed the service's ``EndpointSpec`` (published ports)."""
+        """Whether the service's published ports (``EndpointSpec``) differ between ``previous`` and ``before``.
+
+        This describes the service's last update, not the one being predicted.
+        """
         return bool(self.previous) and self.previous.get("EndpointSpec") != self.before.get("EndpointSpec")
 
     def is_dirty(self, task: Task, node_matches: bool) -> bool | None:
@@ -105,7 +108,10 @@ def _remaining(service: Service, stopped: Collection[str], snapshot: Snapshot) -
 
 
 def stopped_services(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields effects for services that lose their last task without being removed or scaled to 0."""
+    """Predicts which services a change leaves with no tasks, although it does not remove them or scale to 0.
+
+    ``effects`` is what the change is already predicted to do. Yields one ``STOP`` effect for each such service.
+    """
     stopped = _stopped_ids(effects)
     names = {effect.owner for effect in effects if (effect.action, effect.kind) == (Action.STOP, "task")}
     names -= {effect.owner for effect in effects if effect.starts_task}
@@ -187,8 +193,9 @@ def _reaped(slot: _ReplicaSlot, snapshot: Snapshot) -> Iterator[PredictedEffect]
 def _replaced(
     slot: _ReplicaSlot, task: Task, service: Service, snapshot: Snapshot, moves: bool
 ) -> Iterator[PredictedEffect]:
-    """Yields the effects of replacing a slot's task. ``moves`` is true if the new task cannot run on the old task's
-    node.
+    """Yields the predicted effects of replacing one replica's task with a new one.
+
+    ``moves`` is true if the new task cannot run on the old task's node.
     """
     data = local_data(service, snapshot, (task.node_id,)) if not service.mode.is_global and task.node_id else ()
     fitting: set[str] = set()
@@ -210,9 +217,10 @@ def _replaced(
 
 
 def data_of_pending(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields an effect for each local volume or bind mount whose data a pending replica may leave behind.
+    """Predicts which local data a service's pending replicas may lose access to.
 
-    This happens if the replica is scheduled on a different node than the one it last ran on.
+    A pending replica may be scheduled on a different node than the one it last ran on. Its local volumes and bind
+    mounts stay on the old node. Yields one effect for each of them.
     """
     for slot in _slots(service, snapshot) if service.mounts and not service.is_job else ():
         last = next((task for task in reversed(slot.tasks) if task.container_id), None)
@@ -238,8 +246,10 @@ def local_data(service: Service, snapshot: Snapshot, node_ids: Collection[str] =
 
 
 def _is_local(mount: MountSpec, node_ids: Collection[str], snapshot: Snapshot) -> bool:
-    """Returns whether a mounted volume is stored on its node's own disk rather than on a network share. If the volume
-    is not in the snapshot, the mount's options decide.
+    """Returns whether a mounted volume is stored on its node's own disk rather than on a network share.
+
+    This is judged from the volume's driver and options. If the volume is not in ``snapshot``, the driver and options in
+    ``mount`` are used instead.
     """
     by_node = {
         v.node_id: (v.driver, v.options.get("type", "")) for v in snapshot.volumes.values() if v.name == mount.source
@@ -435,8 +445,8 @@ def node_changed(
 
     ``node`` is the node after the change. A paused node keeps its tasks even if it no longer meets their constraints.
 
-    ``current`` holds, by service ID, the current specs of the global services whose task on this node may have an older
-    spec (see ``possibly_outdated``).
+    Changing a node can also make Swarm replace an outdated task of a global service there. To predict that, pass those
+    services' specs in ``current``, by service ID. ``possibly_outdated`` finds the services.
     """
     before, after = snapshot.nodes[node.id], replace(snapshot, nodes={**snapshot.nodes, node.id: node})
     for service in snapshot.services.values():
@@ -522,10 +532,10 @@ def job_reconciled(service: Service, snapshot: Snapshot) -> Iterator[PredictedEf
 
 
 def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the predicted effects if the swarm rejects a task that is already assigned to a node.
+    """Predicts what happens if the swarm rejects a task that is already assigned to a node.
 
-    This happens, for example, when the node no longer meets the task's constraints. Rejecting a completed task of a job
-    can make it run again.
+    The swarm does this, for example, when the node no longer meets the task's constraints. If the task is a completed
+    task of a job, the swarm may run it again.
     """
     service = snapshot.services[task.service_id]
     slot = next(slot for slot in _slots(service, snapshot) if task in slot.tasks)
@@ -542,10 +552,10 @@ def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def new_ones_rejected(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the predicted effects if each new task of ``service`` is rejected as soon as it gets a node.
+    """Predicts what happens if nodes reject every new task of ``service``.
 
-    Tasks that are still waiting for a node are rejected. Repeated rejections may also push older tasks out of the task
-    history.
+    Each task that is still waiting for a node will be rejected once it gets one. Repeated rejections may also push
+    older tasks out of the task history.
     """
     for slot in _slots(service, snapshot):
         if (task := slot.active) is not None and not task.node_id:

@@ -31,9 +31,10 @@ class _VolumeMount:
 
 
 async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compiled:
-    """Adds a warning for each mount that asks for different options than its existing volume has.
+    """Adds a warning to ``compiled`` for each mount whose volume already exists with different options.
 
-    Docker keeps the existing volume's options. Only sends read-only queries. Raises ``BackendError``.
+    Docker ignores the mount's volume options in that case. This function only reads from the engines. Raises
+    ``BackendError``.
     """
     mounts = await _mounts(compiled, inspector)
     node_ids = list(dict.fromkeys(node_id for mount in mounts for node_id in mount.node_ids))
@@ -62,9 +63,9 @@ async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compile
 
 
 async def _mounts(compiled: Compiled, inspector: Inspector) -> list[_VolumeMount]:
-    """Returns the mounts of named volumes that a command creates or changes.
+    """Returns the named-volume mounts of the containers and services that a command creates or changes.
 
-    For ``stack deploy``, the mounts of services that stay unchanged are included too.
+    For ``stack deploy``, the mounts of the stack's unchanged services are included too.
     """
     mounts: list[_VolumeMount] = []
     services: list[tuple[Spec, Sequence[Spec]]] = []

@@ -68,9 +68,10 @@ async def of_new_tasks(service: Service, inspector: Inspector) -> list[Predicted
 
 
 async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector) -> list[list[PredictedEffect]]:
-    """Returns the anonymous volumes that are deleted when ``effects`` remove containers.
+    """Predicts which anonymous volumes are deleted together with containers.
 
-    The result has one list per effect, in the same order. The list is empty if the effect deletes no volumes.
+    ``effects`` are the predicted effects of a change, such as a container's removal. The result has one list of volume
+    deletions for each effect, in the same order. A list may be empty.
     """
     snapshot = inspector.snapshot
     effects = await _with_containers(effects, inspector)
@@ -115,10 +116,10 @@ async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector)
 
 
 async def _with_containers(effects: Sequence[PredictedEffect], inspector: Inspector) -> list[PredictedEffect]:
-    """Returns ``effects`` with missing container IDs filled in by querying the tasks' nodes.
+    """Fills in missing container IDs in the predicted ``effects`` on tasks, by asking each task's node.
 
-    A task reports its container ID only once it has started. However, the container and its volumes can exist earlier:
-    in a task that is ``ready``, or one that was stopped before it started.
+    A task reports its container ID only once it has started, but its container and volumes can exist before that. This
+    happens if the task is in the state ``ready``, or was stopped before it started.
     """
     tasks = inspector.snapshot.tasks
     discarding = [e for e in effects if e.kind == "task" and e.action is not Action.START and e.id in tasks]
@@ -195,7 +196,8 @@ async def _was_unnamed(mount: Spec, container: str, inspector: Inspector, heirs:
 async def _holds(container: Spec, volume: str, node_id: str, inspector: Inspector) -> bool:
     """Returns whether a container that mounts ``volume`` is certain to prevent the volume's deletion.
 
-    This is uncertain if the container got the volume through ``--volumes-from`` and has never been started.
+    Returns ``False`` if the container has never been started and got the volume only through ``--volumes-from``. Docker
+    may then delete the volume anyway.
     """
     if container.get("State") != "created":
         return True
@@ -220,14 +222,17 @@ def _deleted(cause: PredictedEffect, name: str, path: str) -> PredictedEffect:
 async def _has_none(effect: PredictedEffect, inspector: Inspector) -> bool:
     """Returns whether a task is known to have no anonymous volumes, without querying its node.
 
-    This is judged from the service's mounts and the local copy of the image. The task's image must be pinned by digest,
-    because the same tag may be a different image on the task's node.
+    Looks at the service's mounts, and at the ``VOLUME`` paths of the image on the connected engine. Returns ``False``
+    unless the task's image is pinned by digest, because the same tag may be a different image on the task's node.
     """
     return "@" in inspector.snapshot.tasks[effect.id].image and not await _derived(effect, inspector)
 
 
 async def _derived(effect: PredictedEffect, inspector: Inspector) -> list[PredictedEffect]:
-    """Infers the anonymous volumes of a task whose node cannot be queried. Their names are unknown."""
+    """Predicts which anonymous volumes a task loses, when the task's node cannot be queried.
+
+    The mount paths are inferred from the service spec and the image. The volume names stay unknown.
+    """
     service, image = _service(effect, inspector), inspector.snapshot.tasks[effect.id].image
     declared = await inspector.image_volumes(image)
     paths = anonymous_paths(service.mounts if service is not None else (), declared or ())

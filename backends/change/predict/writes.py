@@ -42,8 +42,9 @@ _WRITE_ACTIONS = {
 
 
 async def predicted(compiled: Compiled, inspector: Inspector) -> Compiled:
-    """Returns ``compiled`` with the predicted effects attached to each API call. Only sends read-only queries. Raises
-    ``BackendError``.
+    """Returns a copy of ``compiled`` in which each API call lists its predicted effects.
+
+    Sends only read-only requests to the engine. Raises ``BackendError``.
     """
     predictor, initial = _Predictor(compiled, inspector), inspector.snapshot
     direct = await predictor.of_steps()
@@ -133,9 +134,10 @@ class _Predictor:
         return await self._with_volumes(effects, self._starting(effects))
 
     async def _with_volumes(self, effects: list[PredictedEffect], starting: list[Service]) -> list[PredictedEffect]:
-        """Returns ``effects`` plus predictions about the volumes of the new tasks of the ``starting`` services.
+        """Returns ``effects`` plus the effects on volumes when the services in ``starting`` start new tasks.
 
-        These are the volumes that get created, and warnings that a task may start on a node that lacks its data.
+        It adds the volumes that will be created. It also adds a warning if a task may start on a node that does not
+        have its volume's data.
         """
         for service in starting:
             effects = [*effects, *await volumes.of_new_tasks(service, self._inspector)]
@@ -143,9 +145,9 @@ class _Predictor:
         return effects
 
     async def with_other_tasks(self, steps: list[list[PredictedEffect]]) -> list[list[PredictedEffect]]:
-        """Adds the side effects on tasks that the change does not target, such as a pending task that starts.
+        """Adds a change's indirect effects on tasks, such as a pending task of another service that can now start.
 
-        ``steps`` holds the predicted effects of each API call. The side effects are added to those of the last call
+        ``steps`` holds the predicted effects of each API call. The indirect effects are attributed to the last call
         that modifies something.
         """
         services, snapshot = self._services, self._snapshot
@@ -200,11 +202,12 @@ class _Predictor:
     async def _spec_update(
         self, name: str, before: Spec | None = None, after: Spec | None = None, *, rollback: bool = False
     ) -> tasks.SpecUpdate:
-        """Fetches the specs needed to predict how an update affects the tasks of the service ``name``.
+        """Collects the specs needed to predict how an update affects the tasks of the service ``name``.
 
-        These are the service's previous spec and the spec of each task. ``before`` and ``after`` are the service's
-        specs before and after the update. ``before`` defaults to the current spec, and ``after`` to ``before``. With
-        ``rollback``, the previous spec replaces ``after``.
+        Fetches the service's ``PreviousSpec`` and the spec of each task.
+
+        ``before`` is the service's spec before the update, by default its current spec. ``after`` is its spec after the
+        update, by default unchanged. With ``rollback``, ``PreviousSpec`` is used as ``after``.
         """
         stored = await self._inspector.read(f"/services/{segment(name)}{query(insertDefaults='false')}")
         previous = as_object(nested(stored, "PreviousSpec"))
@@ -249,8 +252,9 @@ class _Predictor:
     def _attach(self, networks: Iterable[str]) -> None:
         """Records that a container on this engine's node joins or leaves ``networks``.
 
-        For a swarm-scoped network, that may update the swarm's node object, which makes Swarm re-check the tasks on the
-        node. The node is then added to ``_written_nodes``.
+        If a network is swarm-scoped, Swarm may update the node object. Any such update makes Swarm check the node's
+        tasks again, and it may reject some. The node is therefore added to ``_written_nodes``, the nodes that the
+        change updates.
         """
         resolved = (find_network(self._snapshot, name) for name in networks)
         if any(network is not None and network.is_swarm for network in resolved):

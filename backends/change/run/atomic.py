@@ -140,9 +140,10 @@ class AtomicBatch(Batch):
     async def _restore_ports(
         self, requests: Sequence[tuple[Request, Tracker]], on_progress: ProgressCallback, on_accepted: AcceptedCallback
     ) -> str:
-        """Republishes the service ports that were unpublished for the duration of a change.
+        """Publishes again the service ports that an earlier step of this batch temporarily unpublished.
 
-        Runs ``requests`` concurrently. Returns a message about those that failed; empty if all succeeded.
+        ``requests`` are the service updates that do this; they run concurrently. Returns a message about the updates
+        that failed, or an empty string if all succeeded.
         """
         planned = [(request, await self._planned(request, tracker)) for request, tracker in requests]
         bad = [(request, why) for request, why in planned if isinstance(why, str)]
@@ -152,8 +153,9 @@ class AtomicBatch(Batch):
         return " ".join(f"{why.rstrip('.')}; run {render(request)} to restore its ports." for request, why in bad)
 
     async def _planned(self, request: Request, tracker: Tracker) -> Part | str:
-        """Waits until the managers respond, then plans a request. Returns the reason as a string if it cannot be
-        planned.
+        """Waits until the swarm is reachable and has quorum, then plans the docker command ``request``.
+
+        Returns an error message if the command cannot be planned.
         """
         await self.changer.wait_until_available()
         try:
@@ -171,7 +173,7 @@ class AtomicBatch(Batch):
 async def prepare_atomic(
     changer: Changer, request: AtomicSequence, *, expected: Collection[Key]
 ) -> AtomicBatch | tuple[FlagError, ...]:
-    """Plans the commands of ``request`` and describes them as one change, without changing anything.
+    """Plans the commands of ``request`` as one all-or-nothing change, without applying them.
 
     Raises the same exceptions as ``prepare_all``.
     """
@@ -239,10 +241,10 @@ def refused(request: Request, message: str) -> ChangeResult:
 
 
 def _paused(prepared: Prepared, result: ChangeResult, now: Snapshot) -> bool:
-    """Returns whether the tasks that a service had before the change ``prepared`` have all stopped.
+    """Returns whether the change ``prepared`` has stopped all the tasks that its service had before.
 
-    Their replacements need not be running, because the service may have been broken already. Tasks on nodes that are
-    down are ignored.
+    It does not matter whether any new tasks are running, because the service may have been broken already. Tasks on
+    nodes that are down are ignored.
     """
     if result.status is ChangeStatus.DONE or result.outcome.state is not OutcomeState.DONE:
         return result.ok

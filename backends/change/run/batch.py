@@ -44,8 +44,8 @@ class Batch:
     ) -> tuple[ChangeResult, ...]:
         """Applies the changes until one fails, and returns the results of those that were started.
 
-        If a response is lost, the change is rechecked once the engine is reachable again. Raises the same exceptions as
-        ``Changer.apply``.
+        If the connection drops before the engine responds, checks after reconnecting whether the change was applied.
+        Raises the same exceptions as ``Changer.apply``.
         """
         first = self.parts[0][0]
         first.require_writable()
@@ -53,7 +53,7 @@ class Batch:
             return await self._apply(self.tracked(operation), on_progress, on_accepted)
 
     def tracked(self, operation: Operation) -> list[tuple[Changer, Prepared]]:
-        """Returns a copy of ``parts`` in which each ``Changer`` saves its progress to ``operation``.
+        """Returns a copy of ``self.parts`` in which each command saves its progress to ``operation``.
 
         The saved progress lets an interrupted batch be finished or undone later.
         """
@@ -116,7 +116,7 @@ async def apply_part(
 
 
 def with_step_prefix(on_progress: ProgressCallback, number: int, count: int) -> ProgressCallback:
-    """Wraps a progress callback to prefix each message with ``N of M``."""
+    """Wraps a progress callback so that each message starts with the step number, such as ``2 of 5:``."""
     return lambda text: on_progress(f"{number} of {count}: {text}")
 
 
@@ -125,11 +125,14 @@ async def prepare_all(
 ) -> Batch | tuple[FlagError, ...]:
     """Plans several docker commands as one batch, without changing anything.
 
-    If a command is invalid, returns that command's errors instead. ``expected`` are the objects that the user selected.
-    It is an error if a name no longer refers to one of them.
+    If a command is invalid, returns that command's errors instead. Raises ``BackendError`` if the engine cannot be
+    queried.
 
-    Each command is planned as if all the others had been applied. With ``in_order``, only the earlier ones count.
-    Raises ``BackendError`` if the engine cannot be queried.
+    ``expected`` holds the objects that the user selected. If one was since replaced by another object of the same name,
+    that is an error.
+
+    Each command is planned as if all the others had been applied. With ``in_order``, it is planned as if only the
+    earlier ones had been applied.
     """
     parts: list[tuple[Changer, Prepared]] = []
     seen: Snapshot | None = None
@@ -158,9 +161,10 @@ async def prepare_all(
 
 
 async def _with_joint_effects(whole: Prepared, parts: Sequence[Prepared], changer: Changer) -> Prepared:
-    """Returns a batch's combined plan ``whole``, plus the effects that only its commands together cause.
+    """Returns ``whole``, the merged plan of several commands, plus the effects of combining those commands.
 
-    For example, new tasks may compete for capacity, or a service may lose all of its tasks.
+    Planning each command alone misses these effects. For example, the new tasks of two services may each fit on the
+    nodes, but not both together.
     """
     compiled = whole.compiled
     writes = tuple(step for step in compiled.writes if step.parsed.collection in ("services", "nodes"))
@@ -237,7 +241,7 @@ def _drains(drains: Sequence[Drain]) -> Drain:
 
 
 def _node_names(parts: Sequence[Prepared]) -> str:
-    """Returns the names of the nodes that a batch's node-local changes apply to, as a list for display."""
+    """Returns the names of the nodes where ``parts`` change local objects, such as containers, as one string."""
     local = [part for part in parts if verb_of(part.plan.request).is_node_local(part.plan.request, part.snapshot)]
     return listing([*dict.fromkeys(part.snapshot.node_name(part.snapshot.node_id) for part in local)])
 

@@ -46,7 +46,7 @@ def bind_one(target: NamedObject, snapshot: Snapshot) -> str:
 
 
 def bind(request: Request, snapshot: Snapshot) -> Bound:
-    """Resolves the names in a request to their current IDs."""
+    """Maps each object that a docker command names, such as the service ``web``, to its current ID."""
     ids = {target: bind_one(target, snapshot) for target in named_objects(request)}
     return MappingProxyType({target: id for target, id in ids.items() if id})
 
@@ -58,8 +58,9 @@ def keys_of(bound: Bound) -> tuple[Key, ...]:
 def stale_target_message(request: Request, snapshot: Snapshot, expected: Collection[Key]) -> str:
     """Returns an error message if an object that the user selected has since been removed or recreated.
 
-    Each name in ``request`` must still refer to one of the ``expected`` objects. A name is checked only if ``expected``
-    contains an object of its kind. Returns an empty string if all is well.
+    ``expected`` holds the keys of the selected objects. Each name in ``request`` must still refer to one of them. Names
+    of other kinds are not checked: if only containers were selected, a network name is ignored. Returns an empty string
+    if all is well.
     """
     bound = bind(request, snapshot)
     for target in named_objects(request):

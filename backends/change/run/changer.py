@@ -180,11 +180,10 @@ class Changer:
         return await _with_history_limit(snapshot, self.engine) if changes_tasks else snapshot
 
     async def _relist(self, request: Request) -> Snapshot:
-        """Returns a snapshot in which the objects that ``request`` needs have been fetched again.
+        """Fetches the objects that ``request`` needs again, and returns the updated snapshot.
 
-        Swarm objects can be listed only if the engine is a manager. Its cached role may be out of date after a lock,
-        unlock, promotion or demotion. The role is read from ``/info``, which is slow, so that is done only when in
-        doubt.
+        Only a manager can list swarm objects, but the engine's cached role may be out of date, for example after a
+        promotion. Reading the role from ``/info`` is slow. So it is read only if the engine seems not to be a manager.
         """
         snapshot = await self._seen_from_node(self.cluster.snapshot)
         if snapshot.engine is None or not (snapshot.is_manager or verb_of(request).needs_target_node_only):
@@ -214,10 +213,10 @@ class Changer:
         )
 
     async def _seen_from_node(self, snapshot: Snapshot) -> Snapshot:
-        """Returns the snapshot as seen from the node that this changer sends its requests to.
+        """Returns the snapshot as if it came from the engine that will receive the change (``self.node_id``).
 
-        The result has that node's ``/info``, such as its API version and image store. If the cached info says that the
-        node is a manager, it is fetched again, because the node may have been demoted.
+        The result has that engine's ``/info``, such as its API version and image store. For a manager, ``/info`` is
+        always fetched again, because the node may have been demoted since.
         """
         info = snapshot.engines.get(self.node_id)
         if self.node_engine is not None and (info is None or info.swarm.control_available):
@@ -273,7 +272,10 @@ class Changer:
         return fold(snapshot, [_listing(Kind.TASK, tasks, at, snapshot, frozenset(ids))]).snapshot
 
     async def _with_aliases(self, request: Request, snapshot: Snapshot) -> Snapshot:
-        """Returns the snapshot plus the network aliases of a request's container, which container listings omit."""
+        """Returns ``snapshot`` with the network aliases added for the container that ``request`` names.
+
+        The container must be inspected for this, because ``GET /containers/json`` omits aliases.
+        """
         name = next((name for kind, name in named_objects(request) if kind is Kind.CONTAINER), "")
         container = find_container(snapshot, name) if name else None
         if container is None:
@@ -298,11 +300,13 @@ class Changer:
         expected: Collection[Key],
         alongside: Sequence[Request] = (),
     ) -> Prepared | tuple[FlagError, ...]:
-        """Builds the plan and API calls for a request, or returns its errors. Changes nothing.
+        """Builds the preview and the API calls for a docker command, or returns its errors. Changes nothing.
 
-        ``expected`` has the keys of the objects that the user selected. It is an error if a name in the request no
-        longer refers to one of them. ``alongside`` has the other requests of the same batch; the plan assumes that they
-        have been applied. Raises ``BackendError`` if the engine cannot be queried.
+        ``expected`` has the keys of the objects that the user selected. It is an error if a name in ``request`` now
+        refers to a different object.
+
+        ``alongside`` lists other commands that are sent together with this one. The preview assumes that they have been
+        applied. Raises ``BackendError`` if the engine cannot be queried.
         """
         env = env or self.environment
         snapshot = await self.fetch_snapshot(request)
@@ -335,7 +339,8 @@ class Changer:
     async def prepare_merged(self, compiled: Compiled) -> Prepared:
         """Plans the retry of an update that failed because someone else changed the object first.
 
-        ``compiled`` is the failed update's ``Outcome.retry``, which combines both changes.
+        ``compiled`` holds the API requests for the retry, which keep both our change and theirs. It comes from
+        ``Outcome.retry`` of the failed update.
         """
         snapshot = await self.fetch_snapshot(compiled.request)
         return self._prepared(await plan_of(compiled, self.inspector(snapshot)), snapshot)
@@ -433,10 +438,12 @@ class Changer:
         *,
         wait_forever: bool = False,
     ) -> ChangeResult:
-        """Waits until a sent change has taken full effect or failed, and records the result in the journal.
+        """Waits until a sent change has taken full effect or failed, and records the result in the change log.
 
-        With ``wait_forever``, keeps waiting even if the engine stops responding. The caller must keep the snapshot up
-        to date for the services and nodes in ``goals``; ``interest_for`` returns the data to subscribe to.
+        With ``wait_forever``, keeps waiting even if the engine stops responding.
+
+        Progress is read from the cluster snapshot, so the caller must keep the relevant data up to date.
+        ``interest_for(goals)`` says which data that is.
         """
         statuses: tuple[Convergence, ...] = ()
         last_text = ""
@@ -471,7 +478,10 @@ class Changer:
         wait_forever: bool = False,
         on_accepted: AcceptedCallback | None = None,
     ) -> ChangeResult:
-        """Sends a change once and waits until it has converged. Raises the same exceptions as ``submit``."""
+        """Sends a planned change to the engine, and waits until it has taken full effect or failed.
+
+        Raises the same exceptions as ``submit``.
+        """
         outcome = await self.submit(prepared, override=override, on_progress=on_progress)
         goals = self.goals(prepared, outcome)
         if on_accepted is not None and outcome.state is OutcomeState.DONE:
@@ -521,7 +531,10 @@ class Changer:
             unsubscribe()
 
     def record_unsent(self, prepared: Prepared, ending: ChangeStatus) -> None:
-        """Journals a change that was cancelled or only planned. Raises ``OSError``."""
+        """Adds a change that was not sent to the journal, the local log of changes. Raises ``OSError``.
+
+        ``ending`` says why it was not sent: the user cancelled it, or it was a dry run.
+        """
         self.journal.append(prepared.entry.ended(ending, "Nothing was sent."))
 
     def _close(self, prepared: Prepared, result: ChangeResult) -> None:

@@ -1,7 +1,9 @@
-"""Recognizes objects that cannot be addressed by ID: volumes, image names, and specs sent to the engine.
+"""Computes fingerprints that identify an object when no Docker ID can be used.
 
-Each gets a substitute ID, such as a hash of a volume's creation time and settings. This ensures that a volume or image
-is removed only if its name still refers to the object that the user saw.
+A volume has only a name, and an image tag can move to another image. A fingerprint shows whether the name still refers
+to the object that the user agreed to remove. For a volume, it is a hash of the creation time and settings.
+
+Specs have fingerprints too. They show whether a create or update request was applied.
 """
 
 from __future__ import annotations
@@ -27,7 +29,10 @@ _NOT_COMPARED = frozenset({"Data", "SecretID", "ConfigID"})
 
 
 def digest(spec: object) -> str:
-    """Returns a hash that is long enough to detect a changed spec, and too short to reveal its content."""
+    """Returns a 32-bit hash of a spec, used to detect changes.
+
+    The hash is deliberately short, so that it does not reveal the spec's content.
+    """
     return blake2b(json.dumps(spec, sort_keys=True).encode(), digest_size=4).hexdigest()
 
 
@@ -106,10 +111,10 @@ class Identities:
         """Tags that earlier calls of this change removed."""
 
     async def delete(self, path: str, **more: Any) -> Json:
-        """Sends a ``DELETE`` request, first checking that a volume or image is still the one the user confirmed.
+        """Sends a ``DELETE`` request. For a volume or image, first checks that it is the one the user confirmed.
 
-        Its name may refer to a different object by now. If it does, or if the check fails, raises ``ApiError`` and
-        deletes nothing.
+        The name may refer to a different object by now. In that case, or if the check cannot be made, raises
+        ``ApiError`` and deletes nothing.
         """
         parsed = ApiCall("DELETE", path).parsed
         collection, name = parsed.collection, parsed.name

@@ -44,7 +44,7 @@ UnwritableHandler = Callable[[OSError], Awaitable[bool]]
 
 
 class ChangeStatus(StrEnum):
-    """State of a change in the journal."""
+    """State of a change, as recorded in the journal (the log of docker commands sent by dnet-tui)."""
 
     SENT = "sent"
     """The change is about to be sent. As a final state, it means that the program exited before the response."""
@@ -126,7 +126,10 @@ class JournalEntry:
 
 
 def new_entry(request: Request, context: str, now: float, snapshot: Snapshot | None = None) -> JournalEntry:
-    """Returns the redacted entry for a change that is about to be sent. ``snapshot`` identifies the target engine."""
+    """Returns the change log entry for a docker command that is about to be sent, with secrets redacted.
+
+    The IDs of the swarm and the engine are taken from ``snapshot``.
+    """
     swarm, engine = cluster_ids(snapshot) if snapshot is not None else ("", "")
     line = redacted_line(request)
     return JournalEntry(now, context, line, ChangeStatus.SENT.value, id=uuid4().hex[:12], swarm=swarm, engine=engine)
@@ -147,8 +150,9 @@ class JournalWriteError(OSError):
 
 
 class Journal:
-    """The log file of all changes, which several processes can use at once. If the path is ``None``, as in demo mode,
-    entries stay in memory.
+    """The log file of all changes made with dnet-tui. Several processes can use it at once.
+
+    If ``path`` is ``None``, as in demo mode, entries are kept in memory only.
     """
 
     def __init__(self, path: Path | None, on_unwritable: UnwritableHandler | None = None) -> None:

@@ -1,4 +1,4 @@
-"""Detects when another update overwrites our change to a service or node while it is still rolling out."""
+"""Detects when someone else overwrites our update of a service or node before it has taken full effect."""
 
 from __future__ import annotations
 
@@ -34,10 +34,10 @@ class OverwriteCheck:
         self._versions = {target.id: target.version for target in self._targets}
 
     async def message(self, *, final: bool) -> str:
-        """Returns a message that lists the values of our change that a later change overwrote; empty if none.
+        """Returns a warning if a later change has overwritten settings that our update made; otherwise empty.
 
-        Normally a service or node is inspected only if its version has increased. With ``final``, it is always
-        inspected.
+        To save requests, a service or node is inspected only if its version has increased. Pass ``final`` to inspect it
+        regardless.
         """
         snapshot = self._snapshot()
         for target in self._targets:

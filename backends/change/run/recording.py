@@ -31,9 +31,8 @@ if TYPE_CHECKING:
 def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> ChangeRecord:
     """Returns the record from which a multi-step change can be finished or undone after an interruption.
 
-    ``parts`` are the docker commands about to be sent. The first ones may be temporary, such as unpublishing a port.
-    ``restores[n]`` is the command that reverts the temporary ``parts[n]``. The record lists ``restores`` after
-    ``parts``.
+    ``parts`` are the docker commands about to be sent. The first few may make a temporary change, such as unpublishing
+    a port. ``restores[n]`` is the command that reverts ``parts[n]`` at the end, such as by publishing that port again.
     """
     steps: list[Step] = []
     for number, prepared in enumerate(parts):
@@ -79,7 +78,8 @@ def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:
 def step_of(write: ApiCall, prepared: Prepared) -> Step:
     """Converts an API request to a ``Step``, the record used to finish or undo an interrupted change.
 
-    Fills in the action and the target object. The docker commands that apply and undo the step are left empty.
+    Fills in only what is done to which object, such as ``update`` of service ``web``. The fields for the docker
+    commands that apply and undo the step are left empty.
     """
     path = write.parsed
     collection, name, action, params = path.collection, path.name, path.action, path.params
@@ -126,10 +126,10 @@ class WriteRecorder:
         return [at for at in positions if (steps[at].action, steps[at].target) == (new.action, new.target)]
 
     def sending(self, number: int, write: ApiCall, target: SpecChange | None) -> None:
-        """Notes in the crash recovery record that an API request is being sent.
+        """Records that an API request is about to be sent, so that the change can be recovered after a crash.
 
-        Also stores hashes of the object's spec before and after the request. After a crash, they show whether the
-        request was applied.
+        Also stores two hashes: of the object's current spec, and of the spec that the request will produce. After a
+        crash, they show whether the request was applied.
         """
         self._previous = {at: self._operation.record.steps[at] for at in self._positions(number)}
         path = write.parsed
@@ -147,9 +147,9 @@ class WriteRecorder:
         self._operation.update(changed)
 
     def accepted(self, write: ApiCall, response: Json) -> None:
-        """Records that an API request succeeded.
+        """Notes in the crash recovery record that an API request succeeded.
 
-        If it created an object, the new ID is saved in every recorded step that refers to that object.
+        If the request created an object, the object's new ID is saved in each step of the record that refers to it.
         """
         path, steps = write.parsed, self._operation.record.steps
         state = StepState.PENDING if self._tracker.undoes else StepState.DONE

@@ -196,10 +196,11 @@ async def _inspect(changer: Changer, step: Step, reference: str) -> Spec | None:
 
 
 async def _probed(changer: Changer, step: Step) -> Step:
-    """Asks the engine whether a step of an interrupted change took effect.
+    """Asks the engine whether a step of an interrupted change took effect, and returns the updated step.
 
-    Returns the step with its state set to ``DONE`` or ``PENDING``. If someone else has changed or replaced the object,
-    sets ``foreign`` instead. If the answer is unknown, the state stays as it was.
+    The step's state becomes ``DONE`` if it took effect, or ``PENDING`` if it did not. The state is left unchanged if
+    the answer is unknown. It is also left unchanged if someone else has modified or replaced the object;
+    ``step.foreign`` is then set.
     """
     in_flight = step.state in (StepState.SENT, StepState.UNDOING)
     # The response with the ID was lost, or the name may belong to another volume or image by now.
@@ -240,7 +241,11 @@ async def _probed(changer: Changer, step: Step) -> Step:
 
 
 def _is_our_creation(step: Step, current: Spec) -> bool:
-    """Whether the inspected object ``current`` was created by this step, based on its spec and creation time."""
+    """Returns whether an existing object was created by ``step`` of an interrupted change.
+
+    ``current`` is the object's inspect JSON. Its spec must match the one that the step sent. Its creation time must be
+    no later than shortly after the step.
+    """
     created = rfc3339.parse(str(current.get("CreatedAt") or current.get("Created") or ""))
     expected = step.reverted if step.state is StepState.UNDOING else step.after
     in_time = created is not None and created <= step.time + _IN_FLIGHT
@@ -361,8 +366,10 @@ async def prepare_recovery(changer: Changer, recovery: Recovery) -> RecoveryPlan
 
 @dataclass(frozen=True, slots=True)
 class RecoveryPlan(AtomicBatch):
-    """The plan to finish or undo an interrupted change. Finishing stops at the first failure; undoing continues, to
-    restore as much as possible.
+    """The plan to finish or undo a multi-step change that was interrupted.
+
+    When finishing, it stops at the first step that fails. When undoing, it continues after a failure, to restore as
+    much as possible.
     """
 
     planned: tuple[tuple[RecoveryCommand, Part | str], ...]
@@ -424,7 +431,7 @@ class RecoveryPlan(AtomicBatch):
         return failures
 
     async def _wait_for_rollouts(self, operation: Operation, on_progress: ProgressCallback) -> None:
-        """Waits for the rollouts that the interrupted process left running."""
+        """Waits for the rolling updates that dnet-tui started before it was interrupted."""
         clock = self.changer.clock
         end = clock.monotonic() + _ROLLOUT_TIMEOUT
         for step in operation.record.steps:
@@ -451,9 +458,9 @@ async def _is_rolling_out(changer: Changer, service_id: str) -> bool:
 
 
 def _batches(commands: Sequence[RecoveryCommand]) -> list[list[int]]:
-    """Groups command indexes into batches that are sent together.
+    """Groups ``commands`` into batches that can be sent concurrently. Returns each batch as a list of indexes.
 
-    Consecutive commands share a batch if their steps are ``parallel`` and target different objects.
+    Consecutive commands share a batch if they all have ``step.parallel`` set and act on different objects.
     """
     waves: list[list[int]] = []
     for number, command in enumerate(commands):

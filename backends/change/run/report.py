@@ -52,7 +52,11 @@ _BAD = (
 
 
 def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Convergence] = ()) -> ChangeResult:
-    """Builds the final result of a change, from the engine's response and from how its objects converged."""
+    """Builds the final result of a change.
+
+    ``outcome`` is the result of sending the API requests. ``statuses`` tells whether each changed service or node then
+    reached its target state.
+    """
     name = listing(compiled.request.subjects) or verb_of(compiled.request).words[0]
     if outcome.state is not OutcomeState.DONE:
         message = outcome.message if name in outcome.message else f"{name}: {outcome.message}"

@@ -82,9 +82,10 @@ async def send(
 ) -> Outcome:
     """Sends the API requests of a docker command in order. Failures are reported in the returned outcome.
 
-    If a response is lost, calls ``reconnect`` (the engine's ``connect`` method) and checks whether the request was
-    applied. ``entry`` is written to ``journal`` twice: before anything is sent, and afterwards with the outcome, even
-    on cancellation.
+    If a response is lost, calls ``reconnect`` and then checks whether the engine applied the request.
+
+    ``entry`` is written to ``journal``, the change log, before anything is sent. It is written again afterwards with
+    the outcome, even on cancellation.
 
     Raises ``ReadOnly`` in read-only mode, or ``OSError`` if the journal cannot be written. In both cases nothing was
     sent.
@@ -112,10 +113,10 @@ async def send(
 
 
 def with_outcome(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
-    """Returns a copy of a journal entry with the warnings from ``outcome`` added.
+    """Returns a copy of a journal entry (the record of one change) with the warnings from ``outcome`` added.
 
-    The copy is marked ``partial`` if a refusal or conflict stopped the change after some of its API requests had been
-    applied.
+    The copy is marked ``partial`` if the change stopped after only some of its API requests were applied. This covers
+    two causes: the engine rejected a request, or someone else modified the object in the meantime.
     """
     warnings = tuple(dict.fromkeys((*entry.warnings, *map(redacted_text, outcome.warnings))))
     stopped = outcome.state in (OutcomeState.REFUSED, OutcomeState.CONFLICT)
@@ -123,10 +124,10 @@ def with_outcome(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
 
 
 def _with_new_objects(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
-    """Returns the change log entry ``entry`` plus the objects that the change created, such as ``service/ID``.
+    """Returns a copy of the change log entry that also lists the created objects, such as ``service/ID``.
 
-    If the engine chose the object's name, the undo command could not be known earlier. It is added now, as ``docker …
-    rm ID``.
+    Also adds the undo command, ``docker … rm ID``, for an object created without a name. That command cannot be built
+    until the engine has returned the ID.
     """
     steps = [step for step in outcome.done if step.parsed.action == "create" and step.body]
     created = [(step.parsed.collection.removesuffix("s"), id) for step, id in zip(steps, outcome.ids, strict=False)]
@@ -227,7 +228,7 @@ class _Sender:
         return outcome
 
     def _write_id(self, path: str, id: str) -> None:
-        """Writes the new object's ID to the ``--cidfile``. Never overwrites a file, even one created after planning."""
+        """Writes the new container's ID to the ``--cidfile``. If that file exists by now, only adds a warning."""
         try:
             with open(path, "x", encoding="utf-8") as file:
                 file.write(id)
@@ -293,9 +294,10 @@ class _Sender:
         return await self._engine.call(step.method, step.path, body=step.body, headers=headers, timeout=limit)
 
     def _on_error(self, step: ApiCall, error: BackendError) -> Outcome | None:
-        """Handles an API request that the engine rejected. Returns the change's outcome, or ``None`` to continue.
+        """Handles an API request that the engine rejected.
 
-        For example, if one of several objects cannot be removed, the requests for the others are still sent.
+        Returns the change's outcome if the change must stop here. Returns ``None`` if the remaining requests should
+        still be sent, for example when only one of several objects cannot be removed.
         """
         # Someone else's removal may hang, so it does not count as success for an object that the user named.
         being_removed = _REMOVAL_IN_PROGRESS in error.original and step.parsed.name not in self._request.subjects
@@ -312,9 +314,9 @@ class _Sender:
         return None if independent else self._refusal(error, independent=False)
 
     def _refusal(self, error: BackendError, *, independent: bool = True) -> Outcome:
-        """Returns the outcome of a change in which the engine rejected an API request.
+        """Returns the outcome of a change after the engine rejected one of its API requests.
 
-        Pass ``independent=False`` if the rejection stopped the change, because later requests depended on this one. The
+        Pass ``independent=False`` if the remaining requests depend on the rejected one and were therefore not sent. The
         message then lists the requests that were already applied.
         """
         flags = frozenset(verb_of(self._request).table)
@@ -326,10 +328,10 @@ class _Sender:
         return self._outcome(OutcomeState.REFUSED, message, error=error, finding=finding, hint=hint)
 
     def _so_far(self, *, names: bool = True) -> str:
-        """Returns an error prefix such as ``2 of 5 done (front, web), then stopped:``; empty if no request was applied.
+        """Returns the start of an error message that says how many requests were applied; empty if none were.
 
-        With ``names=False``, used for independent requests that continue after a failure, the form is ``2 of 3 done;
-        failed:``.
+        Example: ``2 of 5 done (front, web), then stopped:``. Pass ``names=False`` if sending continued after the
+        failure. That gives ``2 of 3 done; failed:``.
         """
         done = [str(nested(one.body, "Name") or one.path) for one in self._done]
         rest = f" ({listing(done, 8)}), then stopped" if names else "; failed"
@@ -345,12 +347,14 @@ class _Sender:
     ) -> tuple[ApiCall, SpecChange] | Outcome | None:
         """Handles an update that the engine rejected because the object's version is out of date.
 
-        If only the version changed, as happens during a rollout, returns the request to retry. If someone else changed
-        the spec, returns a conflict outcome. For a single update, that outcome includes a request that merges both
-        changes.
+        If the spec is unchanged and only the version is newer, returns the request to retry. This happens during a
+        rollout.
 
-        Returns ``None`` if the update was already applied. This happens during a leader change: the old leader applies
-        the update, the manager resends it, and the new leader rejects it.
+        If someone else changed the spec, returns a ``CONFLICT`` outcome. If this update is the command's only write,
+        the outcome also offers a request that merges their change with ours.
+
+        Returns ``None`` if our update was in fact applied. This happens when the Raft leader changes: the old leader
+        applies the update, and the new leader rejects a resent copy of it.
         """
         try:
             response = await self._engine.call("GET", target.path)
@@ -384,9 +388,10 @@ class _Sender:
     async def _on_lost_response(
         self, step: ApiCall, target: SpecChange | None, error: BackendError, reason: str
     ) -> Outcome | None:
-        """Checks whether an API request whose response was lost has been applied, and returns ``None`` if so.
+        """Checks whether an API request took effect although its response was lost.
 
-        Otherwise the command ends here: returns its outcome, with the state ``UNKNOWN``.
+        Returns ``None`` if it did, so that the docker command can continue. Otherwise returns the command's final
+        outcome, with the state ``UNKNOWN``. The request is not resent.
         """
         result = await poll_for_effect(self._request, step, target, self._engine, self._reconnect, self._clock)
         if result is WriteResult.DONE:

@@ -72,7 +72,7 @@ async def poll_for_effect(
 
 
 async def service_exists(step: ApiCall, engine: Lookup) -> bool:
-    """Whether the service to be created already exists exactly as requested."""
+    """Returns whether ``step`` would create a service that already exists with the same name and spec."""
     body = as_object(step.body)
     name = str(body.get("Name", ""))
     if step.path != "/services/create" or not name:
@@ -84,7 +84,7 @@ async def service_exists(step: ApiCall, engine: Lookup) -> bool:
 
 
 async def recover_response(step: ApiCall, engine: Lookup) -> Json:
-    """Rebuilds the lost response to a create request, for example after a timeout.
+    """Rebuilds the response to a create request that succeeded but whose response was lost, as in a timeout.
 
     Finds the new service, secret or config by its name and returns ``{"ID": ...}``. Returns ``None`` for other
     requests, or if the lookup fails.

@@ -180,15 +180,15 @@ class InUse(Exception):
 class Operation:
     """Context manager that saves the progress of a multi-step change to a file, for recovery after a crash.
 
-    On exit, the file is normally deleted. It is kept if the change is half done and an exception or signal interrupted
-    it, or if ``keep`` is set.
+    On exit, the file is normally deleted. For a half-done change, it is kept after an exception or signal, or if
+    ``keep`` is set.
 
-    A failure to write the file does not stop the change. The journal is in the same directory, and it already asks the
-    user what to do if writing fails.
+    The change continues even if the file cannot be written. The user is not asked, because the log of changes
+    (``Journal``) uses the same directory and already asks when writing fails.
     """
 
     def __init__(self, record: ChangeRecord, folder: Path | None, *, resumes: ChangeRecord | None = None) -> None:
-        """Prepares to keep ``record`` in ``folder``.
+        """Prepares to save ``record``, the progress of a multi-step change, to a file in ``folder``.
 
         To continue an interrupted change, pass its saved record as ``resumes``. ``__enter__`` then raises ``InUse`` if
         another process is using that record or has modified it.
@@ -224,7 +224,10 @@ class Operation:
         running.discard(self.running)
 
     def discard(self) -> None:
-        """Deletes the recovery file of this change, if this process holds the lock on it."""
+        """Deletes the file that tracks this change's progress for crash recovery.
+
+        Does nothing unless this process holds the lock on that file.
+        """
         if self._path is not None and self._descriptor is not None:
             _remove(self._path)
             self._path = None
@@ -268,10 +271,10 @@ class Tracker:
     undoes: bool = False
 
     def sent(self, outcome: Outcome) -> None:
-        """Updates the recovery record with the ``outcome`` of sending the docker command.
+        """Saves the ``outcome`` of a docker command in the record used to recover from an interrupted change.
 
-        On success, the command's steps are marked as done, or as pending again if the command was an undo. If the
-        outcome is unknown, the record is kept so that it can be checked against the engine later.
+        On success, the command's steps are marked as done. A successful undo marks them as pending again. If the
+        outcome is unknown, the record is not deleted, so that it can be compared with the engine's state later.
         """
         self.operation.keep |= outcome.state is OutcomeState.UNKNOWN
         done = self.positions if outcome.state is OutcomeState.DONE else ()

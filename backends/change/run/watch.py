@@ -108,7 +108,7 @@ _DISCONNECTED = frozenset({LinkState.STALE, LinkState.UNREACHABLE, LinkState.DEN
 
 
 class _Freshness:
-    """Checks whether a snapshot is recent enough to tell if a change has converged.
+    """Checks whether a snapshot of the cluster is recent enough to show the result of a change.
 
     Services, nodes and tasks are fetched separately, so any of these lists may be from before the change. The check
     compares the lists' fetch times with each other, never with the local clock.
@@ -125,10 +125,10 @@ class _Freshness:
         """Timestamps of the service or node listings from which the watched object was missing."""
 
     def awaited(self, snapshot: Snapshot) -> str:
-        """Returns a "Waiting for …" message if the snapshot lacks the data to tell whether a change took effect.
+        """Returns a "Waiting for …" message while the snapshot is too old to show whether a change took effect.
 
-        Returns an empty string once the data is there. Must be called with every new snapshot, because it compares each
-        with the earlier ones.
+        Returns an empty string once the needed data has arrived. Call this for every new snapshot, because the result
+        also depends on the earlier ones.
         """
         key, goal = self._key, self._goal
         current = snapshot.services.get(key.id) or snapshot.nodes.get(key.id)
@@ -211,9 +211,10 @@ class ChangeWatcher:
         return self._if_connected(self._if_fresh(status, snapshot), snapshot, now)
 
     def _if_fresh(self, status: Convergence, snapshot: Snapshot) -> Convergence:
-        """Returns ``status``, but holds back a final result while ``snapshot`` may be older than the change.
+        """Returns ``status``, unless it is a final result that may be based on outdated data.
 
-        In that case, the returned status is ``WORKING``.
+        The data is outdated if ``snapshot`` was fetched before the change was applied. A ``WORKING`` status is then
+        returned instead, so that the caller keeps waiting.
         """
         awaited = self._freshness.awaited(snapshot)
         # A manager that demoted itself gets no further listings.
@@ -259,10 +260,10 @@ class ChangeWatcher:
         return replace(status, progress=ConvergenceState.FAILED, message=status.waiting)
 
     def _if_connected(self, status: Convergence, snapshot: Snapshot, now: float) -> Convergence:
-        """Returns ``status``, or a substitute while the engine is unreachable.
+        """Returns ``status``, a change's progress, adjusted if the engine is currently unreachable.
 
-        The substitute is ``WORKING`` at first, so that watching continues. It becomes ``LOST`` after
-        ``_DISCONNECT_TIMEOUT`` seconds, unless the watch has no time limit.
+        While the engine is unreachable, the progress is reported as ``WORKING``, so that watching continues. After
+        ``_DISCONNECT_TIMEOUT`` seconds it is reported as ``LOST``, unless ``wait_forever`` was set.
         """
         lost = snapshot.link.state in _DISCONNECTED
         left = _DISCONNECT_TIMEOUT - self._duration("disconnected", lost, now)

@@ -231,8 +231,9 @@ _DERIVED = frozenset({PLATFORMS, ("TaskTemplate", "ForceUpdate"), ("Labels", "co
 
 
 def changed_values(field_changes: Iterable[FieldChange], networks: Mapping[str, str]) -> tuple[ChangedValue, ...]:
-    """Converts spec changes to rows for display, with secrets redacted. Omits derived fields, such as the image's
-    platforms.
+    """Converts the differences between two service specs to rows for display, with secrets redacted.
+
+    Omits fields that are derived from other settings. For example, the platforms are derived from the image.
     """
     return tuple(_changed_value(change, networks) for change in field_changes if change.path[:3] not in _DERIVED)
 

@@ -298,7 +298,10 @@ def update(
 
 
 def scale(request: ServiceScale, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Checks ``service scale``."""
+    """Checks that the services named in ``docker service scale`` can be scaled; global services cannot.
+
+    Also runs the checks for ``docker service update``.
+    """
     for service in _services(request, snapshot):
         if service.mode not in (Mode.REPLICATED, Mode.REPLICATED_JOB):
             message = f"{service.name} is {service.mode}: it runs one task on each node that its constraints allow."

@@ -21,8 +21,10 @@ _REGISTRY_TIMEOUT = 30.0
 
 
 def new_spec(request: ServiceCreate, env: CommandEnvironment) -> Build:
-    """Builds the spec for ``service create``, except for the IDs and image digest that need an engine lookup. Raises
-    ``BadCommand`` with every error found.
+    """Builds the spec for ``service create`` without contacting the engine.
+
+    Values that need a lookup, such as network IDs and the image digest, are filled in later. Raises ``BadCommand`` with
+    every error found.
     """
     _require_image(request.image, "IMAGE")
     container: Spec = {"Image": request.image, "Init": False, "DNSConfig": {}}
@@ -80,7 +82,10 @@ def _apply(build: Build, table: FlagTable, options: OptionSet) -> None:
 
 
 async def create(request: ServiceCreate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``docker service create``. Raises ``BadCommand`` or ``BackendError``."""
+    """Builds the API calls for ``docker service create`` and adds them to ``recorder``, to be sent later.
+
+    Raises ``BadCommand`` or ``BackendError``.
+    """
     build = new_spec(request, env)
     attached = await _attachments(build, recorder, "network")
     if attached:
@@ -125,7 +130,7 @@ async def rollback(request: ServiceRollback, recorder: Recorder, env: CommandEnv
 
 
 async def scale(request: ServiceScale, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Compiles ``service scale``, one service at a time."""
+    """Records the API calls for ``docker service scale``: one update per service."""
     for name, count in request.replicas:
         service = await _service(name, recorder)
         spec = copy.deepcopy(service.get("Spec") or {})
@@ -147,7 +152,7 @@ async def _service(name: str, recorder: Recorder) -> Spec:
 def _replace(
     service: Spec, after: Spec, recorder: Recorder, params: dict[str, str] | None = None, auth: str = ""
 ) -> None:
-    """Records, without sending it, the API request that replaces a service's spec with ``after``."""
+    """Adds the API request that replaces a service's spec with ``after`` to ``recorder``, to be sent later."""
     recorder.update("service", service, after, str(nested(service, "Spec", "Name") or ""), params, _headers(auth))
 
 

@@ -20,9 +20,7 @@ class EnvPart:
     """Handles ``--env`` and ``--env-file``. A name without ``=`` takes its value from this process's environment."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
-        """Sets ``Env`` from the env files, then from ``--env``; a later variable overrides an earlier one of the same
-        name.
-        """
+        """Sets ``Env`` from ``--env-file`` and then ``--env``. If a variable is set twice, the later value wins."""
         variables: list[str] = []
         for path in flag_values.get("env-file", ()):
             variables += env_file(build.env.text(path, "env-file"), path, build.env.environ)
@@ -146,11 +144,17 @@ HEALTH = HealthPart()
 
 
 class CredentialPart:
-    """Handles ``--credential-spec``. ``config://NAME`` also attaches that config, whose ID is looked up later."""
+    """Applies ``--credential-spec`` to a service spec.
+
+    The value ``config://NAME`` also attaches the swarm config ``NAME`` to the service. The config's ID is filled in
+    later.
+    """
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
-        """Replaces the credential spec, or removes it if the value is empty. Removes configs that only the old
-        credential spec used.
+        """Applies ``--credential-spec``. An empty value removes the credential spec.
+
+        If the old credential spec was ``config://NAME``, the service's reference to that config is removed too, unless
+        the new one uses it.
         """
         credential = dict(flag_values["credential-spec"][-1])
         configs = build.container.get("Configs") or ()
@@ -252,7 +256,10 @@ class CapabilityPart:
     _fields: Mapping[str, str] = {"cap-add": "CapabilityAdd", "cap-drop": "CapabilityDrop"}
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
-        """Writes the sorted add and drop lists. If a list contains ``ALL``, its other entries are omitted."""
+        """Sets the spec's ``CapabilityAdd`` and ``CapabilityDrop`` lists from ``--cap-add`` and ``--cap-drop``.
+
+        Each list is sorted. A list that contains ``ALL`` is reduced to just ``ALL``.
+        """
         add, drop = ({capability(text) for text in flag_values.get(flag, ())} for flag in self._fields)
         add = {_ALL} if _ALL in add else add
         drop = {_ALL} if _ALL in drop else drop
@@ -260,8 +267,11 @@ class CapabilityPart:
         assign(build.container, "CapabilityDrop", sorted(drop - add - {_RESET}))
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Updates the add and drop lists like the docker CLI: adding a dropped capability only cancels the drop, and
-        vice versa.
+        """Applies ``--cap-add`` and ``--cap-drop`` to a service spec, as the docker CLI does.
+
+        If the service drops ``NET_RAW``, then ``--cap-add NET_RAW`` only removes it from ``CapabilityDrop``. It is not
+        put in ``CapabilityAdd``. Likewise, ``--cap-drop`` of an added capability only removes it from
+        ``CapabilityAdd``.
         """
         before = [build.container.get(field) or () for field in self._fields.values()]
         add, drop = ({capability(text) for text in texts} for texts in before)

@@ -107,10 +107,10 @@ def evaluate_convergence(
 ) -> Convergence:
     """Determines from a snapshot whether a service change has converged, has failed or is still in progress.
 
-    All times are in seconds. ``elapsed`` is the time since the change was sent, ``steady`` is how long all tasks have
-    been running, and ``seen`` is the time since the service first reflected the change (``None`` if it has not yet).
+    All times are in seconds. ``elapsed`` is the time since the change was sent. ``steady`` is how long all tasks have
+    been running. ``seen`` is the time since the change first appeared in a snapshot, or ``None`` if it has not yet.
 
-    The snapshot is assumed to be current; ``ChangeWatcher`` withholds results that are based on stale listings.
+    This function assumes that the snapshot is up to date. The caller, ``ChangeWatcher``, checks that.
     """
     service = snapshot.services.get(watch.service_id)
     if service is None:
@@ -243,10 +243,13 @@ def _without_tasks(service: Service, facts: _Facts, elapsed: float) -> Convergen
 def _one_shot(
     service: Service, rollout: str | None, tasks: Sequence[Task], facts: _Facts, done: int, elapsed: float
 ) -> Convergence | None:
-    """Returns the progress of a service whose tasks run once and exit, or ``None`` if it needs no special case.
+    """Returns the progress of a change to a service whose tasks run once and exit.
 
-    ``done`` is the number of replicas that exited with code 0 and will not be restarted. Swarm counts even such an exit
-    as a failure and pauses the update. So a paused update may in fact have succeeded.
+    Such a service needs special handling. Swarm counts even exit code 0 as a failure and pauses the update, so a paused
+    update may in fact have succeeded.
+
+    ``done`` is the number of replicas that exited with code 0 and will not be restarted. Returns ``None`` if the caller
+    should judge the service by the normal rules.
     """
     count, desired, failures, _ = facts
     if done == desired and rollout in (None, "updating", "paused", "completed"):
@@ -279,9 +282,9 @@ def _tasks_known(service: Service, snapshot: Snapshot) -> bool:
 
 
 def _rollout(service: Service, watch: Watch) -> str | None:
-    """Returns the ``UpdateStatus`` state of the rolling update that the watched change started.
+    """Returns ``UpdateStatus.State`` of the rolling update caused by the change that ``watch`` follows.
 
-    Returns ``None`` if the change has not started one.
+    Returns ``None`` if that change has not started a rolling update.
     """
     update = service.update
     if update is None or watch.started_before is None or update.started in (None, watch.started_before):
@@ -341,9 +344,10 @@ def _monitor(service: Service) -> float:
 def _evaluate_counts(
     service: Service, facts: _Facts, remaining: float, failed: int, alive: bool, stopping: bool
 ) -> Convergence:
-    """Evaluates convergence from the task counts.
+    """Decides from a service's task counts whether it has converged, has failed or is still in progress.
 
-    ``remaining`` is how many more seconds all tasks must keep running; ``alive`` is true if any task has not ended.
+    ``remaining`` is how many more seconds the tasks must keep running before the service counts as converged. ``alive``
+    is true if any task has not ended.
     """
     count, desired, failures, _ = facts
     if count == desired and not stopping:

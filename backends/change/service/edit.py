@@ -99,10 +99,12 @@ def unreproduced_fields(spec: Mapping[str, Any], networks: Mapping[str, str] | N
 def update_of(
     name: str, before: Mapping[str, Any], edited: ServiceCreate, networks: Mapping[str, str] | None = None
 ) -> ServiceUpdate | tuple[FlagError, ...]:
-    """Returns the ``service update`` request for the edits made in a service form, or errors for edits that an update
-    cannot make.
+    """Converts the edits made in a service form to a ``service update`` request.
 
-    ``before`` is the spec fetched from the engine; ``edited`` is ``as_create(before)`` with the user's edits.
+    Returns errors instead if ``docker service update`` cannot make some of the edits.
+
+    ``before`` is the service's spec as fetched from the engine. ``edited`` is the form's content, expressed as a
+    ``service create`` request.
     """
     original = as_create(before, networks)
     flag_values: dict[str, list[str]] = {}
@@ -137,9 +139,10 @@ def update_of(
 
 
 def _unset(flag: Flag) -> str:
-    """Returns the value that resets a flag to its default, such as ``0`` for the default ``0, unlimited``.
+    """Returns the value that resets a flag to its default.
 
-    A flag with no documented default gets the empty value of its type.
+    ``flag.default`` is text for the user, such as ``0, unlimited``; the value is the part before the comma. A flag with
+    no documented default gets the empty value of its type.
     """
     return flag.default.partition(",")[0] or _EMPTY.get(flag.type.name, "")
 
@@ -210,11 +213,10 @@ _PAIRS = ("cap-add", "cap-drop", "log-driver", "log-opt")
 
 
 def _health(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, list[str]]) -> None:
-    """Adjusts the health check flags of a ``service update`` so that they do not conflict.
+    """Adjusts the health check flags in ``flag_values`` so that ``service update`` accepts them together.
 
-    If the edited service has its health check disabled, the ``--health-*`` flags are dropped. If the edit enables it
-    again, ``--health-cmd`` is sent even when empty, which restores the image's health check. ``flag_values`` is
-    modified in place.
+    If ``edited`` disables the health check, the ``--health-*`` flags are dropped. If ``edited`` re-enables the health
+    check, ``--health-cmd`` is always sent. An empty ``--health-cmd`` restores the image's health check.
     """
     if edited.options.flag("no-healthcheck"):
         for name in [n for n in flag_values if n.startswith("health-")]:

@@ -76,10 +76,10 @@ def _scalar(
     part: type[Scalar] = Scalar,
     **more: Any,
 ) -> Flag:
-    """Declares a flag that sets the one spec field at ``path``.
+    """Declares a flag that sets a single field of the service spec. ``path`` is that field's location.
 
-    With ``send_empty``, an empty value is sent instead of omitted. ``lowered`` copies a quirk of the docker CLI, which
-    converts the value to lower case in ``service create`` only.
+    With ``send_empty``, an empty value is sent instead of omitted. With ``lowered``, the value is converted to lower
+    case for ``service create``, but not for ``service update``. The docker CLI does the same.
     """
     return Flag(name, type, help, section, part(name, path, type.show, send_empty, lowered), **more)
 
@@ -94,9 +94,10 @@ def _resource(name: str, type: ValueType, path: Path, help: str, **more: Any) ->
 
 
 def _policy(path: Path, defaults: dict[str, Any], kept: tuple[str, ...], *flags: Flag) -> _Declared:
-    """Declares flags that set fields of the same spec object.
+    """Declares a group of flags that fill one object in the service spec, such as ``RestartPolicy``.
 
-    Each field name is derived from the flag name: ``restart-max-attempts`` sets ``MaxAttempts``.
+    ``path`` locates the object in the spec. Field names come from the flag names: ``restart-max-attempts`` sets
+    ``MaxAttempts``. The fields in ``kept`` are sent even when zero.
     """
     keys = {flag.name: "".join(map(str.capitalize, flag.name.split("-")[1:])) for flag in flags}
     part = Policy(path, defaults, {flag.name: (keys[flag.name], flag.type.show) for flag in flags}, kept)

@@ -16,9 +16,9 @@ _ABSENT = object()
 
 
 def merge(base: Spec, mine: Spec, theirs: Spec) -> Spec:
-    """Applies the changes from ``base`` to ``mine`` on top of ``theirs``; ``mine`` wins conflicts.
+    """Merges two edited versions of the service spec ``base``. If they conflict, ``mine`` wins over ``theirs``.
 
-    Lists keep the order of ``theirs``, followed by the new entries of ``mine``.
+    A merged list keeps the order that it has in ``theirs``. Entries that ``mine`` added go at the end.
     """
     merged: Spec = copy.deepcopy(_merged((), base, mine, theirs))
     return merged

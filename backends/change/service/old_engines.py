@@ -54,8 +54,9 @@ def _is_set(value: Any, path: Path) -> bool:
 
 
 def _is_older(node: Node, release: str) -> bool:
-    """Returns whether a node's engine predates ``release``. An engine without a version number, such as a development
-    build, is assumed to be new.
+    """Returns whether a node's Docker version is older than ``release``.
+
+    An engine without a version number, such as a development build, is assumed to be new.
     """
     version = re.match(r"v?(\d+)\.(\d+)", node.engine_version)
     return version is not None and (int(version[1]), int(version[2])) < tuple(map(int, release.split(".")))

@@ -79,8 +79,9 @@ class SpecPart(Protocol):
         ...
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Returns the ``service create`` flags that reproduce the spec fields this object handles. ``networks`` maps
-        IDs to network names.
+        """Converts this part of the service spec back into ``service create`` flags.
+
+        ``networks`` maps network IDs to names.
         """
         ...
 
@@ -147,8 +148,9 @@ class Resource(Scalar):
 
 @dataclass(frozen=True, eq=False)
 class Policy:
-    """Handles the flags that fill one object of a service spec, such as ``RestartPolicy``. Setting any flag writes the
-    whole object, with defaults for the other fields.
+    """Converts between CLI flags and one nested object of a service spec, such as ``RestartPolicy``.
+
+    If the spec lacks the object, setting one flag creates it, with defaults for the other fields.
     """
 
     path: Path
@@ -172,10 +174,10 @@ class Policy:
     update = create
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Returns the CLI flags that reproduce a policy in ``spec``, such as ``UpdateConfig``.
+        """Returns the CLI flags that reproduce one policy of a service spec, such as its ``UpdateConfig``.
 
-        Fields with default values are omitted. If all have default values, the first flag is returned anyway: without
-        any flag, the recreated spec would lack the policy altogether.
+        Fields that have their default value get no flag. If that leaves no flags, one is returned anyway, with its
+        default value. Otherwise a service created from the flags would have no such policy at all.
         """
         policy = nested(spec, *self.path)
         if not isinstance(policy, dict):
@@ -249,7 +251,7 @@ class TextMap:
         build.parent(self.path)[self.path[-1]] = dict(map(cut, flag_values[self.flag]))
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Applies the ``-rm`` flag, then the ``-add`` flag."""
+        """Applies the flags that remove and add entries, in that order: ``--label-rm``, then ``--label-add``."""
         parent, key = build.parent(self.path), self.path[-1]
         values = dict(parent.get(key) or {})
         for text in flag_values.get(f"{self.flag}-rm", ()):

@@ -153,7 +153,10 @@ def after_update(request: ServiceUpdate, snapshot: Snapshot) -> Snapshot:
 
 
 def task_count(service: Service, snapshot: Snapshot) -> int:
-    """Returns the number of a service's active tasks, or its desired count if it has none."""
+    """Returns the number of a service's active tasks.
+
+    If the snapshot has none, uses the service's running count, or else its desired count.
+    """
     tasks = [t for t in relations(snapshot).tasks_of(service.id) if not t.is_over and t.desired_state == "running"]
     return len(tasks) or service.running or service.desired
 

@@ -125,8 +125,9 @@ class ReferencePart:
         return f"{self.flag.capitalize()}s"
 
     def parse(self, value: str) -> Spec:
-        """Parses a ``--secret`` or ``--config`` value into the API's reference object, without the ID. Raises
-        ``BadValue``.
+        """Parses a ``--secret`` or ``--config`` value into the API's ``SecretReference`` or ``ConfigReference``.
+
+        The result has the secret's or config's name, but not yet its ID. Raises ``BadValue``.
         """
         file: Spec = {"Name": "", "UID": "0", "GID": "0", "Mode": 0o444}
         fields = read_record(value)

@@ -107,7 +107,10 @@ def compose_paths(request: StackDeploy, env: CommandEnvironment) -> tuple[str, .
 
 
 async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Compiles ``docker stack deploy``. Skips unchanged services, except jobs, which run again."""
+    """Records the API calls for ``docker stack deploy``.
+
+    Unchanged services are skipped. Jobs are the exception: they run again even if they are unchanged.
+    """
     cli, paths = docker_cli(env), compose_paths(request, env)
     if not cli:
         raise refuse(_NO_CLI[0], "", _NO_CLI[1])
@@ -161,9 +164,10 @@ async def _record_writes(
     env: CommandEnvironment,
     files: Sequence[ComposeFile],
 ) -> None:
-    """Records the create, update and delete requests that the docker CLI made for ``stack deploy``.
+    """Adds the create, update and delete requests of ``stack deploy`` to ``recorder``, in dependency order.
 
-    They are added to ``recorder`` in dependency order. Updates that change nothing are skipped.
+    The requests come from ``responder``, which intercepted them during a run of the real docker CLI. Updates that
+    change nothing are skipped.
     """
     swarm = await swarm_id(recorder)
     last = load_deploy(env.state, swarm, request.name)
@@ -300,7 +304,11 @@ def _check_ports(request: StackDeploy, body: Spec, services: Mapping[str, Spec],
 
 
 def _same_data(before: Spec, body: Spec) -> Spec:
-    """Returns the spec with which to update an existing secret or config. Only its labels can be changed."""
+    """Returns the spec to send when ``stack deploy`` updates an existing secret or config.
+
+    Docker can change only the labels. So this is the current spec ``before`` if the labels are the same, and otherwise
+    the new spec ``body`` without its ``Data``.
+    """
     return before if (before.get("Labels") or {}) == (body.get("Labels") or {}) else {**body, "Data": None}
 
 
@@ -331,8 +339,9 @@ async def swarm_id(lookup: Recorder) -> str:
 
 
 async def remember_deploy(request: StackDeploy | StackRemove, engine: Lookup, env: CommandEnvironment) -> None:
-    """Saves a record of a finished deploy, so that the next deploy can detect manual changes. For ``stack rm``, deletes
-    that record.
+    """Saves a stack's service specs after ``stack deploy``, or deletes the saved specs after ``stack rm``.
+
+    The next deploy uses them to detect changes that were made by hand in between.
     """
     recorder = Recorder(engine)
     with suppress(BackendError, OSError):  # best effort: it only adds detail to the next plan
@@ -353,7 +362,7 @@ def _of_stack(name: str) -> str:
 
 
 async def remove(request: StackRemove, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Compiles ``docker stack rm``, which removes every object that has the stack's label."""
+    """Records the API calls for ``docker stack rm``, which removes every object that has the stack's label."""
     for name in request.names:
         count = 0
         for collection in ("services", "secrets", "configs", "networks"):

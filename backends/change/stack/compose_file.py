@@ -164,9 +164,9 @@ def _bad_volume(message: str, root: yaml.Node | None, environ: Mapping[str, str]
 
 
 def _unquoted_secret(position: FilePosition) -> tuple[str, str] | None:
-    """Returns a safe (message, suggested fix) for a YAML syntax error inside a secret value.
+    """Returns (message, suggested fix) for a YAML syntax error inside a secret value, such as a password.
 
-    It replaces the docker CLI's message, which may quote part of the secret. Returns ``None`` if the error is not
+    The docker CLI's message may quote part of the secret; this one does not. Returns ``None`` if the error is not
     inside a secret.
     """
     line = position.text[position.line - 1] if position.text else ""
@@ -354,7 +354,8 @@ def _scalars(node: yaml.Node | None) -> Iterator[yaml.ScalarNode]:
 def variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
     """Yields warnings about a compose file's use of environment variables.
 
-    They cover variables that are not set, and entries without a value, which the docker CLI fills in from ``environ``.
+    It warns about ``${NAME}`` if ``NAME`` is not set. It also warns about entries that have a name but no value, since
+    the docker CLI takes their values from ``environ``.
     """
     warnings = list(islice(_variable_warnings(file, environ), _MAX_WARNINGS + 1))
     yield from warnings[:_MAX_WARNINGS]

@@ -1,7 +1,7 @@
 """Exports a running stack as a compose file. Deploying that file should leave the stack unchanged.
 
-To detect settings that a compose file cannot express, each exported field is deleted from a copy of the spec. Whatever
-remains is reported to the user. This also catches fields added by newer engines.
+The user is told about settings that could not be exported. To find them, each field is deleted from a copy of the
+service spec as it is exported. Whatever remains was not exported. This also catches fields added by newer engines.
 """
 
 from __future__ import annotations
@@ -106,7 +106,11 @@ def export_stack(
     secrets: Iterable[Spec] = (),
     swarm: Spec | None = None,
 ) -> ExportedStack:
-    """Builds the compose file for the services, given the swarm's networks, configs, secrets and address pools."""
+    """Builds a compose file for ``stack`` from its service specs, ``specs``.
+
+    ``networks``, ``configs``, ``secrets`` and ``swarm`` are the Engine API's JSON for those objects. ``swarm`` supplies
+    the default address pools.
+    """
     objects = {item["ID"]: item["Spec"] for item in (*configs, *secrets)}
     writer = _Writer(stack, {network["Id"]: network for network in networks}, objects, swarm or {})
     # Services that have the stack's prefix come first, and so keep their keys.
@@ -153,15 +157,18 @@ def _without_empty(values: Mapping[str, Any]) -> Spec:
 
 
 def _take(source: Any, /, **fields: str) -> Spec:
-    """Pops fields from a spec object and returns the non-empty ones under their compose keys. Each keyword argument is
-    ``compose_key="ApiField"``.
+    """Removes fields from the spec object ``source``, and returns the non-empty ones under their compose keys.
+
+    For example, ``_take(spec, user="User")`` removes ``spec["User"]`` and returns its value under ``"user"``.
     """
     return _without_empty({key: as_object(source).pop(name, None) for key, name in fields.items()})
 
 
 def _take_durations(source: Any, /, **fields: str) -> Spec:
-    """Pops duration fields from a spec object and returns them formatted, such as ``5s``, under their compose keys.
-    Zero is kept.
+    """Removes duration fields from the spec object ``source``, and returns them in compose file format.
+
+    ``fields`` maps compose keys to API field names. For example, ``delay="Delay"`` may return ``{"delay": "5s"}``.
+    Missing fields are omitted, but a duration of zero is included.
     """
     values = {key: as_object(source).pop(name, None) for key, name in fields.items()}
     return {key: show_duration(value) for key, value in values.items() if value is not None}
@@ -367,9 +374,9 @@ class _Writer:
         }
 
     def _may_be_assigned(self, text: str) -> bool:
-        """Returns whether the swarm may have assigned a subnet from its address pool.
+        """Returns whether the subnet ``text`` may have been chosen automatically, from the swarm's address pool.
 
-        The API does not distinguish assigned subnets from those that the user requested.
+        This is a guess, because the API does not say whether the swarm or the user chose a subnet.
         """
         subnet = ipaddress.ip_network(text, strict=False)
         pools = (
@@ -432,7 +439,7 @@ def _has_custom_gateway(pool: Spec) -> bool:
 
 
 def _deploy(spec: Spec, task: Spec) -> Spec:
-    """Builds a service's ``deploy`` section."""
+    """Builds the ``deploy:`` section of a service in the compose file."""
     mode, counts = next(iter((spec.get("Mode") or {"Replicated": {}}).items()))
     counts = as_object(counts)
     replicas = counts.pop("Replicas" if mode == "Replicated" else "TotalCompletions", None)

@@ -35,7 +35,7 @@ class _Extent:
 
 
 def checked_file(path: str, content: bytes, environ: Mapping[str, str]) -> ComposeFile:
-    """Decodes a compose file. Raises ``BadCommand`` if it is not UTF-8 or exceeds a limit."""
+    """Decodes a compose file. Raises ``BadCommand`` if it is not UTF-8, too large or too deeply nested."""
     if len(content) > MAX_FILE_BYTES:
         name = "The input" if path == "-" else path
         raise refuse(f"{name} is larger than {MAX_FILE_BYTES >> 20} MiB", "compose-file", _USE_CONFIG)

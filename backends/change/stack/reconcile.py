@@ -53,7 +53,11 @@ def _without_image_label(spec: Spec) -> Spec:
 
 
 def _comparable(path: Path, value: Any) -> Any:
-    """Reduces a normalized value for comparison: drops empty objects and sorts unordered lists."""
+    """Returns part of a service spec in a form that can be compared with ``==``.
+
+    Empty objects are dropped, and lists whose order does not matter are sorted. ``path`` is the location of ``value``
+    in the spec.
+    """
     if isinstance(value, dict) and path[:1] != ("Mode",):
         members = {key: _comparable((*path, key), member) for key, member in value.items()}
         return {key: member for key, member in members.items() if member is not None} or None
@@ -64,9 +68,10 @@ def _comparable(path: Path, value: Any) -> Any:
 
 
 def _merged(path: Path, before: Any, stored: Any, after: Any) -> Any:
-    """Returns the new spec value ``after``, but keeps each equivalent part of the old value ``before``.
+    """Returns the new spec value ``after``, reusing each part of the old value ``before`` that means the same.
 
-    ``stored`` is ``before`` normalized to the form in which the engine stores it. It is used for the comparison.
+    This avoids restarting tasks over a difference in notation. ``after`` is compared with ``stored``, which is
+    ``before`` in the engine's normalized form.
     """
     if _comparable(path, stored) == _comparable(path, after):
         return before

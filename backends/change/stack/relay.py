@@ -52,10 +52,10 @@ def docker_cli(env: CommandEnvironment) -> str:
 async def run_docker(
     cli: str, args: Sequence[str], handler: CliHandler, env: CommandEnvironment, api_version: str, stdin: bytes = b""
 ) -> CliResult:
-    """Runs a docker command and passes its API requests to ``handler``.
+    """Runs the docker CLI against a temporary socket, on which ``handler`` answers its API requests.
 
-    The process and its socket do not outlive this call. Raises ``OSError``, and any ``BackendError`` from ``handler``
-    that is not an API error response.
+    The process and the socket are gone when this returns. If ``handler`` raises an API error, the CLI receives it as a
+    response. Any other ``BackendError`` from ``handler`` is raised to the caller, as is ``OSError``.
     """
     failed: list[BackendError] = []
 

@@ -1,4 +1,4 @@
-"""Compiles ``docker swarm`` requests into the API calls that the CLI makes."""
+"""Translates ``docker swarm`` commands into the Engine API calls that the docker CLI would make."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def _availability(options: OptionSet) -> str:
 
 
 async def init(request: SwarmInit, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``docker swarm init``."""
+    """Adds the API requests for ``docker swarm init`` to ``recorder``, to be sent later."""
     options, table = request.options, SwarmInit.flags
     spec: Spec = {
         "Labels": None,
@@ -111,7 +111,7 @@ async def join(request: SwarmJoin, recorder: Recorder, env: CommandEnvironment) 
 
 
 async def leave(request: SwarmLeave, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API call for ``docker swarm leave``."""
+    """Adds the API request for ``docker swarm leave`` to ``recorder``, to be sent later."""
     recorder.write("POST", "/swarm/leave" + ("?force=1" if request.options.flag("force") else ""))
 
 
@@ -165,7 +165,7 @@ async def unlock_key(request: SwarmUnlockKey, recorder: Recorder, env: CommandEn
 
 
 async def ca(request: SwarmCa, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Compiles ``swarm ca``, which is read-only without ``--rotate``."""
+    """Builds the API calls for ``docker swarm ca``. Without ``--rotate``, the command changes nothing."""
     options = request.options
     cert, key = (_pem(env, options.text(flag), flag) if flag in options else "" for flag in ("ca-cert", "ca-key"))
     swarm = await recorder.get("/swarm")

@@ -12,7 +12,7 @@ from backends.quoting import command_line
 
 
 async def init(request: SwarmInit, compiled: Compiled, responses: Sequence[Any], engine: Lookup) -> dict[str, str]:
-    """Returns the join commands for both roles, and the unlock key if autolock is on."""
+    """Returns the output of ``swarm init``: the worker and manager join commands, and any unlock key."""
     node = str(responses[-1] or "") if responses else ""
     commands = await _join_lines(node or await _own_node(engine), engine, ("worker", "manager"))
     return commands | (await _unlock_key(engine) if request.options.flag("autolock") else {})
@@ -27,7 +27,7 @@ async def join(request: SwarmJoin, compiled: Compiled, responses: Sequence[Any],
 async def join_token(
     request: SwarmJoinToken, compiled: Compiled, responses: Sequence[Any], engine: Lookup
 ) -> dict[str, str]:
-    """Returns the join command for a role."""
+    """Returns the output of ``docker swarm join-token``: the command to join as a worker or manager."""
     return await _join_lines(await _own_node(engine), engine, (request.role,))
 
 

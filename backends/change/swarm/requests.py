@@ -19,7 +19,10 @@ _setting = partial(Flag, section=Section.SWARM)
 
 
 def parse_external_ca(value: str) -> Spec:
-    """Parses an ``--external-ca`` value. ``cacert`` is left as a file path. Raises ``BadValue``."""
+    """Parses an ``--external-ca`` value. Raises ``BadValue`` if it is invalid.
+
+    The file named by ``cacert=`` is not read yet: the result contains its path.
+    """
     endpoint: Spec = {}
     options: dict[str, str] = {}
     for field in read_record(value):

@@ -1,4 +1,4 @@
-"""Builders for networks."""
+"""Builds the Engine API JSON of simulated networks."""
 
 from __future__ import annotations
 

@@ -115,9 +115,9 @@ def populate(world: World) -> None:
 
 
 def _keep_to_metrics(world: World, task: Obj) -> None:
-    """Detaches a task on ``worker-5``, the demo's failed node, from every network except ``observe_metrics``.
+    """Detaches a task on the demo's failed node, ``worker-5``, from every network except ``observe_metrics``.
 
-    This frees addresses, so that each demo network has the intended number in use.
+    Otherwise the task would hold IP addresses on the other networks, and the demo's address counts would be too high.
     """
     metrics = next(key for key, n in world.networks.items() if n["Name"] == "observe_metrics")
     task["NetworksAttachments"] = [a for a in task["NetworksAttachments"] if a["Network"]["ID"] == metrics]

@@ -1,4 +1,7 @@
-"""Scenario with hostile text: no name, label, error or log line here may reach a terminal unsanitised."""
+"""A simulated swarm with malicious names, labels, errors and log lines.
+
+None of this text may reach a terminal unsanitised.
+"""
 
 from __future__ import annotations
 

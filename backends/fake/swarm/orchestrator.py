@@ -205,9 +205,9 @@ class Orchestrator:
             self._start(task)
 
     def wake(self, task: Obj) -> None:
-        """Starts a task that the scenario created in the ``ready`` or ``starting`` state.
+        """Starts a task that the simulated swarm was set up with, in the ``ready`` or ``starting`` state.
 
-        The orchestrator does not advance such predefined tasks by itself.
+        Such a task stays in that state until this method is called.
         """
         if task["ID"] in self.world.tasks and task["DesiredState"] in ("running", "ready"):
             self._wake(task)

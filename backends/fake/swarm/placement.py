@@ -40,9 +40,9 @@ def available(node: Obj) -> bool:
 
 
 def candidates(world: World, task: Obj) -> list[Obj]:
-    """Returns the nodes that can run a task, least loaded first.
+    """Returns the nodes that can run a task, best first.
 
-    Load is the number of tasks of the same service, then the total number of tasks.
+    Nodes with the fewest tasks of the same service come first. On a tie, the node with the fewest tasks overall wins.
     """
     constraints = task["Spec"].get("Placement", {}).get("Constraints") or ()
     fit = [n for n in world.nodes.values() if available(n) and all(satisfies(n, c) for c in constraints)]

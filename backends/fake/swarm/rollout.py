@@ -33,7 +33,11 @@ class Rollouts:
             self.start(service, rollback=rollback)
 
     def start(self, service: Obj, *, rollback: bool = False, pending: list[Obj] | None = None) -> None:
-        """Starts replacing the ``pending`` tasks; by default, all tasks that differ from the spec."""
+        """Starts a simulated rolling update, or a rollback, of a service.
+
+        ``pending`` lists the tasks to replace. By default, these are all active tasks that differ from the service's
+        spec.
+        """
         run = self._current[service["ID"]] = self._current.get(service["ID"], 0) + 1
         self._failures[service["ID"]] = 0
         template = service["Spec"]["TaskTemplate"]

@@ -118,7 +118,7 @@ def _listen(namespace: str, program: "list[tuple[int, int, int, int]]") -> socke
 def capture(request: "dict[str, Any]", write: "Callable[[dict[str, Any]], None]") -> "dict[str, Any]":
     """Captures packets and passes them to ``write`` in chunks (see ``responses.CaptureChunk``).
 
-    The capture stops at a deadline. dnet-tui keeps extending that deadline by sending ``hold`` requests.
+    The capture continues only as long as dnet-tui keeps sending keepalive requests (``hold``).
     """
     name, program = request["name"], build_filter(request["port"], request["protocol"], request["snaplen"])
     sockets, problems = {}, {}  # type: dict[socket.socket, int], dict[str, str]
@@ -154,7 +154,10 @@ def capture(request: "dict[str, Any]", write: "Callable[[dict[str, Any]], None]"
 
 
 def _read(sock: socket.socket, number: int, snaplen: int, records: "list[bytes]") -> None:
-    """Appends the packets waiting on a capture socket to ``records``, each behind a ``RECORD`` header."""
+    """Appends the packets waiting on a capture socket to ``records``.
+
+    Each packet is prefixed with a header (``RECORD``) that holds ``number``, the direction, the time and the length.
+    """
     for _ in range(_BATCH_SIZE):
         try:
             data, extra, _flags, sender = sock.recvmsg(snaplen, 64)

@@ -157,7 +157,10 @@ def _below_shim(container: str) -> "list[int]":
 
 
 def _inner_pids(pid: int) -> "list[str]":
-    """Returns a process's PID in each nested PID namespace, from this script's namespace inwards."""
+    """Returns all PIDs of a process, one for each PID namespace that it is in.
+
+    The first is the PID that this script sees. The last is the PID in the innermost namespace, such as a container.
+    """
     return "".join(re.findall(r"^NSpid:(.*)$", read("/proc/%d/status" % pid), re.MULTILINE)).split()
 
 

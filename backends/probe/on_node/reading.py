@@ -168,7 +168,10 @@ def _owners(pids: "list[int]") -> "dict[str, str]":
 
 
 def overlay(network: str) -> "dict[str, Any]":
-    """Returns an overlay's state as a ``responses.Overlay`` dict. Must be called in the overlay's namespace."""
+    """Returns an overlay network's interfaces, forwarding table and neighbour table (``responses.Overlay``).
+
+    Must be called in the overlay's network namespace.
+    """
     return {
         "interfaces": netlink.links(),
         "forwarding": netlink.forwarding(),
@@ -220,9 +223,7 @@ def _ipvs_connections() -> "list[list[str]]":
 
 
 def rules(table: str = "") -> "list[str]":
-    """Returns the iptables chain policies, and the rules that matter for Docker's traffic.
-
-    These rules drop packets, rewrite them, or jump to one of Docker's chains.
+    """Returns the iptables chain policies, and the rules that drop, rewrite or jump to a Docker chain.
 
     Each item is the table's name followed by a line of ``iptables-save -c``. Both iptables-nft and iptables-legacy are
     read: the kernel applies the rules of both, whichever one Docker uses.

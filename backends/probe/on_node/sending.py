@@ -66,7 +66,7 @@ def send(host: str, port: int, limit: float) -> "dict[str, Any]":
 
 
 def mark(host: str, port: int, text: str) -> str:
-    """Sends one test packet to ``host``, where ``sniffing.sniff`` checks whether it arrives.
+    """Sends one test packet to ``host``. On that host, ``sniffing.sniff`` checks whether the packet arrives.
 
     ``text`` is the payload and must start with ``dnet``. Uses UDP, or ESP (IPsec) if ``port`` is 0. Returns an error
     message, or an empty string on success.
@@ -83,9 +83,10 @@ def mark(host: str, port: int, text: str) -> str:
 
 
 def ping(hosts: "list[str]", size: int, limit: float, count: int) -> "list[dict[str, Any]]":
-    """Pings each host up to three times with don't-fragment packets of ``size`` bytes, including headers.
+    """Pings each host with don't-fragment packets of ``size`` bytes, including headers.
 
-    If ``count`` is set, sends that many pings to measure packet loss. Returns the fields of ``responses.PingResult``.
+    Tries up to three times. If ``count`` is set, sends that many pings instead, to measure packet loss. Returns one
+    dict per host, with the fields of ``responses.PingResult``.
     """
     sock = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_ICMP)
     sock.setsockopt(socket.IPPROTO_IP, _DISCOVER, _PROBE)

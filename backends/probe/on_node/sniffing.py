@@ -100,12 +100,13 @@ def connect_attempts(seconds: float) -> "dict[str, Any]":
 
 
 def sniff(port: int, seconds: float, ready: "Callable[[], None]", marks: int = 0) -> "dict[str, Any]":
-    """Counts the overlay packets that reach this node, and those that also pass its firewall.
+    """Counts the overlay packets that reach this node, and how many of them pass its firewall.
 
-    Listens for ``seconds``, and calls ``ready`` once it has started. Returns the fields of ``responses.SniffResult``.
+    Calls ``ready`` as soon as it is listening, then listens for ``seconds``. Returns the fields of
+    ``responses.SniffResult``.
 
-    If ``marks`` is not 0, only dnet-tui's own test packets are counted. Listening then stops as soon as ``marks`` of
-    them have passed the firewall.
+    ``marks`` is the number of test packets that dnet-tui sends to this node. If it is not 0, only test packets are
+    counted, and listening stops once all of them have passed the firewall.
     """
     packet_socket = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ALL))
     attach(packet_socket, _MARKED if marks else overlay_filter(port))
@@ -132,7 +133,11 @@ def sniff(port: int, seconds: float, ready: "Callable[[], None]", marks: int = 0
 
 
 def _mark(data: bytes, stage: str) -> "tuple[str, ...]":
-    """Parses a test packet from ``sending.mark`` into (``stage``, source IP, destination IP, payload text)."""
+    """Parses a captured test packet into (``stage``, source IP, destination IP, payload text).
+
+    Another node sends the packet with ``sending.mark``, to check whether it arrives. ``stage`` says how far it got,
+    such as ``arrived`` (at the interface) or ``passed`` (the firewall).
+    """
     text = data[(data[0] & 15) * 4 + (8 if data[9] == _UDP else 0) :].decode("ascii", "replace")
     return (stage, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]), text)
 

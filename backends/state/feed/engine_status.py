@@ -60,7 +60,7 @@ class EngineStatus:
         self.last_seen = self._clock.monotonic()
 
     def engine_time(self) -> float:
-        """Returns the current time by the engine's clock. The estimate may be slightly early."""
+        """Estimates the current time on the engine's clock. The estimate may be slightly behind that clock."""
         return self._clock.time() + (self._offset or 0.0)
 
     def on_event(self, time: float) -> None:
@@ -79,9 +79,10 @@ class EngineStatus:
     # -- its role in the swarm --------------------------------------------------------------------------
 
     def start_session(self, info: EngineInfo, *, first: bool) -> list[Input]:
-        """Handles the first ``docker info`` response after connecting, and returns the updates for the snapshot.
+        """Handles the first ``docker info`` response after connecting or reconnecting to an engine.
 
-        Raises ``WrongEngine`` if the response came from a different node than expected.
+        Returns the resulting updates to the cached cluster state. Pass ``first=False`` after a reconnect. Raises
+        ``WrongEngine`` if the response came from a different node than expected.
         """
         self.mark_alive()
         inputs = self.on_info(info)

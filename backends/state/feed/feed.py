@@ -156,7 +156,7 @@ class Feed:
             await self._retry.wait(wait)
 
     async def _session(self) -> None:
-        """Connects to the engine and follows its state until the connection is lost. Then raises the error."""
+        """Connects to the engine and keeps the snapshot up to date. Raises an error when the connection is lost."""
         self._up_since = None
         await self.engine.connect()
         info = await self.engine.info()

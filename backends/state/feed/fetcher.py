@@ -1,4 +1,4 @@
-"""Sends the scheduled queries to one engine and applies the responses to the store."""
+"""Polls one engine for its objects, and updates the stored cluster state with the responses."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ _FOLD_BATCH_SIZE = 250
 
 
 class Fetcher:
-    """Sends queries to one engine, applies the responses to the store, and records any failures."""
+    """Polls one engine, updates the stored cluster state with the responses, and records any failures."""
 
     def __init__(
         self, engine: Engine, store: Store, schedule: QuerySchedule, clock: Clock, status: EngineStatus
@@ -127,8 +127,8 @@ class Fetcher:
     def on_unanswered(self, query: EngineQuery, error: BackendError) -> None:
         """Handles a query that timed out or lost its connection while the engine still answers pings.
 
-        If the connection is known to be slow, the query is just retried. Otherwise, a timeout of a query for swarm
-        data, such as services, marks the swarm as unavailable.
+        If the connection is known to be slow, the query is simply retried. Otherwise, if a query for swarm objects such
+        as services timed out, the swarm is marked as unavailable. Such queries hang when the swarm has no leader.
         """
         if self._clock.monotonic() < self._schedule.slow_until:
             self._schedule.on_failure(query, self._clock.monotonic())

@@ -142,7 +142,7 @@ class EventListener:
         raise Disconnected("The engine ended the event stream.")
 
     async def deliver(self) -> None:
-        """Applies events to the store as they arrive, at most once every ``BATCH`` seconds."""
+        """Applies incoming Docker events to the cached cluster state, at most once every ``BATCH`` seconds."""
         while True:
             if self._possible_gap_since is not None and self._replay_until:
                 await self._timer.wait(max(0.0, self._replay_until - self._clock.monotonic()))
@@ -190,7 +190,7 @@ class EventListener:
     def _remember(self, events: Sequence[Event]) -> float | None:
         """Remembers ``events``, to recognise duplicates if the engine sends them again after a reconnect.
 
-        Returns the time of the newest one that is not swarm-scoped, or ``None``.
+        Returns the time of the newest node-local event, such as a container start, or ``None`` if there is none.
         """
         engine = EventSource.ENGINE
         engine_events = [e for e in events if e.source is engine]
@@ -226,13 +226,13 @@ class EventListener:
         self._was_down = True
 
     def _check_continuity(self, replayed: Sequence[Event]) -> None:
-        """Checks for events missed during a reconnect, and marks a possible gap in the event log.
+        """Checks whether events were missed while disconnected, and marks a possible gap in the event log.
 
-        ``replayed`` are the past events that the engine sent after the reconnect. If one of them was seen before,
-        nothing was missed, because the engine also replays all later ones.
+        ``replayed`` are the past events that the engine sent after the reconnect. If we had already received one of
+        them, the replay reaches back far enough, so nothing was missed.
 
-        Swarm-scoped events do not count as such proof. Even a restarted manager, which has lost its other events,
-        reports them again with the same timestamp.
+        Only node-local events prove this. A restarted manager has lost its local events, but still replays swarm events
+        with their original timestamps.
         """
         seen = self._seen_events()
         known = [e for e in replayed if identity(e) in seen]
@@ -243,12 +243,15 @@ class EventListener:
             self._resolve_gap(continuous=self._swarm_events_suffice(new), before=replayed)
 
     def _swarm_events_suffice(self, new: int) -> bool:
-        """Returns whether no events were missed during a reconnect, judging only by swarm-scoped events.
+        """Returns whether swarm-scoped events are enough to prove that no event was missed during a reconnect.
 
-        After a reconnect, the engine replays its last 256 events. ``new`` is how many of them we had not seen. Normally
-        an already seen local event in the replay proves that there is no gap. An already seen swarm event is accepted
-        instead if two conditions hold. First, the engine was never down. Second, the new events explain why no known
-        local event was replayed: they pushed all of those out of the last 256.
+        After a reconnect, the engine replays its last 256 events. ``new`` is the number of those that we had not seen
+        before. The usual proof is that the replay contains a local-scoped event that we had seen. Without one, all of
+        these must be true:
+
+        - The replay contains a swarm-scoped event that we had seen.
+        - The engine was never down.
+        - Every local-scoped event that we had seen is too old to be among the last 256.
         """
         retained = islice(reversed(self._seen_events().values()), max(0, _ENGINE_EVENT_LIMIT - new))
         return self._seen_again and not self._was_down and not any(retained)

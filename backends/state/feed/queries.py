@@ -46,7 +46,7 @@ class PollRate(NamedTuple):
     longest: float
 
     def interval(self, size: int) -> float:
-        """Returns the seconds between polls, given a response of ``size`` bytes. Larger means less often."""
+        """Returns the seconds between polls for a response of ``size`` bytes. Larger responses are polled less."""
         return min(self.longest, max(self.shortest, size / self.rate))
 
 
@@ -102,8 +102,10 @@ TYPICAL_SIZE = {
 def prefer_full_listing(ids: int, typical: int, full_size: int) -> bool:
     """Returns whether to fetch all objects of a kind, rather than only the changed ones by ID.
 
-    ``ids`` is the number of changed objects. ``typical`` is the size of one object and ``full_size`` that of the whole
-    list, in bytes. Filtering by ID saves only transfer, since the engine scans all objects either way.
+    ``ids`` is the number of changed objects. ``typical`` is the size of one object in bytes, and ``full_size`` is the
+    size of the whole list.
+
+    Filtering by ID makes the response smaller, but the engine still has to scan all objects.
     """
     return ids > FEW_IDS and ids * typical * 4 > full_size
 
@@ -112,10 +114,10 @@ NEVER = float("-inf")
 
 
 class EngineQuery(NamedTuple):
-    """A Docker API request for the objects of one kind.
+    """A Docker API request that lists the objects of one kind, or inspects one network.
 
-    ``scope`` limits it to certain IDs; ``None`` lists all objects. If ``network`` is set, that network is inspected
-    instead.
+    ``scope`` limits the list to certain objects; ``None`` lists all. If ``network`` is set, the request inspects that
+    network instead.
     """
 
     kind: Kind
@@ -136,9 +138,9 @@ class EngineQuery(NamedTuple):
 
 @dataclass(slots=True)
 class PollState:
-    """Tracks when one kind of object, such as services, was last polled, and which ones must be fetched again.
+    """Tracks the polling of one kind of object, such as services.
 
-    Times are monotonic seconds.
+    It records when they were last polled, and which of them must be fetched again. Times are monotonic seconds.
     """
 
     sent_at: float = NEVER
@@ -170,10 +172,10 @@ class PollState:
 
     @property
     def flooded(self) -> bool:
-        """True during a flood of Docker events.
+        """True while Docker events arrive faster than the changed objects can be fetched.
 
-        That means more than ``BACKLOG`` events arrived between the last two requests, and more than ``BACKLOG`` objects
-        are waiting to be fetched again.
+        Two counts must both exceed ``BACKLOG``: the events received between the last two polls, and the objects still
+        waiting to be fetched.
         """
         return min(self.previous_event_count, len(self.dirty)) > BACKLOG
 
@@ -183,9 +185,10 @@ class PollState:
         self.needs_full_newest = now
 
     def settle_all(self, settled: float) -> None:
-        """Clears the pending refetches that a request for all objects of this kind makes unnecessary.
+        """Clears the pending refetches after all objects of this kind have been requested at once.
 
-        The request covers changes up to the time ``settled``. Later changes stay pending.
+        The response includes all changes up to the time ``settled``. An object that changed later still needs its
+        refetch.
         """
         self.settle(tuple(self.dirty), settled)
         self.needs_full = self.needs_full and self.needs_full_newest > settled
@@ -200,7 +203,7 @@ class PollState:
     def settle(self, ids: Iterable[str], settled: float) -> None:
         """Marks the objects ``ids`` as up to date, so that they are not fetched again.
 
-        An object that changed after the time ``settled`` still needs to be fetched.
+        An object that changed after the timestamp ``settled`` stays marked for fetching.
         """
         for id in ids:
             if (newest := self.newest.pop(id, self.dirty.get(id))) is None:

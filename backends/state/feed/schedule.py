@@ -52,8 +52,8 @@ def _due_time(candidate: tuple[float, EngineQuery]) -> float:
 class QuerySchedule:
     """Decides which queries to send to one engine, and when. Times are monotonic seconds.
 
-    ``manager`` is true if the engine can list swarm objects such as services. ``swarm_unavailable`` is true while such
-    queries fail.
+    ``self.manager`` is true if the engine can list swarm objects, such as services. ``self.swarm_unavailable`` is true
+    while listing them fails.
     """
 
     def __init__(self, *, primary: bool = True, engine_count: Callable[[], int] = lambda: 1) -> None:
@@ -280,9 +280,9 @@ class QuerySchedule:
         return (WITHOUT_EVENTS if self.no_events else REPAIR[name]).interval(kind.size)
 
     def _counted_by_tasks(self, snapshot: Snapshot) -> bool:
-        """Returns whether the services' replica counts can be taken from the polled tasks.
+        """Returns whether each service's replicas can be counted from the task list that is polled anyway.
 
-        This saves a query, but works only if the tasks of all services are polled frequently.
+        This saves asking the engine for the counts. It works only if the tasks of all services are polled frequently.
         """
         if Kind.TASK in self.interest.kinds:
             return TASKS.interval(self._kinds[Kind.TASK].size) <= 2 * TASKS.shortest

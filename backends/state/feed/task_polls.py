@@ -139,8 +139,8 @@ class TaskPolls:
     def _settle(self, services: Iterable[str], sent_at: float) -> None:
         """Records that the tasks of ``services`` were fetched by a request sent at ``sent_at``.
 
-        A service that changed after that time, or just before it, will be polled again. The response may not include
-        its change.
+        If a service changed after that time, or just before it, the response may have missed the change. That service's
+        tasks will be polled again.
         """
         for id in services:
             newest = self._newest.pop(id, NEVER)

@@ -35,7 +35,7 @@ class _Received(NamedTuple):
     """Bytes received over the underlying SSH connection, including those not consumed yet."""
 
     def more_than(self, before: _Received) -> bool:
-        """Returns whether anything arrived since ``before``, even part of a response."""
+        """Returns whether the engine has sent any data, even part of a response, since the reading ``before``."""
         return self[:2] != before[:2] or self.shared_bytes - before.shared_bytes > _MIN_PROGRESS_BYTES
 
 
@@ -51,11 +51,10 @@ class EngineWatchdog:
         on_change: Callable[[], None],
         min_idle: Callable[[], float] = lambda: 0.0,
     ) -> None:
-        """``on_change`` is called whenever ``self.problem`` changes.
+        """Creates a watchdog that pings an idle engine to detect a hang. It does not detect broken connections.
 
-        ``min_idle`` returns how many seconds the engine must at least be idle before it is pinged. This limits pings
-        when many engines are monitored. The watchdog only detects hung engines; broken connections are detected
-        elsewhere.
+        ``on_change`` is called whenever ``self.problem`` changes. ``min_idle`` returns the minimum idle time in seconds
+        before a ping. A longer time means fewer pings when many engines are monitored.
         """
         self._min_idle = min_idle
         self._engine, self._clock, self._status, self._fetcher = engine, clock, status, fetcher
@@ -78,10 +77,11 @@ class EngineWatchdog:
         return _Received(budget.bytes, budget.parts, shared.received if shared is not None else 0)
 
     async def ping(self, limit: float = PING_TIMEOUT) -> bool:
-        """Pings the engine. Returns whether any data arrives from it within ``limit`` seconds.
+        """Pings the engine, and returns whether it is alive.
 
-        An engine counts as alive even if its swarm is broken. It also counts as alive if the ping cannot be sent
-        because all SSH sessions are in use. A lost SSH connection is reported separately, by the SSH code.
+        It is alive if any data arrives from it within ``limit`` seconds, even an error response. It is also assumed to
+        be alive if the ping cannot be sent because all SSH sessions are in use. A lost SSH connection is reported
+        elsewhere.
         """
         sent_at, before = self._clock.monotonic(), self._received()
         try:

@@ -103,7 +103,10 @@ def writable(source: Mapping[K, V]) -> dict[K, V]:
 
 
 class SnapshotDraft:
-    """Pending changes to a snapshot, with the events that they produce and the objects to refetch."""
+    """Collects changes to the snapshot ``base``, from which the next snapshot is built.
+
+    Also collects the events that those changes produce, and which objects must be fetched again from the engine.
+    """
 
     def __init__(self, base: Snapshot) -> None:
         self.base = base
@@ -133,9 +136,10 @@ class SnapshotDraft:
         return self.all(kind).get(id)
 
     def candidate_ids_on(self, kind: Kind, node_id: str) -> Iterable[str]:
-        """Returns a superset of the IDs of the objects of ``kind`` on a node.
+        """Returns the IDs of the objects of ``kind`` that may be on a node.
 
-        It may also contain recently changed objects of other nodes, so the caller must check each object's node.
+        No object on that node is missing, but recently changed objects of other nodes may be included. So the caller
+        must check each object's node.
         """
         return self._written[kind].union(_BY_NODE[kind].ids(getattr(self.base, FIELDS[kind]), node_id))
 
@@ -160,9 +164,9 @@ class SnapshotDraft:
         return cast("Mapping[str, Task]", self.field("tasks"))
 
     def reported_at(self, key: Key) -> float | None:
-        """Returns when the object was last updated or removed by an event or by a query for specific objects.
+        """Returns when an event or a query by ID last updated or removed the object ``key``; ``None`` if never.
 
-        Returns ``None`` if that has not happened. Full listings do not count.
+        Fetching the full list, such as all services, does not count.
         """
         return cast("Mapping[Key, float]", self.field("as_of")).get(key)
 
@@ -204,7 +208,7 @@ class SnapshotDraft:
             self._restack = _stack_of(old) != _stack_of(value)
 
     def fill(self, kind: Kind, items: Sequence[Value]) -> None:
-        """Bulk-inserts the objects of a kind that is currently empty."""
+        """Adds many objects of one kind at once. The draft must not contain any objects of that kind yet."""
         by_id: dict[str, Value] = {item.id: item for item in items}  # type: ignore[attr-defined]
         self.map(FIELDS[kind]).update(by_id)
         self._written[kind].update(by_id)
@@ -227,8 +231,8 @@ class SnapshotDraft:
     def mark(self, key: Key, at: float) -> None:
         """Records that the object ``key`` is up to date as of time ``at``.
 
-        Called after an event or a query for specific objects. It keeps a late response to an older request from
-        overwriting the newer state.
+        This keeps a late response to an older request from overwriting the object with stale data. It is called when an
+        event or a query has updated individual objects.
         """
         previous = self.reported_at(key)
         if previous is None or previous < at:
@@ -253,7 +257,10 @@ class SnapshotDraft:
         self._kinds.add(kind)
 
     def link_changed(self) -> None:
-        """Records a change in an engine's connection state, the engine info or ``Snapshot.manager_problem``."""
+        """Records that the status of an engine has changed, so that subscribers are notified.
+
+        The status is its connection state, its ``docker info`` data, or the reason why the managers are unavailable.
+        """
         self._links = True
 
     def touch(self, at: float) -> None:

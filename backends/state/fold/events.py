@@ -40,10 +40,10 @@ def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool =
 
 
 def _remove(draft: SnapshotDraft, event: Event, kind: Kind, id: str) -> None:
-    """Removes an object from the snapshot, and records the time of the removal.
+    """Removes an object from the snapshot, and records when it was removed.
 
-    The time keeps an older response that is still in flight from restoring the object. Use this only for kinds of
-    objects whose IDs are never reused.
+    A response that was requested before the removal may still list the object. The recorded time prevents such a
+    response from bringing it back. Use this only for kinds of objects whose IDs are never reused.
     """
     if draft.get(kind, id) is None:
         base = draft.listed(kind, event.node_id) or draft.listed(kind, "", swarm=True)
@@ -55,7 +55,10 @@ def _remove(draft: SnapshotDraft, event: Event, kind: Kind, id: str) -> None:
 
 
 def _is_outdated(draft: SnapshotDraft, event: Event, key: Key) -> bool:
-    """Returns whether the known state of a local object is newer than the event."""
+    """Returns whether ``draft`` already has data about the object ``key`` that is newer than ``event``.
+
+    Used for objects that belong to one node, such as containers.
+    """
     base = draft.listed(key.kind, event.node_id)
     if base is not None and event.time <= base:
         return True

@@ -1,6 +1,6 @@
 """Computes the next snapshot of the cluster from the previous one plus new events and query results.
 
-This pure function is the only way in which the cluster state changes.
+All updates to the cluster state go through the pure function ``fold``.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ class FoldResult(Struct, frozen=True):
 def fold(snapshot: Snapshot, inputs: Sequence[Input]) -> FoldResult:
     """Returns the snapshot that results from applying engine responses and events to ``snapshot``, in order.
 
-    Does not mutate its arguments. Applying the inputs one at a time gives the same result.
+    Does not mutate its arguments. One call with all ``inputs`` gives the same result as one call per input.
     """
     draft = SnapshotDraft(snapshot)
     for item in inputs:
@@ -189,7 +189,10 @@ def _forget_swarm(draft: SnapshotDraft) -> None:
 
 
 def _clock(draft: SnapshotDraft, change: ClockChanged) -> None:
-    """Handles an engine's clock being set back: fetch times that now lie in the future are set to its new time."""
+    """Corrects the stored "last fetched" times after an engine's clock was set back.
+
+    Times that now lie in the future are replaced with the engine's new time.
+    """
     names = ("listed_on", "as_of", "listed", "tasks_of") if change.primary else ("listed_on", "as_of")
     for name in names:
         late = [key for key, at in draft.field(name).items() if at > change.at]

@@ -102,7 +102,10 @@ class NetworkInspected(Struct, frozen=True):
 
 
 class LinkChanged(Struct, frozen=True):
-    """The state of the connection to an engine changed. ``node_id`` is empty for the primary engine."""
+    """The state of the connection to an engine changed.
+
+    ``node_id`` is empty for the engine that dnet-tui connected to at startup.
+    """
 
     link: Link
     node_id: str = ""

@@ -42,8 +42,10 @@ def footer(
 ) -> Line:
     """Renders the footer, ``width`` cells wide.
 
-    Key hints for the focused pane are on the left, dimmed if unavailable. ``: command  ? help`` is on the right.
-    ``kind`` is the object type of the row under the cursor or, without a row, the type that the list shows.
+    The left side has the key hints for the focused pane, dimmed if unavailable. The right side has the fixed hints ``:
+    command`` and ``? help``.
+
+    ``kind`` is the type of the selected object. If no row is selected, it is the type of object that the list shows.
     """
     gap = "   " if width >= _WIDE else "  "
     right = _right_hints(keymap)

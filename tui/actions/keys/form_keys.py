@@ -7,7 +7,10 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies
 
 
 def _is_edit_form(context: ActionContext) -> Applies:
-    """Returns ``True`` unless the open form creates a new object; in that case, why the action is unavailable."""
+    """Condition for actions that work only in forms that edit an existing object.
+
+    Returns the message ``only available when editing`` if the open form creates a new object, and otherwise ``True``.
+    """
     name = context.location.argument
     if context.location.view != "form" or not name:
         return True

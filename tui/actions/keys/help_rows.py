@@ -199,7 +199,8 @@ def _keys(members: Sequence[ActionSpec]) -> str:
 def _is_redundant_verb(action: ActionSpec) -> bool:
     """Returns whether the help page can omit an action.
 
-    This applies to ``:sort`` and to commands that only open a view, unless a key is bound to them.
+    It omits ``:sort`` and commands that only open a view, such as ``:services``. An action with a key binding is never
+    omitted.
     """
     return not action.keys and (action.id.startswith("view.") or action.id == "sort.by")
 

@@ -38,8 +38,8 @@ class KeyConflict(Struct, frozen=True):
 def availability(action: ActionSpec, context: ActionContext) -> Applies:
     """Returns ``True`` if an action is available, or else why not, such as ``this session is read-only``.
 
-    Two rules are enforced only here. A read-only session cannot run actions that change something. An action for a
-    single object cannot run on several marked rows.
+    A read-only session cannot run actions that change something. An action for a single object cannot run on several
+    marked rows. The actions rely on this function for both rules, and do not check them again.
     """
     targets = context.targets if action.kinds else ()
     if action.kinds and not targets:
@@ -83,9 +83,11 @@ class Keymap:
         preset: str = "k9s",
         aliases: Mapping[str, str] | None = None,
     ) -> None:
-        """``overrides`` maps an action ID (``logs``, ``open.service``) or prefix (``open``) to keys in config syntax.
+        """``overrides`` holds the user's key bindings from the configuration file: ``{"logs": ["l", "f7"]}``.
 
-        Conflicting or invalid keys are reported in ``clashes``, and the action keeps its default.
+        Each name is an action ID or a prefix of several: ``open`` covers ``open.service`` and all other ``open.*``
+        actions. If a binding is invalid or conflicts with another, the action keeps its default keys. The problem is
+        added to ``self.clashes``.
         """
         self.aliases = aliases or {}
         """The user's ``:`` aliases and their expansions."""
@@ -107,7 +109,10 @@ class Keymap:
         }
 
     def is_global(self, key: str) -> bool:
-        """Returns whether ``key`` is a quit, command palette or help key that works even in a text input."""
+        """Returns whether ``key`` works everywhere, even in a text input.
+
+        These are the keys for quit, help and the command palette, except those that type a character.
+        """
         return normalize_key(key) in self._global_keys
 
     def is_bound_to(self, key: str, action_id: str) -> bool:
@@ -241,7 +246,10 @@ def _docker_equivalent(name: str, kind: Kind | None) -> str:
 def _apply_bindings(
     defaults: tuple[ActionSpec, ...], bindings: Mapping[str, Sequence[str]]
 ) -> tuple[tuple[ActionSpec, ...], list[KeyConflict]]:
-    """Returns the actions with their new keys, and the bindings rejected as invalid, unknown or conflicting."""
+    """Applies the user's key ``bindings`` to the default actions. Returns (actions, rejected bindings).
+
+    A binding is rejected if its action is unknown, its key is invalid, or it conflicts with another binding.
+    """
     problems: list[KeyConflict] = []
     requested: dict[str, tuple[tuple[str, ...], frozenset[str]]] = {}
     for name, written in bindings.items():
@@ -318,8 +326,8 @@ def _blame(
 ) -> KeyConflict:
     """Returns the error for two actions that are bound to the same ``key`` in ``view``.
 
-    The error names the config setting that rebound one of them. If both were rebound, it names the later setting. If
-    neither was, it names ``second.id``.
+    The error points to the setting in the user's configuration that caused the clash. If the user changed the keys of
+    both actions, it points to the later setting. If the user changed neither, it points to ``second.id``.
     """
     for name in reversed(tuple(requested)):
         members = requested[name][1]
@@ -361,13 +369,15 @@ def _shared_view(first: ActionSpec, second: ActionSpec) -> str:
 
 
 def _shared_mode(first: ActionSpec, second: ActionSpec) -> str:
-    """Returns the view in which two actions could not share a key; empty if there is none.
+    """Returns the view in which two actions would conflict if bound to the same key; empty if there is none.
 
-    At least one action must belong to a ``KeyMode``: a page state with its own keys, such as an open dropdown list. Two
-    such actions conflict if their modes overlap (see ``modes_overlap``).
+    At least one of the actions must belong to a ``KeyMode``. That is a page state with its own keys, such as an open
+    dropdown list.
 
-    An action outside any mode normally causes no conflict, because the mode's keys take precedence. The exceptions are
-    the global actions and, unless the mode has ``overlay`` set, the "back" action.
+    If both belong to a mode, ``modes_overlap`` decides whether they conflict.
+
+    If only one does, the mode's keys take precedence, so there is usually no conflict. However, ``GLOBAL_ACTIONS`` work
+    in every mode and always conflict. The "back" action conflicts too, unless the mode has ``overlay`` set.
     """
     if first.mode and second.mode:
         return MODES[first.mode].view if modes_overlap(first.mode, second.mode) else ""

@@ -130,14 +130,18 @@ class ModeKeys:
                 self._keys.setdefault(action.mode, {}).setdefault(normalize_key(key), action)
 
     def find(self, key: str, modes: Sequence[str]) -> ActionSpec | None:
-        """Returns the action for a key (a Textual name) in the first of ``modes`` that binds it."""
+        """Returns the action bound to ``key``, such as ``ctrl+s``, or ``None``.
+
+        ``modes`` names the sets of key bindings to search, such as ``form``. The first set that has the key wins.
+        """
         name = normalize_key(key)
         return next((found for mode in modes if (found := self._keys.get(mode, {}).get(name)) is not None), None)
 
     def of(self, modes: Sequence[str]) -> tuple[ActionSpec, ...]:
         """Returns the actions available in ``modes``, the page's active sets of key bindings.
 
-        If two modes bind the same key, the earlier mode wins. An action that has no key left is omitted.
+        If two modes bind the same key, the earlier mode wins. An action is omitted if other actions win all of its
+        keys.
         """
         return tuple(
             action
@@ -147,9 +151,9 @@ class ModeKeys:
         )
 
     def of_view(self, view: str) -> tuple[ActionSpec, ...]:
-        """Returns the actions that the page ``view`` binds in any of its modes, such as text input.
+        """Returns all key-bound actions of the page ``view``, including those that are inactive right now.
 
-        Modes that are not currently active are included.
+        For example, a form has keys that work only while a dropdown list is open.
         """
         return tuple(action for action in self.actions if view in action.views)
 
@@ -170,10 +174,11 @@ class ModeKeys:
 
 
 def modes_overlap(first: str, second: str) -> bool:
-    """Returns whether two key modes must not bind the same key. A key mode is a page state with its own keys.
+    """Returns whether binding the same key in both modes would be a conflict.
 
-    That is so for the same mode, and for a mode and its parent, which are active together. The exception is a child
-    mode with ``overlay`` set, whose keys override its parent's.
+    A mode is a state of a page that has its own key bindings. A mode conflicts with itself. It also conflicts with its
+    parent mode, because both are active together. The exception is a mode with ``overlay`` set, such as ``form.list``
+    (an open dropdown list): its keys override those of its parent ``form``.
     """
     if first == second:
         return True

@@ -1,4 +1,4 @@
-"""Converts key names between Textual's form, the config syntax and the footer's form."""
+"""Converts key names between Textual (``ctrl+l``), the config file, and the footer (``^l``)."""
 
 from __future__ import annotations
 

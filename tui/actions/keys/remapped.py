@@ -8,10 +8,10 @@ from tui.actions.registry import ACTIONS
 
 
 def remapped(keymap: Keymap) -> dict[str, str]:
-    """Returns the keys to show in hints after the user has changed key bindings.
+    """Returns the lookup table that makes on-screen key hints follow the user's key bindings.
 
-    The result has two kinds of entry. A default key that was rebound maps to its new key. The ID of a form or dialog
-    action, such as ``form.send``, maps to its current key. All keys are written as they are displayed.
+    For each action that the user rebound, it maps the default key to the new key. For each form or dialog action, it
+    maps the action's ID, such as ``form.send``, to its current key. Keys are in display form, such as ``^s``.
     """
     defaults = {action.id: display(action.keys[0]) for action in ACTIONS if action.keys and not action.mode}
     now = {action.id: display(action.keys[0]) for action in keymap.actions if action.keys}

@@ -102,8 +102,8 @@ def _is_change(line: str) -> bool:
 def _first_invalid(commands: Sequence[str]) -> tuple[int, str]:
     """Returns (index, error message) for the first invalid command among several pasted ones, or ``(0, "")``.
 
-    Only the syntax is checked, not whether the named objects exist. The arguments of the first command are not checked
-    here.
+    Only the syntax is checked, not whether the named objects exist. The first command's arguments are skipped, because
+    the callers check them separately.
     """
     count = len(commands)
     for number, line in enumerate(commands, 1):
@@ -120,7 +120,7 @@ def error_span(text: str, line_ctx: LineContext) -> tuple[int, int]:
     """Returns the start and end offsets of the error in a docker command; ``(-1, -1)`` if unknown.
 
     Only commands that change something, such as ``service update``, are checked. If ``text`` has several commands, the
-    offsets are in the first invalid one, as reported by ``parse_batch``.
+    first invalid one is used.
     """
     line = text.strip().removeprefix(":").strip()
     verb, _, rest = line.partition(" ")

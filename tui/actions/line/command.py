@@ -61,8 +61,8 @@ class LineContext:
     def context(self, targets: tuple[Key, ...], arguments: Sequence[str] = ()) -> ActionContext:
         """Builds the ``ActionContext`` for running an action on ``targets``.
 
-        If any target is not a selected row, the context's location is just the current view, such as the tasks list.
-        The view's filter and parent object, such as one service, are dropped.
+        A typed command can name objects other than the selected rows. In that case the context keeps only the current
+        view, without its filter or parent object. For example, "tasks of service web" becomes "tasks".
         """
         location = self.location if all(key in self.targets for key in targets) else Location(self.location.view)
         return ActionContext(self.ui, self.snapshot, location, targets, arguments)
@@ -79,7 +79,7 @@ class ParsedCommand:
 
 
 def parse(text: str, line_ctx: LineContext) -> ParsedCommand | str:
-    """Parses a line into a command, or returns an error message. Runs nothing."""
+    """Parses a line typed at the ``:`` prompt into a command, or returns an error message. Runs nothing."""
     line = expand_line(text, line_ctx.keymap)
     if not line:
         return "Type a view, a command or a docker command."
@@ -119,9 +119,10 @@ def parse(text: str, line_ctx: LineContext) -> ParsedCommand | str:
 
 
 def expand_line(text: str, keymap: Keymap) -> str:
-    """Returns typed input without its leading colon and with a user-defined alias expanded.
+    """Normalizes a line typed at the ``:`` prompt.
 
-    A docker subcommand such as ``rmi nginx`` gets the prefix ``docker``.
+    Removes the leading colon and expands a user-defined alias. Adds ``docker`` in front of a bare docker subcommand:
+    ``rmi nginx`` becomes ``docker rmi nginx``.
     """
     line = text.strip().removeprefix(":").strip()
     word, blank, rest = line.partition(" ")
@@ -172,7 +173,10 @@ def takes_name(action: ActionSpec) -> bool:
 
 
 def kinds_of(actions: Sequence[ActionSpec]) -> tuple[Kind, ...]:
-    """Returns the kinds of object that any of ``actions`` applies to, in the order in which names are looked up."""
+    """Returns the kinds of object, such as services, that at least one of ``actions`` applies to.
+
+    They are in the order in which to search them for a name that the user typed.
+    """
     taken = frozenset(kind for action in actions for kind in action.kinds)
     return tuple(kind for kind in NAMED if kind in taken)
 

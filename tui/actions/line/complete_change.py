@@ -59,7 +59,10 @@ class ChangeWords:
 
 
 def docker_start(text: str) -> tuple[int, bool]:
-    """Returns (offset at which the docker command starts in ``text``, whether the word ``plan`` precedes it)."""
+    """Finds where the docker command starts in ``text``, a line typed at the ``:`` prompt.
+
+    Returns (offset, dry run). The second value is true if the command is preceded by ``plan``.
+    """
     match = _LINE_PREFIX.match(text)
     assert match is not None
     return match.end(), match[1] is not None

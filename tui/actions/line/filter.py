@@ -236,7 +236,7 @@ def matcher_of(value: str, open_end: bool) -> tuple[Callable[[str, str], bool], 
     """Returns (match function, error message) for the value of a ``field=value`` filter term.
 
     The message is empty if the value is valid. A regular expression matches anywhere. Other values match whole words:
-    ``worker-1`` does not match ``worker-10``. With ``open_end``, the value may end in the middle of a word.
+    ``worker-1`` does not match ``worker-10``. With ``open_end``, the value only has to match the start of a word.
     """
     if not value or _REGEX.search(value):
         return _matcher(value)
@@ -338,7 +338,10 @@ def _text(column: Column[Any], row: Any, ctx: RenderContext) -> str:
 
 
 def _label(value: str, open_end: bool) -> Test:
-    """Returns a label predicate, as in Docker: ``key`` tests for existence, ``key=value`` for an exact value."""
+    """Returns a predicate for a label filter: ``env`` tests that the label exists, ``env=prod`` its value.
+
+    With ``open_end``, the last part is a prefix, so ``env=pr`` also matches ``env=prod``.
+    """
     key, equals, expected = value.partition("=")
 
     def test(row: Any, _ctx: RenderContext) -> bool:
@@ -352,10 +355,10 @@ def _label(value: str, open_end: bool) -> Test:
 
 
 def _joined_label(read: Callable[[Any, RenderContext], str], value: str, open_end: bool) -> Test:
-    """Returns a predicate that tests a table row against the filter ``label=VALUE``.
+    """Returns a predicate that tests a table row against the filter ``label=KEY`` or ``label=KEY=VALUE``.
 
-    ``read`` returns a row's labels as one string, such as ``a=b c=d``. ``value`` is ``KEY`` or ``KEY=VALUE``. With
-    ``open_end``, it matches as a prefix.
+    ``value`` is the text after ``label=``. If ``open_end`` is true, a label only has to start with that text. ``read``
+    returns a row's labels as one string, such as ``a=b c=d``.
     """
     needle = f" {value}" if open_end else f" {value} " if "=" in value else f" {value}="
     return lambda row, ctx: needle in f" {read(row, ctx)} "
@@ -390,7 +393,10 @@ class _Haystack:
         return whole, lowered
 
     def _invalidate(self, snapshot: Snapshot) -> None:
-        """Clears the cached search text of all rows if an object that rows refer to, such as a node, has changed."""
+        """Clears the cached search text of all rows if related objects have changed.
+
+        For example, a row's text may include the name of its node, so a changed node makes the text outdated.
+        """
         depends = self._spec.depends
         maps = (snapshot.links, *(getattr(snapshot, f"{kind.value}s", None) for kind in depends)) if depends else ()
         if len(maps) != len(self._maps) or any(new is not old for new, old in zip(maps, self._maps, strict=True)):

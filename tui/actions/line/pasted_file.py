@@ -1,4 +1,4 @@
-"""Saves a pasted compose file in the state directory, so that a docker command can refer to it."""
+"""Saves a pasted compose file in dnet-tui's state directory, so that a docker command can use its path."""
 
 from __future__ import annotations
 

@@ -177,11 +177,11 @@ def host_label(host: str, ctx: RenderContext) -> str:
 
 
 def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line, Line]:
-    """Builds the note below a list that explains why a node's data is missing.
+    """Builds the note that explains why a node's data is missing. The note is shown below a list.
 
     Returns (sort rank, message, keyboard shortcut hint). Nodes that wait for user input sort first, then nodes with
-    errors, then nodes with stale data. ``cached`` describes the node's cached data, such as ``5 containers``, or is
-    empty.
+    errors, then nodes with stale data. ``cached`` describes the old data that is still shown for the node, such as ``5
+    containers``. It is empty if there is none.
     """
     link, access_status = ctx.snapshot.links.get(node.id), ctx.access_status.get(node.id)
     if link is None:

@@ -96,7 +96,10 @@ def status_line(row: JoinCandidate, short: bool = False) -> Line:
 
 
 def join_rows(candidates: Candidates, ctx: RenderContext, cells: int) -> tuple[list[Line], int]:
-    """Renders the join page, ``cells`` columns wide. Returns its rows and the index of the row with the cursor."""
+    """Renders the page for adding machines to the swarm, ``cells`` columns wide.
+
+    Returns the rows and the index of the row with the cursor.
+    """
     out: list[Line] = [BLANK]
     if candidates.edit is not None:
         out += _input_rows(candidates, cells)
@@ -150,11 +153,10 @@ def _header(rows: Sequence[JoinCandidate], wide: bool) -> Line:
 
 
 def _check_id(row: JoinCandidate, column: str) -> str:
-    """Returns the ID of the check to show in ``column`` for a machine that is about to join the swarm.
+    """Returns the ID of the pre-join check that ``column`` shows for the machine ``row``.
 
-    Usually the column's name is the ID. The checks of the manager port and the overlay data port have IDs such as
-    ``2377/tcp``, but these ports are configurable. So they are found by position: the first TCP check and the last UDP
-    check.
+    Usually the ID is the column's name. Two IDs contain a configurable port, as in ``2377/tcp``, so they are found by
+    position. The manager port has the first TCP check, and the overlay data port has the last UDP check.
     """
     if column not in _CONFIGURABLE_PORTS:
         return column

@@ -31,9 +31,9 @@ def blocker_rows(
 ) -> list[Line]:
     """Renders why a network cannot be removed.
 
-    ``held`` lists the objects that use the network. ``numbers`` maps the ``id()`` of each to the digit key that selects
-    it. ``missing`` lists the nodes that could not be checked. ``lost`` describes the connections that removing the
-    network would break. With ``tasks``, each service's tasks are listed too.
+    ``held`` lists the objects that use the network. The user can select one by pressing a digit; ``numbers`` maps
+    ``id(object)`` to that digit. ``missing`` lists the nodes that could not be checked. ``lost`` describes the
+    connections that removing the network would break. With ``tasks``, each service's tasks are listed too.
     """
     held = [h for h in held if tasks or h.kind is not UsageKind.TASK]
     rows: list[Line] = [BLANK, *_wrapped(f"{sym('fail')} {message}", cells, "err"), BLANK]

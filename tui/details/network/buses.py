@@ -40,7 +40,7 @@ class _BusPair(NamedTuple):
 
     @property
     def label(self) -> str:
-        """The number of open connections, or a dot if all have closed."""
+        """The number of open connections as text, or ``·`` if all have closed."""
         return str(self.now or "·")
 
 
@@ -83,7 +83,10 @@ class _CallGraph:
         return side in self._neighbours
 
     def name(self, side: Side) -> tuple[str, str]:
-        """Returns the stack name and short name of a client or server, such as ``("shop", "web")``."""
+        """Returns (stack, name without the stack prefix) for one end of a connection.
+
+        For example, the service ``shop_web`` gives ``("shop", "web")``.
+        """
         service = self._services.get(side.id) if side is not None else None
         if service is None:
             return "", "outside" if side is None else clean(self._names.get(side, ""))
@@ -187,8 +190,10 @@ def _tops(
 ) -> dict[str, int]:
     """Returns the row of the traffic diagram at which each network starts.
 
-    Networks are ordered by where their clients appear in the diagram. If they do not all fit in ``height``, the
-    networks of the selected service (``focus``) take priority, and the last row is left empty.
+    Networks are sorted by the position of the services that open connections on them.
+
+    If not all networks fit in ``height``, some are left out, and the last row stays empty. The networks of the selected
+    service, ``focus``, are kept first.
     """
 
     def sort_key(name: str) -> tuple[bool, int, str]:
@@ -248,9 +253,10 @@ def _arrow(canvas: Canvas, y: int, start: int, end: int, pair: _BusPair, own: bo
 
 
 def path(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: int) -> tuple[Line, ...]:
-    """Draws the busiest chain of clients and servers that includes ``focus``.
+    """Draws the busiest chain of connections through ``focus``, which is a client or server such as ``web``.
 
-    Example: ``outside ━━ 61 ━━▸ traefik ━━ 54 ━━▸ web``. A second row names the network below each arrow.
+    Example: ``outside ━━ 61 ━━▸ traefik ━━ 54 ━━▸ web``. Each arrow points from a client to a server. The network's
+    name appears below it.
     """
     graph = _call_graph(traffic, ctx.snapshot)
     chain: list[Side] = [focus]

@@ -26,7 +26,7 @@ class DriverRow(Value, frozen=True, kw_only=True):
 
     @property
     def key(self) -> Key:
-        """A synthetic row key; a driver is not an engine object."""
+        """The table row's key. It is made up from the driver's name, since Docker gives drivers no ID."""
         return Key(Kind.ENGINE, f"driver/{self.name}")
 
     @property

@@ -85,13 +85,19 @@ def has_addresses(container: Container) -> bool:
 
 
 def _has_own_row(container: Container, snapshot: Snapshot) -> bool:
-    """True if the container is listed separately in the endpoint list, because it has no active task."""
+    """True if the container gets its own row in a network's endpoint list.
+
+    A container of an active task does not, because the task's row represents it.
+    """
     task = snapshot.tasks.get(container.task_id)
     return task is None or task.is_over
 
 
 def task_endpoint(task: Task, network: Network, snapshot: Snapshot) -> EndpointRow:
-    """Returns a task's endpoint; MAC and aliases are known only if its node is connected."""
+    """Returns a task's endpoint on ``network``.
+
+    The MAC address and aliases are known only if dnet-tui is connected to the task's node.
+    """
     related = relations(snapshot)
     container = related.container_of(task)
     attached = related.attachment(container, network) if container else None
@@ -163,7 +169,7 @@ def endpoint_state(row: EndpointRow, ctx: RenderContext) -> tuple[str, str]:
 
 
 def endpoint_state_line(row: EndpointRow, ctx: RenderContext) -> Line:
-    """Formats the endpoint's state, such as ``● in use``."""
+    """Formats the state of a task, container or load balancer on a network, such as ``● in use``."""
     status, text = endpoint_state(row, ctx)
     return health_state(status, text)
 

@@ -148,8 +148,8 @@ _SIZES: tuple[tuple[int, ...], ...] = ((1,), (2,), (2, 1), (2, 2))
 def _trees(ctx: RenderContext, room: int, driver: str) -> list[_Tree]:
     """Selects the networks to draw in a diagram that is ``room`` cells wide, grouped by network driver.
 
-    Each driver gets one network, as long as there is room. Leftover space goes to more networks of ``driver``, or of
-    the first driver if ``driver`` is empty.
+    Each driver gets one network, as long as there is room. Leftover space shows more networks of ``driver``. If
+    ``driver`` is empty, the leftmost driver in the diagram gets that space.
     """
     by_driver: dict[str, list[Network]] = {}
     related = relations(ctx.snapshot)

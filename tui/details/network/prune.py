@@ -18,9 +18,9 @@ from tui.text.span import Line, line
 def prune_rows(
     pruning: NetworkPruning, marked: Collection[str], cursor_id: str, now: float, cells: int
 ) -> tuple[list[Line], int]:
-    """Renders the unused and the kept networks of a prune. Returns the rows and the index of the cursor row.
+    """Renders the preview of a network prune: the unused networks, then those that will be kept.
 
-    ``marked`` and ``cursor_id`` are network IDs.
+    Returns the rows and the index of the cursor row. ``marked`` and ``cursor_id`` are network IDs.
     """
     rows: list[Line] = [*_wrapped("Removes the marked networks, each by name on its own node.", cells)]
     rows += section("Unused", "space: mark" if pruning.unused else "", cells)

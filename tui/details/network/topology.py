@@ -52,8 +52,9 @@ class TopologyModel:
     def _follow(self, ctx: RenderContext, *, by_user: bool = False) -> None:
         """Rebuilds the service-by-network matrix, keeping the cursor on the same service and network.
 
-        If the selected service is no longer listed, it is remembered in ``removed``. Set ``by_user`` if the user caused
-        the change, for example by filtering. The cursor then simply moves to another service.
+        If the selected service disappears from the list, it is saved in ``self.removed``. The exception is ``by_user``,
+        which means that the user hid the service, for example with a filter. In that case the cursor just moves to
+        another service.
         """
         at, across = self.removed or self.service, self.network
         self.ctx = ctx

@@ -32,7 +32,8 @@ WIDE = 120
 def overview(ctx: RenderContext, width: int, height: int) -> tuple[Line, ...]:
     """Renders the swarm summary (nodes, services, networks) of the Overview page in at most ``height`` rows.
 
-    Empty until the engine has responded. The list of problems above the summary is ``tui.details.findings.FINDINGS``.
+    Returns no lines until the engine has responded. The page's list of problems is not rendered here; see
+    ``tui.details.findings.FINDINGS``.
     """
     if ctx.snapshot.engine is None or height < 2 or width < 20:
         return ()

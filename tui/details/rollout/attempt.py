@@ -19,9 +19,10 @@ from tui.text.span import Line, line
 
 
 def attempt_detail(replica: Replica, task: Task, number: int, run: Rollout, ctx: RenderContext, cells: int) -> Detail:
-    """Builds the detail pane of one task of a replica in a rolling update.
+    """Builds the detail pane for ``task``, one of the tasks that ``replica`` has had during a rolling update.
 
-    ``number`` counts the replica's attempts to start a new task, from 1; it is 0 for a task that predates the update.
+    ``number`` is 1 for the replica's first new task, 2 for the first retry, and so on. It is 0 for a task from before
+    the update.
     """
     sheet = Sheet(ctx, cells, label=13)
     sheet.fact("state", _state(task, ctx))

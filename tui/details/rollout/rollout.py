@@ -89,8 +89,8 @@ def versions(run: Rollout) -> tuple[str, str]:
 def change_line(run: Rollout, cells: int = 0, changed_settings: Sequence[str] = ()) -> Line:
     """Summarises what a rollout changes, such as ``shop/api:2.8.0 → shop/api:2.8.1``.
 
-    If the line is wider than ``cells``, the second image is shortened to its tag. ``changed_settings`` names the
-    settings that differ, if known.
+    If the line is wider than ``cells``, the second image is shortened to its tag. If the image does not change, the
+    line lists ``changed_settings``, the names of the settings that do.
     """
     parts = run.sides
     if not parts.images_differ:

@@ -1,4 +1,7 @@
-"""Renders a rollout's timeline, one row per replica, on a stable time scale."""
+"""Renders the timeline of a rolling update, with one row per replica.
+
+The time scale changes only in fixed steps, so the chart does not shift on every redraw.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,10 @@ _TONES = {IntervalKind.BEFORE: "muted", IntervalKind.STARTING: "chg", IntervalKi
 
 
 class Scale:
-    """The time axis of a rollout's timeline: maps timestamps to screen columns, with ``unit`` seconds per tick."""
+    """The time axis of a rolling update's timeline. Converts timestamps to screen columns.
+
+    The axis has one tick mark every ``self.unit`` seconds.
+    """
 
     def __init__(self, begin: float, end: float, cells: int) -> None:
         self.cells = max(MARK, cells)
@@ -52,7 +58,7 @@ class Scale:
 
 
 def format_unit(scale: Scale) -> str:
-    """Formats the scale's unit, e.g. ``10 s per tick``."""
+    """Formats the time between two tick marks on the timeline, such as ``10 s per tick``."""
     unit = scale.unit
     if unit < 60:
         return f"{unit} s per tick"

@@ -14,7 +14,10 @@ from tui.forms.values import values_of
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
-    """Fetches a container's settings, omitting those that are its image's defaults."""
+    """Returns the values that prefill the ``docker run`` form when a container is duplicated.
+
+    Settings that only repeat the defaults of the container's image are left out.
+    """
     container = cluster.snapshot.containers.get(scope[-1].id) if scope else None
     if container is None:
         return FormData(problem="The container no longer exists.")

@@ -1,4 +1,4 @@
-"""Hints for the ``docker run`` form: eligible nodes, ports, names and the side panel."""
+"""Builds the hints, suggested values and side panel of the ``docker run`` form."""
 
 from __future__ import annotations
 

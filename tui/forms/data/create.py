@@ -136,7 +136,7 @@ def _spec(request: type[DataCreate]) -> FormSpec:
 def values_of_stored(inspected: Json) -> tuple[str, dict[str, tuple[str, ...]]]:
     """Returns (name, form field values) from the inspect response of a config or secret.
 
-    The values of a secret include no content, since the API never returns it.
+    For a secret, the content field is omitted, since the API never returns a secret's content.
     """
     labels = nested(inspected, "Spec", "Labels") or {}
     values = {

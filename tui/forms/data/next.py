@@ -1,4 +1,7 @@
-"""Form that creates the next version of a config or secret and updates its services to use it."""
+"""Form that replaces a config or secret, since Docker cannot edit them in place.
+
+It creates a new one with the new content, and updates the services that use the old one.
+"""
 
 from __future__ import annotations
 

@@ -218,7 +218,10 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
 
 
 def seen_from_node(view: FormView) -> Snapshot:
-    """Returns the cluster state with only the networks that the engine on the chosen container's node can see."""
+    """Returns the cluster state as seen from the node of the container that is chosen in the form.
+
+    The result has only the networks that this node's engine can see.
+    """
     extra = view.gathered.extra
     snapshot = extra.snapshot if isinstance(extra, Survey) else view.ctx.snapshot
     container = find_container(snapshot, view.text("CONTAINER")) if view.text("CONTAINER") else None
@@ -226,7 +229,10 @@ def seen_from_node(view: FormView) -> Snapshot:
 
 
 def node_of(view: FormView) -> str:
-    """Returns the ID of the chosen container's node, to whose engine the connect request must be sent."""
+    """Returns the node ID of the container chosen in the form; empty if there is no such container.
+
+    The ``network connect`` request must be sent to that node's engine.
+    """
     container = container_of(view)
     return container.node_id if container is not None else ""
 

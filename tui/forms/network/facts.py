@@ -31,7 +31,10 @@ VXLAN_BYTES, ESP_BYTES = 50, 30
 
 
 def driver(view: FormView) -> str:
-    """Returns the chosen driver, or the CLI's default. A new ingress network is always an overlay."""
+    """Returns the network driver chosen in the form; by default ``bridge``, as in the docker CLI.
+
+    The form for the ingress network has no driver field, and gives ``overlay``.
+    """
     return view.text("driver") or ("overlay" if "driver" in view.spec.hidden else "bridge")
 
 
@@ -113,7 +116,7 @@ def drivers(view: FormView) -> Sequence[Candidate]:
 
 
 def driver_verdict(view: FormView) -> Line | None:
-    """Returns the hint beside the focused driver field: the arrow keys select another driver."""
+    """Returns the hint ``← → other drivers`` while the form's driver field has the focus; else ``None``."""
     if view.focused == "driver":
         return line(("← → ", ""), ("other drivers", "muted"))
     return None
@@ -146,7 +149,10 @@ def size_of(text: str) -> str:
 
 
 def subnet_verdict(view: FormView) -> Line | None:
-    """Returns the hint beside the subnet field: the subnet's size, or the default subnet while it is empty."""
+    """Returns the hint beside the subnet field: the size of the entered subnet.
+
+    If the field is empty, the hint shows the subnet that would be used by default.
+    """
     texts = view.list("subnet")
     if not texts:
         if driver(view) not in ("bridge", "overlay") or view.text("config-from"):
@@ -238,7 +244,10 @@ def _overhead(view: FormView) -> int:
 
 
 def mtu_verdict(view: FormView) -> Line | None:
-    """Returns the hint beside the MTU field: ``✓ fits eth0, 1500``, or the default MTU while it is empty."""
+    """Returns the hint beside the MTU field, such as ``✓ fits eth0, 1500`` (a node's interface and its MTU).
+
+    While the field is empty, the hint shows the default MTU.
+    """
     mtu, name, _ = _underlay_mtu(view)
     text = view.text("mtu")
     if not text:
@@ -262,7 +271,7 @@ def encrypted_verdict(view: FormView) -> Line | None:
 
 
 def parent_verdict(view: FormView) -> Line | None:
-    """Returns the hint beside the parent interface field (macvlan, ipvlan): the nodes that have that interface."""
+    """Returns the hint beside the macvlan or ipvlan ``parent`` field: which nodes have the typed interface."""
     if driver(view) not in ("macvlan", "ipvlan"):
         return quiet("macvlan, ipvlan only")
     name = view.text("parent")
@@ -401,9 +410,9 @@ def config_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
-    """Renders the form's side panel: subnets in use, address pools, and the new network's capacity.
+    """Renders the side panel: subnets in use, address pools, and how many containers the new network can hold.
 
-    While the driver field has the focus, the panel describes the drivers instead.
+    While the driver field has the focus, the panel describes the drivers and address pools instead.
     """
     if view.focused == "driver":
         return [*_drivers(view, cells), BLANK, *_pool(view, cells)]
@@ -443,10 +452,10 @@ def _row(subnet: Subnet, what: str, entry: UsedSubnet, chosen: Subnet | None, vi
 
 
 def _groups(taken: Iterable[UsedSubnet], snapshot: Snapshot) -> list[tuple[Subnet, str, UsedSubnet]]:
-    """Returns one (subnet, label, entry of ``taken``) row for each subnet in use.
+    """Returns the rows for a list of the subnets in use. Each row is (subnet, label, entry of ``taken``).
 
-    A subnet that has the same network or interface name on several nodes gets a single row. Subnets of host routes come
-    first, then those of swarm networks, then those of local networks.
+    Identical subnets on several nodes share one row if their network or interface name is also the same. Subnets from
+    the nodes' routing tables come first, then swarm networks, then local networks.
     """
     nodes = max(1, len(snapshot.nodes))
     rows: dict[tuple[str, str], tuple[int, UsedSubnet, set[str]]] = {}

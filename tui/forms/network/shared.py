@@ -38,7 +38,7 @@ _EXTRA = (
 
 @dataclass(frozen=True, slots=True)
 class _NodeRow:
-    """The form's row for one node.
+    """One node's row in the form that creates a swarm-scoped macvlan or ipvlan network.
 
     ``field`` is the name of the form field. ``allocation`` is the node's parent interface and IP range. ``problem`` is
     the validation error, if any.
@@ -214,7 +214,10 @@ def _node_verdict(field: str, view: FormView) -> Line | None:
 
 
 def _default_hint(name: str, value: Callable[[FormView], object]) -> Callable[[FormView], Line | None]:
-    """Returns a callback for the hint beside field ``name``, which shows its default value while it is empty."""
+    """Returns a function that builds the hint beside the form field ``name``.
+
+    While the field is empty, the hint shows the default, which is ``value(view)``.
+    """
 
     def verdict(view: FormView) -> Line | None:
         default = None if view.list(name) else value(view)

@@ -227,7 +227,10 @@ def _pair(values: tuple[Any, Any], show: Callable[[Any], str]) -> tuple[str, str
 
 
 def _change_label(change: FieldChange, names: dict[str, str]) -> str:
-    """Labels a change without repetition: ``secret db_password``, not ``secret db_password db_password``."""
+    """Returns the label for a changed service setting, without a repeated name.
+
+    For example, a secret mounted under its own name is ``secret db_password``, not ``secret db_password db_password``.
+    """
     noun, _, rest = change.label(names).partition(" ")
     first, _, second = rest.partition(" ")
     return f"{noun} {first}" if second == first else change.label(names)

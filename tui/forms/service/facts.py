@@ -166,7 +166,10 @@ def replicas_verdict(view: FormView) -> Line | None:
 
 
 def network_verdict(view: FormView) -> Line | None:
-    """Returns the hint for the network field: a single network's driver and subnets, or the number of networks."""
+    """Returns the hint shown beside the network field of the service form.
+
+    For one network, the hint is its driver and subnets. Otherwise it is a count, such as ``2 of 5`` swarm networks.
+    """
     svc = service(view)
     if svc is None or not view.is_valid("network"):
         return None

@@ -1,4 +1,4 @@
-"""``docker swarm ca --rotate`` as a form, with a generated or a given root certificate."""
+"""Form for ``docker swarm ca --rotate``. The new root certificate is generated, or supplied by the user."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Hints, suggestions and the side panel for ``swarm init``, based on the machine's interfaces and ports."""
+"""Hints, suggestions and the side panel of the ``swarm init`` form.
+
+They are based on the machine's network interfaces and ports.
+"""
 
 from __future__ import annotations
 
@@ -62,7 +65,7 @@ def _port(text: str) -> int:
 
 
 def address_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Returns the machine's addresses as completions, the most suitable first."""
+    """Returns the IP addresses of the engine's host as completions, the best one to advertise first."""
     return tuple(
         Candidate(one.text, f"{one.interface}, /{one.prefix}, mtu {one.mtu or '?'}: {one.note}")
         for one in machine(view).addresses
@@ -128,7 +131,7 @@ def _tcp(view: FormView, port: int) -> Line | None:
 
 
 def data_verdict(view: FormView) -> Line | None:
-    """Returns a hint naming the interface used for container traffic."""
+    """Returns the hint beside the ``--data-path-addr`` field: the name of the interface that has this address."""
     if not view.text("data-path-addr"):
         return quiet("the advertise address")
     address = address_at(view, "data-path-addr")
@@ -136,7 +139,7 @@ def data_verdict(view: FormView) -> Line | None:
 
 
 def port_verdict(view: FormView) -> Line | None:
-    """Returns the hint for the data path port: whether that UDP port is free on the machine."""
+    """Returns the hint beside the data path port field: whether that UDP port is free on the engine's host."""
     text = view.text("data-path-port")
     port = int(text) if text.isdecimal() and text != "0" else 4789
     facts = machine(view).facts
@@ -153,7 +156,7 @@ def pools(view: FormView) -> tuple[str, ...]:
 
 
 def free_pools(view: FormView) -> tuple[str, ...]:
-    """Returns address pools that do not overlap any of the machine's networks."""
+    """Suggests address pools for the swarm that overlap no subnet already in use on the machine."""
     free: tuple[str, ...] = view.once("free-pools", lambda: _free(view))
     return free
 
@@ -221,7 +224,10 @@ def autolock_verdict(view: FormView) -> Line | None:
 
 
 def checks(view: FormView) -> list[Diagnostic]:
-    """Returns warnings about unreachable addresses and ports in use."""
+    """Returns warnings for the ``swarm init`` form.
+
+    It warns about an address that other nodes cannot reach, and about a listen port that is already in use.
+    """
     return list(_checks(view))
 
 

@@ -38,7 +38,7 @@ def field_values(node: Node) -> dict[str, tuple[str, ...]]:
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
-    """Loads the node's current values from the snapshot."""
+    """Returns the initial data for the form that edits a node: the node's current settings."""
     node = cluster.snapshot.nodes.get(scope[-1].id) if scope else None
     if node is None:
         return FormData(problem="No node is selected.")
@@ -75,7 +75,7 @@ def build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
 
 
 def _to_flags(values: Values) -> Values:
-    """Maps the ``label`` field to ``--label-add``, so that each label is validated."""
+    """Converts the form's ``label`` field to ``--label-add`` values, so that the flag's checks apply to them."""
     return {**{name: texts for name, texts in values.items() if name != "label"}, "label-add": values.get("label", ())}
 
 

@@ -20,9 +20,9 @@ _CONTEXT_LINES = 5
 
 
 class FileErrorDialog(Dialog):
-    """Shows a Compose file error found during planning, before any request is sent.
+    """Dialog that shows an error in a Compose file, found before any change was sent to the engine.
 
-    ``retry`` plans the change again.
+    The dialog calls ``retry`` to reload the file and try again.
     """
 
     docked = False

@@ -48,7 +48,8 @@ _MAX_INLINE_LINES = 3
 class ChangeCallbacks:
     """Callbacks that tell a form what happened to the cluster change that it submitted.
 
-    At most one callback is called, once. The exception is ``ended``, which may follow ``done``.
+    At most one of ``refused``, ``done``, ``conflict`` and ``cancelled`` is called, and only once. ``ended`` may be
+    called after ``done``.
     """
 
     refused: Callable[[str, str, str], None] | None = None
@@ -138,14 +139,16 @@ class ChangeFlow:
         read: Json = None,
         on: ChangeCallbacks | None = None,
     ) -> None:
-        """Starts planning, confirming and sending ``request`` in the background.
+        """Plans the docker command ``request``, has the user confirm it, and sends it, all in the background.
 
         ``targets`` are the objects that the user selected. The change is rejected if the names in ``request`` now refer
         to other objects. Pass no targets if the user typed the names.
 
-        ``title`` overrides the plan's title. ``node`` is the ID of the node to send a node-local request to, such as
-        ``docker stop``. ``read`` is the spec as an edit form loaded it; a conflict is reported if the spec has changed
-        since.
+        ``title`` replaces the default title of the change. ``node`` is the ID of the node on which to run a command
+        such as ``docker stop``.
+
+        An edit form passes the spec that it originally loaded as ``read``. If someone has changed that spec in the
+        meantime, a conflict is reported.
         """
         on = on or ChangeCallbacks()
         request = replace(request, node=node or request.node)
@@ -290,7 +293,7 @@ class ChangeFlow:
         def warn(outcome: Outcome) -> None:
             """Shows the change's warnings that the user has not seen yet.
 
-            They are shown right away. By the time the change finishes, the user may be busy with something else.
+            This does not wait for the change to finish, because by then the user may be busy with something else.
             """
             if new := [text for text in dict.fromkeys((*unseen, *outcome.warnings)) if text not in seen]:
                 seen.update(new)
@@ -389,7 +392,7 @@ class ChangeFlow:
         return replace(interest, kinds=interest.kinds | need.kinds, services=interest.services | need.services)
 
     async def _without_journal(self, error: OSError) -> bool:
-        """Asks whether to continue with a change that cannot be recorded in the journal."""
+        """Asks whether to send a change even though it cannot be recorded in the journal (the log of changes)."""
         task = asyncio.current_task()
         if task is self._unjournaled_task:
             return True
@@ -444,7 +447,8 @@ class ChangeFlow:
     def _conflict(self, outcome: Outcome, change: _Change) -> None:
         """Handles a change that was not sent because someone else modified the same object.
 
-        Calls the form's ``conflict`` callback, or offers to merge both changes if that is possible.
+        If the change has a ``conflict`` callback, as one made in a form does, that callback handles it. Otherwise the
+        user sees the error and, if possible, is offered a merge of both changes.
         """
         if change.on.conflict is not None:
             change.on.conflict(outcome)
@@ -480,14 +484,17 @@ def _changed_since(prepared: Prepared, read: Json) -> Outcome | None:
 
 
 def _with_left_out(prepared: Prepared, change: _Change) -> Prepared:
-    """Returns ``prepared`` with a warning about the marked table rows that the change skips, if any."""
+    """Adds a warning to the plan in ``prepared`` if the change skips some of the rows that the user marked."""
     if not change.left_out:
         return prepared
     return replace(prepared, plan=replace(prepared.plan, cautions=(change.left_out, *prepared.plan.cautions)))
 
 
 def _skipped_commands(then: str, prefix: str) -> str:
-    """Returns text such as ``2 more commands were not run`` for the command lines in ``then``; empty if none."""
+    """Returns a message such as ``2 more commands were not run``, starting with ``prefix``.
+
+    ``then`` is the text of the commands that were skipped. Returns an empty string if there are none.
+    """
     commands = separate_commands(then)
     count = len(commands) if isinstance(commands, tuple) else 1
     return f"{prefix}{count} more command{'s were' if count > 1 else ' was'} not run" if count else ""

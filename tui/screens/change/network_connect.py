@@ -102,7 +102,7 @@ class ConnectDialog(Dialog):
             self._screen.dialog.redraw()
 
     def _follow(self, ctx: RenderContext) -> None:
-        """Updates the form with the cluster state as seen by the engine on the container's node."""
+        """Updates the form with the latest cluster state, from the viewpoint of the container's node."""
         latest = self._survey.snapshot if self._survey is not None else ctx.snapshot
         snapshot = seen_from(latest, self._node_id)
         now = self._form.ctx.snapshot
@@ -245,9 +245,10 @@ class ConnectDialog(Dialog):
         return True
 
     def _reload_if_network_changed(self) -> None:
-        """Loads a network's endpoints if the user has selected a different network.
+        """Fetches the endpoints of the selected network if the user has just selected a different one.
 
-        Only the endpoints show which IP addresses the network's load balancers use.
+        They are needed to tell which IP addresses are free. The addresses of the network's load balancers are listed
+        nowhere else.
         """
         network = network_of(self._form.view)
         if network is not None and network.id != self._surveyed_network:

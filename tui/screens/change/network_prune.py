@@ -1,5 +1,7 @@
-"""``:prune``: lists the networks that are unused on every node, and why the others are kept. Networks are removed
-individually by name.
+"""The ``:prune`` dialog, which removes the networks that no node uses.
+
+It lists those networks, and says why each other network is kept. Removal uses ``docker network rm``, not ``docker
+network prune``.
 """
 
 from __future__ import annotations
@@ -96,7 +98,7 @@ class PruneDialog(Dialog):
 
     @property
     def selected(self) -> list[UnusedNetwork]:
-        """The marked networks that pass the age and label filters."""
+        """The networks that the user has ticked for removal, except those excluded by the age or label filter."""
         return [candidate for candidate in self._pruning.unused if candidate.network.id in self._marked]
 
     @property
@@ -189,7 +191,11 @@ class PruneDialog(Dialog):
         return True
 
     def paste(self, text: str) -> None:
-        """Pastes text into the label filter. Pasting the confirmation word is not allowed."""
+        """Pastes text into the label filter, if that is being edited.
+
+        Otherwise the text is ignored. On a production cluster, the user must type ``prune`` to confirm, and may not
+        paste it.
+        """
         if self._typing_label:
             self._edit = self._edit.insert(text)
 

@@ -46,8 +46,10 @@ class NodeDialog(Dialog):
     confirm_act, confirm_label = "choose", "select"
 
     def __init__(self, screen: ScreenUi, keys: Sequence[Key], title: str, options: Sequence[NodeChange]) -> None:
-        """``options`` stays fixed while the dialog is open, so that the selected option cannot change if someone else
-        modifies the node.
+        """Creates the dialog, with ``options`` as the node changes to choose from.
+
+        The options are not refreshed while the dialog is open. Otherwise, the selected option could change when someone
+        else modifies the node.
         """
         super().__init__()
         self._screen, self._keys, self._title, self._options = screen, tuple(keys), title, options

@@ -51,8 +51,8 @@ class TypedWord:
 class PlanDialog(Dialog):
     """Dialog that shows a change's effects and asks for confirmation. Cancel has the focus.
 
-    For dangerous changes, the user must type the object's name to enable the confirm button. These are changes that
-    lose the quorum, and changes that may lose data in a context marked as production.
+    For a dangerous change, the user must type the object's name to enable the confirm button. A change is dangerous if
+    the swarm would lose its quorum. In a Docker context marked as production, so is any change that may lose data.
     """
 
     docked = False
@@ -89,7 +89,11 @@ class PlanDialog(Dialog):
         return plan_rows(self._plan, cells)
 
     def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        """Renders the input for the confirmation word, if one is required. It stays visible while the plan scrolls."""
+        """Renders the field in which the user must type a word, such as the service's name, to confirm.
+
+        The field stays visible while the text above it scrolls. Returns no rows if the change needs no typed
+        confirmation.
+        """
         return (BLANK, self._typed.row(self.at == 0)) if self._typed is not None else ()
 
     def buttons(self) -> Sequence[Button]:
@@ -188,8 +192,8 @@ class DryRunDialog(Dialog):
 def _copy_keys(plan: Plan, key: str) -> Sequence[tuple[str, str]]:
     """Returns the (key, label) hints for copying a change's docker command to the clipboard.
 
-    ``key`` is the dialog's copy key. A dialog with a text field passes ``^y`` (ctrl+y), because letters would be typed
-    into the field.
+    ``key`` is the key that copies the command. In a dialog with a text field it is ``^y`` (ctrl+y), because a plain
+    letter would be typed into the field. If the command contains secrets, ``^y`` is labelled "copy with secrets".
     """
     if plan.redacted_command == plan.command:
         return ((key, "copy command"),)

@@ -161,7 +161,10 @@ class ScalePrompt(_ServicePrompt):
         self.screen.prompt_pane.redraw()
 
     def _render_context(self) -> RenderContext:
-        """Returns the screen's render context, with the tasks that this prompt fetched added to its snapshot."""
+        """Returns the screen's render context, extended with the swarm tasks that this prompt fetched itself.
+
+        The fetched tasks are used only if the cluster's snapshot has no task list yet.
+        """
         ctx = self.screen.ctx
         snapshot = self.screen.cluster.snapshot
         if self._tasks is not None and Kind.TASK not in snapshot.listed:
@@ -324,7 +327,10 @@ class ImagePrompt(_ServicePrompt):
 
 
 class ConfirmPrompt(YesNo):
-    """Inline yes/no prompt that confirms a change with a short plan, such as stopping a container."""
+    """Inline yes/no prompt that confirms a simple change, such as stopping a container.
+
+    Changes that need a longer description use ``PlanDialog`` instead.
+    """
 
     def __init__(self, screen: ScreenUi, plan: Plan, answer: Callable[[bool], None]) -> None:
         super().__init__(screen, f"{plan.title}?", (), "confirm", answer)

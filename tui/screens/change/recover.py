@@ -1,4 +1,7 @@
-"""Offers to finish, undo or discard an interrupted change. Each option opens a plan or a confirmation."""
+"""Asks the user whether to finish, undo or discard an interrupted change.
+
+Whichever the user chooses must be confirmed before it takes effect.
+"""
 
 from __future__ import annotations
 

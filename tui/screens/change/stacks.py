@@ -14,9 +14,9 @@ from tui.screens.protocol import ScreenUi
 
 
 async def redeploy(screen: ScreenUi, name: str) -> None:
-    """Repeats the last ``docker stack deploy`` command of the stack ``name``, starting with its plan.
+    """Repeats the last ``docker stack deploy`` of the stack ``name``, first showing what it will change.
 
-    If no such command is recorded, asks for a Compose file.
+    If no earlier deploy is recorded, asks the user for a Compose file.
     """
     changer = screen.change_flow.changer
     try:

@@ -44,9 +44,10 @@ class WaitingForPlan(Prompt):
         self._cancelled = False
 
     async def result(self, work: Awaitable[T]) -> T:
-        """Awaits ``work``, showing this progress prompt if it takes a while, and returns its result.
+        """Awaits ``work`` and returns its result. Shows this progress prompt if the wait is long.
 
-        Raises ``PlanningCancelled`` if the user cancels or switches context, and propagates errors from ``work``.
+        Raises ``PlanningCancelled`` if the user cancels or switches to another Docker context. Errors from ``work``
+        propagate.
         """
         self._work = future = asyncio.ensure_future(work)
         self._underway.planned.append(self)
@@ -110,8 +111,8 @@ class WaitingForPlan(Prompt):
 async def show_pending(screen: ScreenUi, change: SentChange, *, takes_time: bool) -> None:
     """Shows a status such as ``sent, no response for 5 s`` for a change, until this coroutine is cancelled.
 
-    Set ``takes_time`` if the engine responds only once the change is complete. The message then says ``running``
-    instead of ``no response``. A change with several steps shows its current progress instead.
+    Set ``takes_time`` if the engine responds only once the change is complete. The status then reads ``sent, running
+    for 5 s``. For a change with several steps, the status shows which step is in progress.
     """
     state = "running" if takes_time else "no response"
     seconds = 0

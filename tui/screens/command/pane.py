@@ -240,10 +240,10 @@ class CommandPane(FooterPopup):
         return bool(word) and word not in verbs(keymap) and word not in keymap.aliases
 
     def _runnable(self, suggestion: Suggestion) -> ParsedCommand | None:
-        """Returns the command to run when the user abbreviated its name and ``suggestion`` completes it.
+        """Returns the command to run when an abbreviated command name is completed to ``suggestion``.
 
-        Returns ``None`` if the command is invalid or would change the cluster. In that case the name is completed, but
-        the command is not run.
+        Returns ``None`` if the command is invalid or would change the cluster. The caller then completes the name
+        without running the command.
         """
         from tui.actions.line.command import parse
 

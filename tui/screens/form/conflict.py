@@ -24,8 +24,8 @@ _MAX_REBASES = 3
 def resolve(screen: ScreenUi, form: Form, outcome: Outcome, is_open: bool, send: Callable[[], None]) -> None:
     """Handles a form submission that failed because someone else changed the same object in the meantime.
 
-    Their change is merged into the form, which is then submitted again. If both sides changed the same value, a dialog
-    asks the user which to keep.
+    The other person's change is merged into the form, and the form is submitted again. If both people changed the same
+    value, a dialog asks the user which value to keep.
     """
     merged = merge(form, outcome)
     if merged is None:

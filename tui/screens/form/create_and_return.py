@@ -35,9 +35,9 @@ class CreateAndReturn:
     """The values that the new-network form held before it was prefilled with the missing network's name."""
 
     def opened(self, location: Location, form: Form) -> None:
-        """Called whenever a form opens. If it is the expected form for creating the network, remembers it.
+        """Called whenever a form opens. Remembers the form if it is the one for creating the missing network.
 
-        Opening any other form cancels the return to the page where the user started.
+        If any other form opens, the user is no longer taken back to the form or command line that needed the network.
         """
         if self.form is None and location == self.location:
             self.form, self.draft = form, form.values_before_fill

@@ -245,7 +245,10 @@ class FormPage(OwnKeysPage):
 
     @property
     def unsent_warning(self) -> str:
-        """Message about what happens to an unsent form on quit; empty if there is none."""
+        """Warning shown on quit if the form was edited but not submitted; otherwise empty.
+
+        Also saves the form as a draft. The warning says whether the input is kept or will be lost.
+        """
         current = self.form
         if current is None or current.sending or not current.touched:
             return ""
@@ -388,7 +391,11 @@ class FormPage(OwnKeysPage):
     # Docker commands
 
     def paste(self, text: str) -> bool:
-        """Prefills the form if the text is a Docker command; otherwise pastes it into the focused field."""
+        """Handles pasted text. A Docker command fills in the form; other text goes into the focused field.
+
+        If the form's search box is open, the other text goes there instead. A multi-line field takes any text as it is,
+        even a Docker command.
+        """
         current = self.form
         if current is None:
             return False
@@ -434,9 +441,10 @@ class FormPage(OwnKeysPage):
         return True
 
     def _fill_edit(self, current: Form, request: Request) -> bool:
-        """Fills an edit form from a docker update command, as soon as the edited object has loaded.
+        """Fills an edit form with the values from a command such as ``docker service update``.
 
-        Returns ``False`` if this is not the edit form of the object that the command names.
+        If the edited object is still loading, the form is filled once it has loaded. Returns ``False`` if the form does
+        not edit the object that the command names.
         """
         edit = current.spec.edit
         if edit is None or edit.fill is None or edit.key_of is None:
@@ -556,7 +564,10 @@ class FormPage(OwnKeysPage):
         resolve(self.ui, current, outcome, self.form is current, send)
 
     def _done(self, current: Form, outcome: Outcome) -> None:
-        """Called when the engine accepts the form. Deletes its saved draft and opens the new or edited object."""
+        """Called when the engine has accepted the form's command.
+
+        Deletes the form's saved draft, and opens the new or edited object.
+        """
         current.sending = False
         for key in [key for key, draft in self.drafts.items() if draft is current]:
             del self.drafts[key]

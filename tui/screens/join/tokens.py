@@ -74,9 +74,10 @@ class TokensPage(OwnKeysPage, FactsPage):
 
     @property
     def modes(self) -> tuple[str, ...]:
-        """Names of the active groups of key bindings; empty unless the connected node is a manager.
+        """Names of the groups of key bindings that are active on this page.
 
-        The bindings for the unlock key are included only if autolock is on.
+        Empty unless the connected node is a manager. The group for the swarm's unlock key is included only if autolock
+        is on.
         """
         snapshot = self._ctx.snapshot if self._ctx is not None else None
         if snapshot is None or not snapshot.is_manager:

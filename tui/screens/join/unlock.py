@@ -20,7 +20,7 @@ from tui.text.span import BLANK, Line, line
 
 
 class UnlockPage(OwnKeysPage, FactsPage):
-    """Page with a single field for the unlock key, which is discarded once sent."""
+    """Page that asks for the key to unlock a locked swarm manager. The key is discarded once it is sent."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)

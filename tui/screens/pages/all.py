@@ -50,13 +50,16 @@ class AllPage(FactsPage):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Runs the command, unless the page already has results for the same command and targets."""
+        """Shows the page and runs the shell command in ``location`` on the chosen replicas or nodes.
+
+        If the page last ran the same command on the same replicas or nodes, those results are shown instead.
+        """
         super().open(location, ctx)
         if self._ran is None or (self._ran.scope, self._ran.argument) != (location.scope, location.argument):
             self._run()
 
     def close(self) -> None:
-        """Does nothing: the command keeps running, so its results are there when the user returns."""
+        """Does nothing, so that a command started on this page keeps running while the user is on other pages."""
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
         match name:

@@ -139,7 +139,7 @@ class CapturePage(ListPage):
     # The capture
 
     def _start_capture(self) -> None:
-        """Starts capturing once the containers' nodes are known."""
+        """Starts the packet capture, once it is known which nodes run the chosen containers."""
         if self._work is not None or self._problem:
             return
         snapshot = self.ui.cluster.snapshot
@@ -150,7 +150,7 @@ class CapturePage(ListPage):
             self.show_state()
 
     async def _run(self, node_ids: Collection[str]) -> None:
-        """Sets up access to the nodes and runs the capture."""
+        """Gets access to the nodes ``node_ids``, then runs the packet capture."""
         cluster, keys = self.ui.cluster, self._keys
         names = [short_name(cluster.snapshot, key) for key in keys]
         if not await prepare_node_access(self.ui, node_ids, optional=len(node_ids) > 1):
@@ -174,7 +174,7 @@ class CapturePage(ListPage):
     def _changed(self) -> None:
         """Redraws the packet list, at a limited rate.
 
-        Called when new packets are captured, and when a packet turns out to have arrived or been lost.
+        Called when packets are captured, and when it becomes known whether an earlier packet reached its destination.
         """
         now = time.perf_counter()
         if not self.display:
@@ -235,7 +235,7 @@ class CapturePage(ListPage):
         self._redraw(True)
 
     def _trace(self) -> None:
-        """Opens the trace page for the selected packet's connection, in the direction from client to server."""
+        """Opens the page that diagnoses whether the selected packet's client can reach its server."""
         packet: Packet | None = self.table.cursor_row
         if packet is None or packet.head.protocol not in ("tcp", "udp"):
             self.ui.hint("only TCP and UDP connections can be traced")

@@ -24,10 +24,10 @@ _LISTED = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.CONFIG, Kind.
 
 
 class DescribePage(InspectPage):
-    """Shows the full description of an object, the last one in ``location.scope``.
+    """Page that shows everything known about one object, ``location.scope[-1]``.
 
-    Containers are inspected to get the details that the list API omits. Configs are inspected to get their content; the
-    copy and save actions then use that content instead of the description.
+    For a container or config, the page also fetches the ``docker inspect`` data. For a config, the copy and save
+    actions use the config's content, not the text of the page.
     """
 
     TITLE = "describe"
@@ -80,8 +80,8 @@ class DescribePage(InspectPage):
     def _is_fully_listed(self, ctx: RenderContext, kind: Kind) -> bool:
         """Returns whether objects of ``kind`` have finished loading, so that a missing one is really gone.
 
-        If the page was opened from a task on another node, that node's objects must have loaded too, unless it is
-        unreachable.
+        If the user came to this page from a task on another node, that node's objects must have loaded too. An
+        unreachable node is not waited for.
         """
         snapshot = ctx.snapshot
         if kind not in snapshot.listed:

@@ -194,10 +194,12 @@ class DoctorPage(ListPage):
 
 
 def _affected_pair(fault: NetworkFault, snapshot: Snapshot) -> tuple[Key, str] | None:
-    """Picks a source and a target between which a connection trace would show ``fault``.
+    """Picks a source and a target for a network trace that would demonstrate ``fault``.
 
-    Returns (key of the source, name of the target), or ``None``. Uses the source and target that the fault names, if
-    possible. If the fault names only nodes, picks two running tasks on those nodes that share a network.
+    If the fault names a source and a target, those are used. If it names only nodes, picks two running tasks on those
+    nodes that share a network.
+
+    Returns (key of the source, name of the target), or ``None`` if there is no suitable pair.
     """
     index = relations(snapshot)
     nodes = {name: id for id, name in index.node_names.items()}

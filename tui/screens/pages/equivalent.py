@@ -59,7 +59,7 @@ class CommandReader:
         return replace(ctx, commands=self._commands)
 
     def invalidate(self) -> None:
-        """Invalidates the cached command, so that the next call to ``supply`` rebuilds it."""
+        """Marks the cached Docker command as outdated, so that it is rebuilt the next time it is needed."""
         if self._task is not None:
             self._task.cancel()
         self._cache_key = self._task = None

@@ -101,7 +101,10 @@ class InspectPage(FactsPage):
         self._inspect_task: asyncio.Task[None] | None = None
 
     def inspects(self, key: Key) -> bool:
-        """Returns whether the object must be inspected because the snapshot lacks some of its data."""
+        """Returns whether the page must fetch the object's ``docker inspect`` data. By default it always does.
+
+        A subclass can return ``False`` if the snapshot already has everything that it shows.
+        """
         return True
 
     def apply_response(self, document: Json) -> None:

@@ -23,8 +23,9 @@ if TYPE_CHECKING:
 
 
 class JournalPage(ListPage):
-    """List of the changes recorded in the journal file. Reloads when the file changes, since other sessions write to it
-    too.
+    """Page that lists the journal, dnet-tui's log of the changes it has made.
+
+    Reloads when the journal file changes, since other dnet-tui processes write to it too.
     """
 
     def __init__(self, location: Location) -> None:
@@ -80,9 +81,9 @@ class JournalPage(ListPage):
         self._repeat()
 
     def _repeat(self) -> None:
-        """Opens a plan that repeats the selected entry's command.
+        """Prepares to run the selected change log entry's command again, and shows a preview of the change.
 
-        A ``cp`` command, or one with redacted secrets, opens in the command line for editing instead.
+        A ``cp`` command, or one with redacted secrets, opens at the ``:`` prompt for editing instead.
         """
         entry: JournalEntry | None = self.one_row()
         if entry is None:
@@ -162,7 +163,7 @@ class JournalPage(ListPage):
 
 
 def _describe_cluster(snapshot: Snapshot) -> str:
-    """Returns text such as ``the swarm 3xk2… of mgr-1``."""
+    """Names the connected cluster for a message: ``the swarm 3xk2… of mgr-1``, or ``the engine of host-1``."""
     swarm, engine = cluster_ids(snapshot)
     name = snapshot.engine.name if snapshot.engine is not None else ""
     return f"the swarm {swarm[:12]} of {name}" if swarm else f"the engine of {name or engine[:12]}"

@@ -1,4 +1,4 @@
-"""The page for all lists: the table, the detail of the selected row, and the latest events."""
+"""The page used for every list view. It has a table, details of the selected row, and the latest events."""
 
 from __future__ import annotations
 
@@ -108,7 +108,7 @@ class ListPage(Page):
     # The list
 
     def show_state(self) -> None:
-        """Updates the table's status display: stale, connecting, or a notice that explains why there are no rows."""
+        """Updates the table to show whether it is stale or still connecting, or why it has no rows."""
         ctx = self.ctx
         if ctx is None:
             return
@@ -198,7 +198,10 @@ class ListPage(Page):
         self.shown, self.shown_key = content, key
 
     def _empty_detail(self) -> tuple[Line, ...]:
-        """Returns the lines to show in the detail pane when no row is selected, such as ``Nothing matches /web.``"""
+        """Returns the lines to show in the detail pane when no row is selected.
+
+        For example, they say that nothing matches the filter.
+        """
         if not self.has_detail or not self.table.total:
             return ()
         if self.table.keys:
@@ -280,7 +283,10 @@ class ListPage(Page):
             self.show_events()
 
     def _request_missing_tasks(self) -> None:
-        """Requests the tasks that are not loaded yet, if this list needs them to count used IP addresses."""
+        """Requests the tasks that are not loaded yet, if this list shows how many IP addresses are in use.
+
+        Tasks hold IP addresses, so the count needs all of them.
+        """
         if self.spec.id in ADDRESS_COUNT_VIEWS and self.ctx is not None:
             missing = services_without_tasks_read(self.ctx.snapshot)
             if missing != self._unread:
@@ -306,7 +312,11 @@ class ListPage(Page):
         self.call_after_refresh(self.show_all)
 
     def table_for(self, location: Location) -> TableSpec[Any]:
-        """Returns the table spec for a location. Pages dedicated to one list return their own spec."""
+        """Returns the definition of the table to show at ``location``.
+
+        The generic ``list`` page looks it up for each location. A page that has only one table, such as the alarms
+        page, returns ``self.spec``.
+        """
         return self.ui.table_of(location) if self.page_id == "list" else self.spec
 
     # Queried by the screen

@@ -51,7 +51,10 @@ _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 
 class LogsPage(TextPage):
-    """Follows the logs of the location's objects. Leaving the page closes the streams; returning opens new ones."""
+    """Page that streams the logs of one or more services, tasks or containers.
+
+    Leaving the page closes the log streams. Returning to it opens new ones.
+    """
 
     TITLE = "Logs"
     view: LogView
@@ -77,8 +80,9 @@ class LogsPage(TextPage):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Opens the logs of the objects in ``location`` and applies its search. Reuses the streams if they are already
-        open.
+        """Opens the logs of the objects in ``location``, and searches them for ``location.filter``.
+
+        Log streams that are already open for the same objects are reused.
         """
         previous = self.location
         changed = (location.scope, location.others, location.since) != (
@@ -190,8 +194,8 @@ class LogsPage(TextPage):
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
         """Searches the log for ``text``.
 
-        While the user is typing (``edit`` is given), the search waits for a pause. Once the text is submitted, the view
-        jumps to a match.
+        While the user is typing (``edit`` is given), the search runs only when the typing pauses. Once the text is
+        submitted, the view jumps to a match.
         """
         entered = self._edit is not None and edit is None
         if self._search_timer is not None:
@@ -295,7 +299,7 @@ class LogsPage(TextPage):
             self.buffer.show(hidden=hidden)
 
     def _next_source(self) -> None:
-        """Cycles the source filter: all replicas, then each replica in turn."""
+        """Switches the log to the next replica's lines. After the last replica, shows all replicas again."""
         order = ["", *self.replicas]
         if len(order) < 3:
             self.ui.hint("There is only one source.")

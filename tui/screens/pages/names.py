@@ -37,7 +37,7 @@ _DNS_KINDS = frozenset({Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 
 
 class NamesPage(ListPage):
-    """Shows the results of DNS lookups made from inside the service, task or container in ``location.scope``."""
+    """Page that shows how DNS names resolve from inside the selected service, task or container."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, names_table(lambda: self._names), "names")
@@ -100,7 +100,10 @@ class NamesPage(ListPage):
             self._lookup_if_outdated()
 
     def close(self) -> None:
-        """Closes the page and cancels any DNS lookup in progress, including a prompt that the lookup opened."""
+        """Closes the page and cancels any DNS lookup in progress.
+
+        If the lookup is waiting for the user to answer a prompt, that prompt is cancelled too.
+        """
         super().close()
         if self._lookup_task is not None and self._lookup_task.cancel():
             self._outdated, self._due = True, 0.0

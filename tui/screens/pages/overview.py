@@ -73,10 +73,10 @@ class OverviewPage(ListPage):
         self._show_body()
 
     def is_listed(self, ctx: RenderContext) -> bool:
-        """Returns whether the page has enough data to be drawn, which is once ``docker info`` has loaded.
+        """Returns whether ``docker info`` has loaded, which is enough to draw the page.
 
-        It does not wait for nodes or services. Without quorum they never load, and the page shows a notice about that
-        instead.
+        The page does not wait for the lists of nodes and services, because these never load if the swarm has lost its
+        quorum.
         """
         return ctx.snapshot.engine is not None
 
@@ -84,8 +84,9 @@ class OverviewPage(ListPage):
         return titles.findings(self.table.shown, self.table.total)
 
     def tick(self, now: float) -> bool:
-        """Updates ages and service health, and periodically repeats the network checks. Returns whether the summary
-        changed.
+        """Updates the displayed ages and service health. Returns whether the swarm summary changed.
+
+        While there are known network faults, it also repeats the network checks periodically.
         """
         if self.ctx is None:
             return False

@@ -216,7 +216,7 @@ class RolloutPage(ListPage):
         self._show_summary_and_timeline()
 
     def show_rules(self) -> None:
-        """Draws the title bars: key hints for the page, and the replica count for the list."""
+        """Draws the page's title bar with key hints, and the replica list's title bar with the replica count."""
         super().show_rules()
         ctx = self.ctx
         if ctx is None:

@@ -44,8 +44,9 @@ class StatePage(Page):
         self.view.focus()
 
     def key(self, key: str) -> bool:
-        """Handles a key: scrolls, copies a suggested command, starts the demo, retries or quits. Returns whether it was
-        handled.
+        """Handles a key press, and returns whether it was handled.
+
+        The keys scroll, copy a suggested command, start the demo, retry the connection or quit.
         """
         screen = self.ui
         copies = self._shown.copies if self._shown else ()

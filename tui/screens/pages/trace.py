@@ -147,7 +147,7 @@ class TracePage(FactsPage):
         return True
 
     def _open_shell(self) -> None:
-        """Opens a shell on the node where the fault found by the trace must be fixed."""
+        """Opens a shell on the node where the connectivity trace says that a fix is needed."""
         fault = self._report.fault if self._report is not None else None
         nodes = relations(self.ui.cluster.snapshot).node_names
         node_id = next((id for id, name in nodes.items() if fault is not None and name == fault.fix_on), None)

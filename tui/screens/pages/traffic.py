@@ -94,10 +94,10 @@ class TrafficPage(ListPage):
         return traffic_rows(traffic, snapshot, of) if traffic is not None else ()
 
     def sample(self, tasks: bool) -> Traffic | None:
-        """Returns the latest sample of the cluster's connections, grouped by task if ``tasks`` is set, otherwise by
-        service.
+        """Returns the latest sample of the cluster's network connections.
 
-        New samples are taken only while the page is shown.
+        They are grouped by task if ``tasks`` is true, otherwise by service. New samples are taken only while the page
+        is shown.
         """
         if tasks not in self._samples and self.display and self.ctx is not None:
             cluster, ctx = self.ui.cluster, self.ctx
@@ -155,16 +155,16 @@ class TrafficPage(ListPage):
 
     @property
     def row_counts(self) -> tuple[int, int]:
-        """The visible and total numbers of client-server pairs with traffic, for the title bar."""
+        """How many client-server pairs have traffic, as (shown after filtering, total), for the title bar."""
         return sum(row.has_traffic for row in self.table.rows_shown), sum(
             row.has_traffic for row in self.table.rows_in_scope
         )
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        """Returns the row counts for the title bar, possibly preceded by a ``show unused`` key hint.
+        """Returns the row counts for the title bar.
 
-        The hint appears when the page covers the whole swarm and the detail pane is hidden. That pane lists the unused
-        networks and ports.
+        The swarm-wide traffic page lists unused networks and ports in its detail pane. If that pane is hidden, the
+        counts are preceded by the key that opens it, labelled ``show unused``.
         """
         hidden = not self.has_detail and not self.location.scope
         key = titles.keys((self.ui.keymap.key("pane.detail"), "show unused")) if hidden else ()
@@ -175,7 +175,11 @@ class TrafficPage(ListPage):
         self._draw()
 
     def _draw(self) -> None:
-        """Draws the diagram: either all networks, or the busiest call chain through the selected service."""
+        """Draws the traffic diagram.
+
+        It shows either all networks, or the busiest chain of connections through the selected service, such as proxy →
+        web → db.
+        """
         width, height = self.map.size
         if self.ctx is None or not height or self.location.scope:
             return

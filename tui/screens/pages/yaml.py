@@ -23,7 +23,10 @@ from tui.text.span import Line, line
 
 
 class YamlPage(InspectPage):
-    """Shows, copies and saves an object's data with secrets redacted. ``location.argument`` is ``json`` or ``yaml``."""
+    """Page that shows an object's inspect data with secrets redacted. The user can copy or save it.
+
+    ``location.argument`` selects the format: ``json`` or ``yaml``.
+    """
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)
