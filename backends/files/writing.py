@@ -59,7 +59,7 @@ class Overwrite:
 
     paths: tuple[str, ...]
     risk: str = ""
-    """A warning about bind-mounted files, which must be overwritten in place; empty if there are none."""
+    """A warning about files that must be overwritten in place, such as bind-mounted ones; empty if there are none."""
     permissions: str = ""
     """Describes the files that get a different owner or mode, if any."""
     local: bool = False

@@ -164,7 +164,7 @@ def test_cursor_row_keeps_its_line_when_rows_above_change() -> None:
     line = next(y for y, row in enumerate(text(listing)) if row.startswith("▌"))
     # WHEN ten come above it and five go
     update(listing, world, world.put(*(Thing(f"x{n}", f"a{n}") for n in range(10))))
-    update(listing, world, world.drop_order(*(f"id{n:05}" for n in range(5))))
+    update(listing, world, world.drop(*(f"id{n:05}" for n in range(5))))
     # THEN it is where it was
     assert text(listing)[line].startswith("▌ thing00050")
 
@@ -308,7 +308,7 @@ def test_the_cursor_can_always_be_seen(steps: list[str], random: Any) -> None:
         elif step == "add":
             update(listing, world, world.put(Thing(f"n{number}", f"thing{random.randint(0, 40):05}b")))
         elif step == "drop" and things:
-            update(listing, world, world.drop_order(random.choice(things).id))
+            update(listing, world, world.drop(random.choice(things).id))
         elif step == "grow" and things:
             update(listing, world, world.put(replace(world.things[random.choice(things)], error="x " * 30)))
         if listing.model.cursor != cursor:

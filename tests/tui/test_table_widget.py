@@ -188,7 +188,7 @@ async def test_each_change_posts_one_message() -> None:
         s.table.move("down")
         s.table.select()
         assert await s.take_messages() == [("cursor", "id00001"), ("cursor", "id00002"), ("selected", "id00002")]
-        s.table.update(s.world.render_context(), s.world.drop_order("id00002"))
+        s.table.update(s.world.render_context(), s.world.drop("id00002"))
         assert await s.take_messages() == [("cursor", None), ("counted", 2, 2)]
         # The removed row is named where it was, and no other row has the cursor.
         rows = await s.text()
@@ -210,7 +210,7 @@ async def test_removed_row_is_named_after_the_list_was_briefly_empty() -> None:
     world = World(Thing("a", "shop"))
     async with stage(world) as s:
         # WHEN the only row is removed, and another with the same name is added
-        s.table.update(world.render_context(), world.drop_order("a"))
+        s.table.update(world.render_context(), world.drop("a"))
         s.table.update(world.render_context(), world.put(Thing("b", "shop")))
         # THEN the new row is not a target, and the removed one is named
         rows = await s.text()

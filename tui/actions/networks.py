@@ -30,7 +30,9 @@ def _can_connect(context: ActionContext) -> Applies:
     if container is None:
         return "the container no longer exists"
     mode = container.network_mode
-    if mode in ("host", "none") or mode.startswith("container:"):
+    if mode == "none":
+        return f"{container.name} was created with --network none"
+    if mode == "host" or mode.startswith("container:"):
         return f"{container.name} shares the network of {mode.replace('container:', 'container ')}"
     return True
 

@@ -62,7 +62,7 @@ def node_detail(node: Node, ctx: RenderContext, cells: int, *, full: bool = Fals
     """Builds a node's detail view; ``full`` selects the longer version for the describe page."""
     sheet = Sheet(ctx, cells, full=full)
     h = node_health(node)
-    since = f", for {duration(ctx.now - node.created)}" if node.created is not None and h.word == "ready" else ""
+    since = f", joined {duration(ctx.now - node.created)} ago" if node.created is not None and h.word == "ready" else ""
     sheet.fact("state", node_state_line(node, ctx), f", {_availability_text(node)}", since)
     sheet.fact("", h.reason if h.word not in ("ready", "drained", "paused") else "")
     sheet.fact("role", _role(node))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import posixpath
 from backends.model import Config, Image, Key, Secret, Snapshot, Volume
 from backends.quoting import command_line
 from backends.state.relations import relations
@@ -65,7 +66,7 @@ def _service_mount_line(key: Key, service_id: str, snapshot: Snapshot) -> Line:
         path = next((p for name, p in service.configs if name == config.name), "")
     elif secret is not None:
         file = next((f for name, f in service.secrets if name == secret.name), "")
-        path = f"/run/secrets/{file}" if file else ""
+        path = posixpath.join("/run/secrets", file) if file else ""
     return line(service.name, (f"   {path}" if path else "", "muted"))
 
 

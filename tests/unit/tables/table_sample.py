@@ -59,7 +59,7 @@ class World:
     def change(self, id: str, **fields: Any) -> Changes:
         return self.put(replace(self.things[key(id)], **fields))
 
-    def drop_order(self, *ids: str) -> Changes:
+    def drop(self, *ids: str) -> Changes:
         for id in ids:
             del self.things[key(id)]
         return touched(key(id) for id in ids)

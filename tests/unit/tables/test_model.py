@@ -48,7 +48,7 @@ def test_added_and_removed_rows_keep_the_sort_order() -> None:
     world = World(Thing("a", "a"), Thing("c", "c"))
     model = model_of(world)
     # WHEN one comes in between and the first goes
-    delta = model.update(world.render_context(), merged([world.put(Thing("b", "b")), world.drop_order("a")]))
+    delta = model.update(world.render_context(), merged([world.put(Thing("b", "b")), world.drop("a")]))
     assert ids(model) == "b c"
     assert delta.moved
 
@@ -117,7 +117,7 @@ def test_cursor_is_cleared_when_its_row_is_removed(gone: int, by: int, then: int
     model = model_of(world)
     model.move_to(key(f"id0000{gone}"))
     # WHEN its object is removed THEN no neighbour is a target
-    model.update(world.render_context(), world.drop_order(f"id0000{gone}"))
+    model.update(world.render_context(), world.drop(f"id0000{gone}"))
     model.sort_by("name")
     assert (model.cursor, model.targets()) == (None, ())
     # WHEN it is moved THEN it goes to the row that was next to it
@@ -143,7 +143,7 @@ def test_removing_the_last_marked_row_leaves_no_target() -> None:
     model.mark()
     model.move(1)
     # WHEN the marked row is removed THEN there is no target until something is selected
-    model.update(world.render_context(), world.drop_order("id00000"))
+    model.update(world.render_context(), world.drop("id00000"))
     assert model.targets() == ()
     model.move(0)
     assert model.targets() == (key("id00001"),)
@@ -192,12 +192,12 @@ def test_cursor_survives_a_temporarily_empty_list() -> None:
     model = model_of(world)
     model.move(1)
     # WHEN all rows are removed and return at once THEN the cursor is restored
-    model.update(world.render_context(), world.drop_order("a", "b"))
+    model.update(world.render_context(), world.drop("a", "b"))
     assert model.targets() == ()
     model.update(world.render_context(), world.put(Thing("a", "a"), Thing("b", "b")))
     assert model.cursor == key("b")
     # WHEN all are removed and a different row appears THEN it is not a target
-    model.update(world.render_context(), world.drop_order("a", "b"))
+    model.update(world.render_context(), world.drop("a", "b"))
     model.update(world.render_context(), world.put(Thing("c", "c")))
     assert model.targets() == ()
     # AND once it was chosen it keeps the cursor
@@ -236,7 +236,7 @@ def test_marks_are_kept_by_object() -> None:
     assert [item.id for item in model.targets()] == ["id00002", "id00003"]
     assert (len(model.marks), model.hidden_marks) == (4, 2)
     # WHEN a marked one goes THEN its mark goes
-    model.update(world.render_context(), world.drop_order("id00000", "id00003"))
+    model.update(world.render_context(), world.drop("id00000", "id00003"))
     assert len(model.marks) == 2
 
 
@@ -308,11 +308,11 @@ class Lists(RuleBasedStateMachine):
             self._update(self.world.change(id, cpu=float(cpu)), hold)
 
     @rule(data=st.data())
-    def drop_order(self, data: st.DataObject) -> None:
+    def drop(self, data: st.DataObject) -> None:
         if self.world.things:
             count = data.draw(st.integers(1, min(3, len(self.world.things))))
             gone = data.draw(st.permutations(sorted(item.id for item in self.world.things)))[:count]
-            self._update(self.world.drop_order(*gone), hold=False)
+            self._update(self.world.drop(*gone), hold=False)
 
     @rule(column=st.sampled_from(["", "name", "cpu", "age"]), reverse=st.booleans())
     def sort(self, column: str, reverse: bool) -> None:

@@ -129,15 +129,15 @@ def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height:
         side: {network.name for network in related.networks_of(service)} if service is not None else set()
         for side, service in services.items()
     }
-    replicas = defaultdict[str, list[list[_BusPair]]](list)
+    lanes = defaultdict[str, list[list[_BusPair]]](list)
     for pair in graph.pairs:
         if pair.caller in at and pair.called in at:
-            _into_lane(replicas[pair.network], pair, at)
+            _into_lane(lanes[pair.network], pair, at)
             for side in (pair.caller, pair.called):
                 joined.setdefault(side, set()).add(pair.network)
-    elsewhere = {pair.network for pair in graph.pairs} - replicas.keys()
+    elsewhere = {pair.network for pair in graph.pairs} - lanes.keys()
     swarm = (one.name for one in snapshot.networks.values() if one.is_swarm and not one.config_only)
-    on = {name: [side for side in sides if name in joined.get(side, ())] for name in dict.fromkeys((*replicas, *swarm))}
+    on = {name: [side for side in sides if name in joined.get(side, ())] for name in dict.fromkeys((*lanes, *swarm))}
     on = {name: there for name, there in on.items() if there or name not in elsewhere}
     canvas = Canvas(cells, height)
     canvas.text(2, 0, f"{sym('ok')}{sym('heavy')} open now {sym('heavy')}{sym('more')}", "faint")
@@ -153,26 +153,26 @@ def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height:
                 else "muted"
             )
             canvas.text(x - width(shown) // 2, row, shown, tone)
-    tops = _tops(on, replicas, at, focus, height)
+    tops = _tops(on, lanes, at, focus, height)
     ends = {side: max((top for name, top in tops.items() if side in on[name]), default=0) for side in at}
     for name, top in tops.items():
-        tone = "bold" if focus in on[name] else "" if replicas[name] else "muted"
+        tone = "bold" if focus in on[name] else "" if lanes[name] else "muted"
         canvas.text(2, top, cut_text(clean(name), _LABELS - 3, "m"), tone)
         canvas.text(_LABELS, top, sym("bus") * (cells - _LABELS - 2), "line")
-        talking = {side for replica in replicas[name] for pair in replica for side in (pair.caller, pair.called)}
+        talking = {side for lane in lanes[name] for pair in lane for side in (pair.caller, pair.called)}
         for side, x in at.items():
             tone = "accent" if side == focus else "line"
             if side in on[name]:
                 canvas.text(x, top, sym("ok"), "accent" if side == focus else "" if side in talking else "muted")
             elif top < ends[side]:
                 canvas.text(x, top, sym("cross"), "line")
-            for row in range(top + 1, top + 1 + len(replicas[name])):
+            for row in range(top + 1, top + 1 + len(lanes[name])):
                 if top < ends[side] or side in talking:
                     canvas.text(x, row, sym("tap"), tone)
-        for row, replica in enumerate(replicas[name], top + 1):
-            for pair in replica:
+        for row, lane in enumerate(lanes[name], top + 1):
+            for pair in lane:
                 _arrow(canvas, row, at[pair.caller], at[pair.called], pair, focus in (pair.caller, pair.called))
-        if replicas[name]:
+        if lanes[name]:
             canvas.text(2, top + 1, *_note(name, ctx))
         elif not on[name]:
             canvas.text(_LABELS + 3, top, " no traffic seen ", "muted")
@@ -183,7 +183,7 @@ def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height:
 
 def _tops(
     on: Mapping[str, Sequence[Side]],
-    replicas: Mapping[str, Sequence[Sequence[_BusPair]]],
+    lanes: Mapping[str, Sequence[Sequence[_BusPair]]],
     at: Mapping[Side, int],
     focus: Side,
     height: int,
@@ -197,20 +197,20 @@ def _tops(
     """
 
     def sort_key(name: str) -> tuple[bool, int, str]:
-        callers = [pair.caller for replica in replicas[name] for pair in replica]
+        callers = [pair.caller for lane in lanes[name] for pair in lane]
         return not callers, min((at[side] for side in callers), default=0), name
 
     order = sorted(on, key=sort_key)
-    if sum(1 + len(replicas[name]) for name in order) > height - _HEAD:
+    if sum(1 + len(lanes[name]) for name in order) > height - _HEAD:
         left, visible = height - _HEAD - 1, set[str]()
         for name in sorted(order, key=lambda name: focus not in on[name]):
-            if 1 + len(replicas[name]) <= left:
-                left -= 1 + len(replicas[name])
+            if 1 + len(lanes[name]) <= left:
+                left -= 1 + len(lanes[name])
                 visible.add(name)
         order = [name for name in order if name in visible]
     tops, y = dict[str, int](), _HEAD
     for name in order:
-        tops[name], y = y, y + 1 + len(replicas[name])
+        tops[name], y = y, y + 1 + len(lanes[name])
     return tops
 
 
@@ -227,18 +227,18 @@ def _note(name: str, ctx: RenderContext) -> tuple[str, str]:
     return (f"{use.used} of {use.size} {sym('look')}", "warn") if tight else ("", "")
 
 
-def _into_lane(replicas: list[list[_BusPair]], pair: _BusPair, at: Mapping[Side, int]) -> None:
+def _into_lane(lanes: list[list[_BusPair]], pair: _BusPair, at: Mapping[Side, int]) -> None:
     """Adds a connection's arrow to the first diagram row where it overlaps no other arrow, or to a new row."""
 
     def ends(one: _BusPair) -> list[int]:
         return sorted((at[one.caller], at[one.called]))
 
     left, right = ends(pair)
-    for replica in replicas:
-        if all(right <= ends(one)[0] or ends(one)[1] <= left for one in replica):
-            replica.append(pair)
+    for lane in lanes:
+        if all(right <= ends(one)[0] or ends(one)[1] <= left for one in lane):
+            lane.append(pair)
             return
-    replicas.append([pair])
+    lanes.append([pair])
 
 
 def _arrow(canvas: Canvas, y: int, start: int, end: int, pair: _BusPair, own: bool) -> None:
