@@ -35,7 +35,7 @@ Filters = Mapping[str, Sequence[str]]
 
 
 class SharedConnection(Protocol):
-    """Connection with limited capacity that multiplexes all requests and streams to an engine, such as SSH."""
+    """A connection, such as SSH, that carries all requests to an engine but only a limited number at a time."""
 
     @property
     def saturation_reason(self) -> str:
@@ -46,9 +46,9 @@ class SharedConnection(Protocol):
         """Bytes received, including partial responses; 0 if unknown."""
 
     def starved(self, since: float) -> bool:
-        """Returns whether a request has had to wait because the connection had no free capacity.
+        """Returns whether requests are being held up because all sessions of the SSH connection are in use.
 
-        Only waits after the time ``since`` (monotonic seconds) count.
+        True if a short request is waiting now, or if one gave up waiting after ``since`` (monotonic seconds).
         """
 
 
@@ -220,9 +220,9 @@ class Engine(Protocol):
         """Cumulative request and byte counts."""
 
     def report_slow(self, since: float) -> None:
-        """Reports that the connection has been slow from ``since`` (monotonic seconds) until now.
+        """Tells this client that the connection has been slow from ``since`` (monotonic seconds) until now.
 
-        This period does not count towards the timeouts of requests.
+        That period does not count towards the timeouts of its requests.
         """
 
     async def accepts_connections(self) -> bool:
@@ -283,8 +283,9 @@ class Engine(Protocol):
     def progress(
         self, path: str, headers: Mapping[str, str] | None = None
     ) -> AbstractAsyncContextManager[AsyncIterator[Sequence[Json]]]:
-        """Sends a ``POST`` and streams its response, such as the progress of a pull. Exiting the context cancels the
-        request. An error reported in the stream is raised.
+        """Sends a ``POST`` and streams its response, such as the progress of an image pull.
+
+        Leaving the ``async with`` block cancels the request. An error message in the stream is raised as an exception.
         """
 
     async def exec(self, container_id: str, request: ExecRequest) -> EngineSession:
@@ -297,7 +298,7 @@ class Engine(Protocol):
         """Attaches to a newly created container and starts it. Closing the returned session removes the container."""
 
     async def path_stat(self, container_id: str, path: str) -> PathStat | None:
-        """Returns the status of a path in a container, or ``None`` if it does not exist."""
+        """Returns the size, type and mode of a path in a container, or ``None`` if it does not exist."""
 
     async def read_files(self, container_id: str, path: str, take: Callable[[BinaryIO], _T]) -> _T:
         """Reads a file or directory from a container as a tar stream, and returns ``take(stream)``.
@@ -345,7 +346,10 @@ class Interest:
 
 
 class EventLog(Protocol):
-    """Bounded event history, oldest first. A reader can save ``total`` to request only newer events later."""
+    """Bounded history of Docker events, oldest first.
+
+    To read only new events, remember ``total`` and later pass it to ``after``.
+    """
 
     @property
     def total(self) -> int:
@@ -362,7 +366,7 @@ class EventLog(Protocol):
 
 
 class RequestStats(Struct, frozen=True):
-    """Request statistics of an engine since startup; printed by the benchmark and shown by ``:debug``."""
+    """Counts of the API requests sent to an engine since startup. The ``:debug`` command shows them."""
 
     requests: int = 0
     bytes: int = 0
@@ -405,7 +409,10 @@ class Nodes(Protocol):
         """
 
     async def try_again(self, node_id: str) -> None:
-        """Allows new connection attempts to a node at the user's request, even after a refused login."""
+        """Allows new connection attempts to a node, even if its SSH login was rejected before.
+
+        Called when the user asks for a retry.
+        """
 
     def host_connector(self) -> HostConnector:
         """Returns the object that opens SSH logins to hosts, including hosts that are not in the swarm.
@@ -428,11 +435,17 @@ class Cluster(Protocol):
 
     @property
     def nodes(self) -> Nodes | None:
-        """Access to the swarm's hosts; ``None`` if only the directly connected engine can be reached."""
+        """Gives access to the nodes' hosts, for example to open a shell.
+
+        ``None`` if dnet-tui can reach only the engine that it is directly connected to.
+        """
 
     @property
     def engine(self) -> Engine:
-        """The engine that dnet-tui connects to directly, for example with ``-H``. Changes are sent to it."""
+        """The engine that dnet-tui was started on, such as the one given with ``-H``.
+
+        Commands that change the swarm are sent to this engine.
+        """
 
     @property
     def snapshot(self) -> Snapshot:
@@ -440,7 +453,7 @@ class Cluster(Protocol):
 
     @property
     def routes(self) -> RouteSource:
-        """Routes and interfaces of the nodes, fetched on demand for forms."""
+        """Provides the nodes' IP routes and network interfaces, fetched on demand. Forms use them for hints."""
 
     @property
     def events(self) -> EventLog:
@@ -458,7 +471,7 @@ class Cluster(Protocol):
         """Runs network diagnostics inside the network namespaces of nodes and containers."""
 
     def set_findings(self, findings: tuple[NetworkCheckFault, ...]) -> None:
-        """Stores the problems found by the latest check of all networks in the snapshot, replacing the old ones."""
+        """Replaces the network problems in the snapshot with those found by the latest swarm network check."""
 
     def processes(self, container_id: str) -> Sequence[tuple[ProcessInfo, float]]:
         """Returns a container's processes, busiest first, each with its CPU usage in percent of one core.
@@ -478,7 +491,10 @@ class Cluster(Protocol):
         """Request statistics, summed over all engines."""
 
     def subscribe(self, listener: Callable[[Changes], None]) -> Callable[[], None]:
-        """Calls ``listener`` in the event loop's thread after each change. Returns a function that unsubscribes."""
+        """Calls ``listener`` whenever the known cluster state changes. Returns a function that unsubscribes.
+
+        ``listener`` runs in the event loop's thread.
+        """
 
     def watch(self, interest: Interest) -> None:
         """Declares which data the current screen needs, so that it is fetched and kept up to date."""

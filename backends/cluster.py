@@ -128,9 +128,7 @@ class EngineCluster:
         return self._inside
 
     def _get_watchers(self) -> Watchers:
-        """Returns the ``Watchers`` object, creating it on first use. It runs the helper programs that measure load and
-        traffic on the nodes.
-        """
+        """Returns the object that runs the metrics collectors on the nodes, creating it on first use."""
         if self._watchers is None:
             from backends.watcher.program import command
             from backends.watcher.watchers import Watchers
@@ -147,7 +145,7 @@ class EngineCluster:
         raise Unreachable("Only its Docker engine is reachable.")
 
     def _may_use_sudo(self, node_id: str) -> bool:
-        """Whether the user has allowed ``sudo -n`` on a node. Always false unless overridden."""
+        """Whether the user has allowed ``sudo -n`` on a node. Always false here; a subclass can override it."""
         return False
 
     def _name_of(self, address: str) -> str:
@@ -205,7 +203,7 @@ class EngineCluster:
         feed.start()
 
     async def remove(self, node_id: str) -> None:
-        """Stops monitoring a node that has left the swarm, and drops its local objects."""
+        """Stops monitoring a node that has left the swarm, and forgets its containers and other per-node objects."""
         feed = self._others.pop(node_id, None)
         if feed is not None:
             await feed.aclose()
@@ -217,7 +215,10 @@ class EngineCluster:
             feed.retry()
 
     def feed_retry(self, node_id: str) -> None:
-        """Retries the connection to another node's engine immediately."""
+        """Retries the connection to the Docker engine of the node ``node_id`` immediately.
+
+        Does nothing for the engine that dnet-tui was started on.
+        """
         feed = self._others.get(node_id)
         if feed is not None:
             feed.retry()

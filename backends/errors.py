@@ -35,7 +35,7 @@ class WrongEngine(Unreachable):
 
 
 class PermissionRefused(BackendError):
-    """The endpoint exists, but the user has no permission to use it."""
+    """The Docker engine's socket or address exists, but the user has no permission to use it."""
 
 
 class TimedOut(BackendError):

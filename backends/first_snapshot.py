@@ -32,8 +32,9 @@ from backends.wire import decode
 def first_snapshot(responses: Prefetch, endpoint: str, kinds: Iterable[Kind], certificate: bool) -> Snapshot | None:
     """Builds a cluster snapshot from the Engine API responses that were prefetched at startup.
 
-    Returns ``None`` if a response is missing or invalid, or if the swarm reports an error; the regular connection then
-    diagnoses the cause. Set ``certificate`` if the expiry date of the swarm's certificate is needed.
+    Returns ``None`` if a response is missing or invalid, or if the swarm reports an error. The cause is reported later,
+    when the app makes its own requests. Set ``certificate`` if the expiry date of the swarm's root certificate is
+    needed.
     """
     now = time.time()
     try:

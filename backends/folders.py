@@ -52,7 +52,7 @@ def config_file(environ: Mapping[str, str] | None = None) -> str:
 
 
 def state(environ: Mapping[str, str] | None = None) -> str:
-    """Returns the directory for the change journal, command history and log file, under ``XDG_STATE_HOME``."""
+    """Returns the directory for the log of changes, command history and log file, under ``XDG_STATE_HOME``."""
     return _folder("XDG_STATE_HOME", ".local/state", environ)
 
 

@@ -248,9 +248,9 @@ class Dialer:
         )
 
     async def _output(self, *command: str) -> str:
-        """Runs a short command in the container and returns its output.
+        """Runs a quick command in the container and returns its output.
 
-        Raises ``BackendError`` if the command cannot be run, takes too long or writes too much output.
+        Raises ``BackendError`` if the command cannot be run, or exceeds ``_COMMAND_TIMEOUT`` or ``_MAX_OUTPUT``.
         """
         session = await self._cluster.exec(self.container.key, ExecRequest(command, tty=False, stdin=False))
         pipe, output = RelayPipe(session), b""
@@ -341,7 +341,10 @@ class Forwards:
     """Manages this process's forwards from local ports to container ports."""
 
     def __init__(self, cluster: Cluster, on_problem: Callable[[Forward], None] = lambda _: None) -> None:
-        """``on_problem`` is called when a connection fails or is refused, but not for repeats of the same error."""
+        """``on_problem`` is called when a forwarded connection fails or is refused.
+
+        It is not called again for a repeat of the same error.
+        """
         self._cluster, self._on_problem = cluster, on_problem
         self.open: dict[int, Forward] = {}
         self._ids = itertools.count(1)

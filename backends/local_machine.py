@@ -145,13 +145,13 @@ class LocalSession:
 def why_not_local(
     endpoint: str, engine: EngineInfo | None, host: str, needs: HostResource = HostResource.PROCESSES
 ) -> str:
-    """Returns why an engine does not count as running on this machine; empty if nothing suggests that.
+    """Returns a reason not to treat the engine's host as this machine, or an empty string if there is none.
 
     ``host`` is this machine's host name. It is compared with the engine's, because even a unix socket may be forwarded
     from another machine (``ssh -L``).
 
-    If dnet-tui runs in a container, it also needs access to ``needs``, such as the host's processes. Without that
-    access, the engine does not count as local.
+    If dnet-tui runs in a container, lacking the host access given by ``needs`` is also a reason. An example is access
+    to the host's processes.
     """
     if not endpoint.startswith("unix:"):
         return "reached over the network, not over SSH"

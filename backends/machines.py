@@ -1,4 +1,7 @@
-"""SSH access to a swarm's hosts: one connection pool, one resolver, and a transport per node."""
+"""Manages the SSH connections to a swarm's nodes.
+
+All nodes share one connection pool. Each node has its own ``SshTransport`` to its Docker engine.
+"""
 
 from __future__ import annotations
 
@@ -59,7 +62,7 @@ class Machines:
         self._transports: dict[str, SshTransport] = {}
 
     def primary_transport(self, spec: EndpointSpec) -> SshTransport:
-        """Creates the SSH transport to the engine that dnet-tui was started on.
+        """Creates the SSH transport to the engine that dnet-tui connects to at startup.
 
         It shares its SSH connection pool with the transports to the other nodes.
         """
@@ -123,7 +126,7 @@ class Machines:
         self._transports.pop(node_id, None)
 
     def access_status(self, node_id: str) -> NodeAccessStatus | None:
-        """Returns the status of the SSH connection to a node; ``None`` if the node has no transport yet."""
+        """Returns the status of the SSH connection to a node; ``None`` if no connection has been set up yet."""
         transport = self._transports.get(node_id)
         return transport.access_status if transport is not None else None
 

@@ -82,9 +82,9 @@ async def _digests(cluster: Cluster, obj: Service | Container | Image, name: str
 def _may_query_registry(details: Json, image: Image, name: str) -> bool:
     """Returns whether an image's name can be sent to its registry without leaking a private name.
 
-    The risk is a locally built image: a name such as ``myapp`` would be looked up on Docker Hub. In the containerd
-    image store, built images have a digest just like pulled ones. So a Docker Hub name is allowed only if ``details``,
-    the image's inspect data, shows that it was pulled.
+    A locally built image named ``myapp`` would be looked up on Docker Hub. So a Docker Hub name is allowed only if the
+    image's inspect data (``details``) shows that it was pulled. Having a digest does not show that: in the containerd
+    image store, built images have one too.
     """
     pulls = nested(details, "Identity", "Pull") or ()
     if repository(name) in {repository(with_tag(str(nested(pull, "Repository")))) for pull in pulls}:

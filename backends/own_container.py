@@ -50,19 +50,19 @@ def missing(part: HostResource) -> str:
 
 
 def hint(part: HostResource) -> str:
-    """Returns advice on the ``docker run`` options that give dnet-tui access to the host resource ``part``.
+    """Returns advice on the ``docker run`` options that give dnet-tui access to a resource of its host.
 
-    Returns an empty string if dnet-tui does not run in a container, or if it already has access.
+    ``part`` is the resource, such as the Docker socket. Returns an empty string if dnet-tui does not run in a
+    container, or if it already has access.
     """
     return missing(part) and f"{missing(part)}."
 
 
 def config_missing() -> bool:
-    """Returns whether dnet-tui runs in a container and cannot tell if the user has a config file on the host.
+    """Returns whether dnet-tui runs in a container that may hide the user's config file on the host.
 
-    Returns ``False`` if the file is visible in the container, or if ``DNET_TUI_NO_CONFIG=1`` declares that there is
-    none. Also returns ``False`` if the file's path is in the home directory and the host's home directory is mounted:
-    the file would then be visible if it existed.
+    Returns ``False`` if the file is visible, or if ``DNET_TUI_NO_CONFIG=1`` declares that there is none. Also returns
+    ``False`` if the file would be in the host's home directory and that directory is mounted.
     """
     path = folders.config_file()
     if not inside() or os.path.exists(path) or os.environ.get("DNET_TUI_NO_CONFIG") == "1":

@@ -1,10 +1,10 @@
-"""Redacts secrets in everything that is shown or stored: screen, journal, log, reports and form drafts.
+"""Redacts secrets in everything that is shown or stored, such as the screen, logs, reports and form drafts.
 
 ``redacted_text`` handles plain text. The other functions handle structured data, such as argument lists and Engine API
 JSON.
 
-All must run in linear time. So every regular expression is anchored, has a bounded length, or consumes the input that
-it scans.
+All functions must run in linear time. So every regular expression is anchored, has a bounded length, or consumes the
+input that it scans.
 """
 
 from __future__ import annotations
@@ -377,7 +377,7 @@ def _service_options(text: str) -> Iterator[int]:
 
 
 def _secret_spans(text: str, is_argument: bool) -> Iterator[tuple[int, int]]:
-    """Yields the (start, end) offsets of each value whose name indicates a secret."""
+    """Yields the (start, end) offsets of each value whose name suggests a secret, as in ``DB_PASSWORD=abc``."""
     options, position, of_service = _Options(), 0, set(_service_options(text))
     first_word = _BARE_START.match(text) if is_argument else None
     while name := _NAME.search(text, position):
@@ -394,7 +394,10 @@ def _secret_spans(text: str, is_argument: bool) -> Iterator[tuple[int, int]]:
 
 
 def _value_of(name: re.Match[str], options: _Options, starts_argument: bool) -> tuple[int, int]:
-    """Returns the span of the secret value that follows ``name``; an empty span if there is none."""
+    """Returns the (start, end) offsets of the secret that follows ``name``, such as ``x`` in ``--password x``.
+
+    Returns an empty range if no secret follows.
+    """
     text, word, (start, end) = name.string, name[0], name.span()
     option = options.attached(text[start : end + 2]) if word[0] == "-" else ""
     if option and not (option == word and _SPACE.match(text, end)):

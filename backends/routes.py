@@ -181,10 +181,10 @@ class RouteCache:
         return machine_of(node_id, name, table)
 
     async def _query_local(self, node_id: str, name: str) -> NodeRoutes | str:
-        """Reads this machine's routes as the routes of the node ``node_id``.
+        """Reads the routing table of this machine, on the assumption that it is the node ``node_id``.
 
-        Returns a ``not checked: …`` message instead if the engine may run elsewhere, for example behind a forwarded
-        socket.
+        Returns a ``not checked: …`` message instead if the Docker engine may be on another machine, for example behind
+        a forwarded socket.
         """
         why = why_not_local(
             self._cluster.engine.endpoint, self._cluster.snapshot.engine, self._host(), HostResource.NETWORK

@@ -42,7 +42,10 @@ REACH_DEBOUNCE = 0.05
 
 
 class SwarmCluster(EngineCluster):
-    """Cluster that reaches the swarm's other nodes over SSH. It also implements the ``Nodes`` protocol."""
+    """A ``Cluster`` that connects to one Docker engine, and to the swarm's other nodes over SSH.
+
+    It also implements ``Nodes``, the interface for running shells and commands on the nodes.
+    """
 
     def __init__(
         self,
@@ -53,7 +56,7 @@ class SwarmCluster(EngineCluster):
         interest: Interest = FIRST_INTEREST,
         connect_nodes: bool = True,
     ) -> None:
-        """``machines`` creates the manager of SSH access. It is called on first use, to delay the SSH imports.
+        """``machines`` creates the object that handles SSH access. It is called on first use, to delay imports.
 
         ``engine_for`` creates the Docker client for a connection to a node. If ``connect_nodes`` is false, only
         ``engine`` is used and no other node is contacted.
@@ -118,8 +121,9 @@ class SwarmCluster(EngineCluster):
         return self._machines_instance.access_status(node_id) if self._machines_instance is not None else None
 
     def watch(self, interest: Interest) -> None:
-        """Declares which data the UI needs. The first request for per-node data, such as volumes, connects to all
-        nodes.
+        """Sets which data to keep up to date for the UI.
+
+        The first time that the UI needs per-node data, such as volumes, this connects to all nodes.
         """
         super().watch(interest)
         if (

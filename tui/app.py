@@ -161,10 +161,10 @@ class DnetApp(App[object], inherit_bindings=False):
             self._driver.write(notification_sequence(text, os.environ))
 
     async def on_load(self) -> None:
-        """Keeps the startup screen visible until the app has cluster data of its own, or a short wait has passed.
+        """Delays the app's first frame briefly, until the app has loaded cluster data.
 
-        The startup screen is drawn before Textual loads, and may already show cluster data. In that case, this connects
-        to the cluster and waits, so that the app does not replace the data with an empty screen.
+        A startup screen is drawn before Textual loads, and may already show cluster data. Without the delay, the app
+        would replace that data with an empty screen.
         """
         if self._takeover is not None:
             await self._takeover.catch_up(self.session.cluster)
@@ -356,14 +356,14 @@ class DnetApp(App[object], inherit_bindings=False):
         await self.session.cluster.aclose()
 
     def get_system_commands(self, screen: Screen[object]) -> Iterable[SystemCommand]:
-        """Disables Textual's built-in commands, because the palette lists dnet-tui's actions instead."""
+        """Returns no commands, so that the command palette lists only dnet-tui's actions and none of Textual's."""
         return ()
 
     def _handle_exception(self, error: Exception) -> None:
         """Logs an unhandled error and shows it to the user, without ending the app.
 
-        The app does exit after too many errors, or if the main screen is not mounted yet. In headless mode, as in
-        tests, Textual's default handling applies, so the error is raised.
+        The app does exit after more than ``_MAX_ERRORS`` errors, or if the main screen is not mounted yet. When the app
+        runs without a terminal, as in tests, Textual's default handling raises the error.
         """
         if isinstance(error, NoScreen) and not self.is_running:
             _log.debug("a timer fired during screen teardown", exc_info=error)

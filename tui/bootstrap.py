@@ -42,9 +42,9 @@ _MAX_STARTUP_PROBLEMS = 3
 
 
 class Composition:
-    """Creates sessions (connections to a swarm or the demo) from the command-line options and the configuration.
+    """Creates sessions from the command-line options and the configuration.
 
-    Implements ``tui.frame.session.SessionFactory``.
+    A session is a connection to a real or simulated swarm. Implements ``tui.frame.session.SessionFactory``.
     """
 
     def __init__(self, options: StartOptions, config: Settings) -> None:
@@ -63,17 +63,17 @@ class Composition:
 
     @functools.cached_property
     def history(self) -> CommandHistory:
-        """The history of ``:`` commands; not saved in the demo."""
+        """The history of ``:`` commands. It is not saved to disk when dnet-tui runs on a simulated swarm."""
         from tui.actions.line.history import CommandHistory
 
         demo = self._options.demo or self._options.scene
         return CommandHistory(None if demo else Path(folders.state(), "history"))
 
     def initial_session(self, responses: FirstRequests | None = None) -> tuple[Session, bool]:
-        """Returns the session to open at startup, and whether to switch to the demo if no engine responds.
+        """Returns the cluster connection to open at startup, and whether to fall back to a simulated swarm.
 
-        To save time, the first API requests may be sent while the UI is still loading. ``responses`` passes them on to
-        the session.
+        The fallback applies if no engine responds. ``responses`` holds any API requests that were already sent, to save
+        time, while the UI was loading.
         """
         options = self._options
         if options.demo or options.scene:
@@ -154,7 +154,7 @@ class Composition:
         )
 
     def _swarm(self, spec: EndpointSpec, prefetch: Prefetch | None) -> SwarmCluster:
-        """Opens a real swarm. Other nodes are connected over SSH once their data is needed."""
+        """Connects to a real (not simulated) swarm. Other nodes are reached over SSH once their data is needed."""
         from backends.engine.client import SdkEngine
         from backends.swarm import open_swarm
 
@@ -186,16 +186,16 @@ def _failing_cluster(transport: Transport) -> Cluster:
 
 
 def _demo_routes(cluster: Cluster) -> RouteSource:
-    """Returns the source of the demo nodes' IP routing tables. It is imported lazily to keep startup fast."""
+    """Returns the provider of the simulated nodes' IP routing tables, imported lazily to keep startup fast."""
     from backends.fake.demo_routes import DemoRoutes
 
     return DemoRoutes(cluster)
 
 
 def _first_interest(view: str) -> Interest:
-    """Returns the kinds of Docker object to start fetching before the first page, ``view``, is open.
+    """Returns the kinds of Docker object to start fetching at startup, before ``view`` is on screen.
 
-    Once open, the page itself says which data it needs.
+    ``view`` names the page that opens first, such as ``services``. Once open, that page requests its own data.
     """
     from backends.api import Interest
     from backends.model import Kind
@@ -204,7 +204,7 @@ def _first_interest(view: str) -> Interest:
 
 
 def run(options: StartOptions, startup: Startup) -> int:
-    """Composes and runs the application; returns the exit code."""
+    """Builds and runs the terminal UI, and returns the exit code."""
     from tui.config import SLOW_FPS, keymap_of
 
     if options.scene:

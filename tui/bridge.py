@@ -1,8 +1,8 @@
 """Batches cluster changes into screen updates (frames), and refreshes displayed ages such as ``5s``.
 
-A change on an idle screen is shown immediately. To keep key presses responsive, the frame rate is limited to ten per
-second, or two over a slow connection. A long run of frequent changes halves that limit. Above ``STORM_RATE`` events per
-second, there is one frame every two seconds.
+A change on an idle screen is shown immediately. To keep key presses responsive, there are at most ten frames per
+second, or two over a slow connection. That limit is halved if many frames in a row have several changes each. Above
+``STORM_RATE`` Docker events per second, there is one frame every two seconds.
 
 This module does not depend on widgets.
 """
@@ -62,10 +62,10 @@ class Bridge:
         get_context: Callable[[], RenderContext],
         interval: float = INTERVAL,
     ) -> None:
-        """Stores the callbacks.
+        """Stores the callbacks that update the screen.
 
-        ``deliver`` renders a frame. ``tick`` updates the age columns for the given time and returns whether the screen
-        changed. ``get_context`` builds the current render context.
+        ``deliver`` draws one screen update. ``tick`` updates displayed ages, such as ``3 min ago``, for the given time,
+        and returns whether the screen changed. ``get_context`` returns the current ``RenderContext``.
         """
         self._cluster = cluster
         self._deliver = deliver
@@ -110,7 +110,7 @@ class Bridge:
     def pause(self) -> None:
         """Stops sending cluster updates to the UI while another program, such as a shell, uses the terminal.
 
-        While paused, the bridge only notes that something has changed.
+        Updates that arrive meanwhile only set a flag that a redraw is needed.
         """
         self._paused = True
 

@@ -166,17 +166,18 @@ class Settings:
         }
 
     def effective_readonly(self, requested: bool) -> bool | str:
-        """Returns whether read-only mode is on, through ``--readonly`` (``requested``) or the configuration.
+        """Returns whether read-only mode is on. ``requested`` is the value of the ``--readonly`` flag.
 
-        If an invalid setting forces read-only mode, returns its error message instead of ``True``.
+        The configuration file can also turn it on. So can an invalid setting, such as a misspelled ``readonly``. In
+        that case the result is the error message instead of ``True``.
         """
         return self.readonly_reason or requested or self.readonly
 
     def marks(self, spec: EndpointSpec) -> ContextSettings:
-        """Returns the user's settings for an engine, such as read-only mode or a ``production`` mark.
+        """Returns the user's settings for an engine, such as read-only mode or a ``production`` label.
 
         Merges the ``[contexts.NAME]`` config sections whose NAME is the engine's docker context or address.
-        ``[contexts.default]`` applies only if no context is used and no section has the engine's address.
+        ``[contexts.default]`` is ignored if there is a section for the engine's address.
         """
         names = [name for name in self.contexts if name.casefold() == spec.context.casefold()]
         names = [spec.context] if spec.context in names else names
@@ -357,8 +358,10 @@ def _letters(name: str) -> str:
 def _misplaced(name: str, value: Any) -> bool:
     """Returns whether an entry under ``[keys]`` is really a misplaced ``readonly`` or ``mark`` setting.
 
-    This is an easy mistake, since TOML assigns everything below a heading to that table. ``mark = "production"`` is
-    recognized by its value, because ``mark`` is also a valid name for a key binding.
+    This is an easy mistake, since TOML assigns everything below a heading to that table.
+
+    The setting ``mark = "production"`` labels a Docker context. It is recognized by its value, because ``mark`` is also
+    a valid name for a key binding.
     """
     return _guard(name, value) == "readonly" or bool(_guard("", value))
 
@@ -366,7 +369,7 @@ def _misplaced(name: str, value: Any) -> bool:
 def _is_typo(word: str, correct: str) -> bool:
     """Returns whether ``word`` is ``correct`` with at most one missing, extra, wrong or misplaced letter.
 
-    The first letters must be the same.
+    Both words must start with the same letter.
     """
 
     def without_one(text: str) -> set[str]:
@@ -378,8 +381,8 @@ def _is_typo(word: str, correct: str) -> bool:
 def _same_name(word: str, correct: str) -> bool:
     """Returns whether ``word`` is a misspelling of the Docker context name ``correct``.
 
-    Only a misplaced letter counts, as in ``prdo`` for ``prod``. A different letter may well mean a different context.
-    For the name ``default``, any one-letter typo counts.
+    Only letters in the wrong order count, as in ``prdo`` for ``prod``. A name with a different letter, such as
+    ``prod2``, may be another context. The exception is ``default``, for which any one-letter typo counts.
     """
     return _is_typo(word, correct) and (correct == "default" or sorted(word) == sorted(correct))
 

@@ -1,4 +1,4 @@
-"""Saves node SSH settings and alarm mutes in the configuration file, preserving the file's comments."""
+"""Saves per-node SSH settings and muted alarms in the configuration file, preserving the file's comments."""
 
 from __future__ import annotations
 

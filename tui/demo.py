@@ -36,7 +36,7 @@ class DemoTransport:
         return self._server.socket_path
 
     async def engine_of(self, node: str) -> str:
-        """Returns the socket path of another node's engine."""
+        """Returns the socket path of the simulated Docker engine on ``node``."""
         if self._server is None:
             raise Unreachable("The demo has ended.")
         return await asyncio.to_thread(self._server.engine_of, node)
@@ -80,7 +80,7 @@ class DemoNode:
         return await self._demo.engine_of(self._node)
 
     async def close(self) -> None:
-        """Does nothing; the engine stops with the demo."""
+        """Does nothing: this node's simulated engine stops together with the whole simulated swarm."""
 
 
 class DemoCluster(EngineCluster):
@@ -124,7 +124,10 @@ class DemoCluster(EngineCluster):
         return self._demo.program(node_id, command)
 
     def history(self, name: str) -> Sequence[Load]:
-        """Returns recent CPU and network samples, padded with made-up earlier ones to fill the demo's charts."""
+        """Returns recent CPU and network samples of the simulated cluster.
+
+        Made-up earlier samples are added, so that the charts are full from the start.
+        """
         from random import Random
 
         from msgspec.structs import replace

@@ -1,4 +1,4 @@
-"""The rotating log file, in the state directory or at ``--log-file``."""
+"""dnet-tui's own rotating log file. It is under ``XDG_STATE_HOME``, unless ``--log-file`` is given."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Stand-in transport for an invalid engine address. Opening it raises the error for the UI to display."""
+"""Placeholder connection for an invalid Docker engine address.
+
+Opening it raises the error about the address, so that the UI displays it like any connection error.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +9,7 @@ from backends.errors import BackendError
 
 
 class FailingTransport:
-    """Transport for an invalid endpoint. Opening it raises the stored error, which the UI then displays."""
+    """Placeholder connection for an invalid engine address. Opening it raises ``error`` for the UI to display."""
 
     shared = None
 

@@ -39,7 +39,10 @@ class ExitDeadline:
         limit: float = SHUTDOWN_TIMEOUT,
         exit_process: Callable[[int], object] = os._exit,
     ) -> None:
-        """``restore_terminal`` must be callable from any thread; ``exit_process`` ends the process."""
+        """Prepares a forced exit for the case that shutdown takes longer than ``limit`` seconds.
+
+        ``restore_terminal`` must be callable from any thread.
+        """
         self._restore_terminal = restore_terminal
         self._limit = limit
         self._exit_process = exit_process
@@ -47,7 +50,7 @@ class ExitDeadline:
         self._started = False
 
     def start(self, code: int) -> None:
-        """Starts the countdown; ``code`` is the exit code if it expires. Later calls have no effect."""
+        """Starts the countdown to a forced exit with the exit code ``code``. Later calls have no effect."""
         if not self._started:
             self._started = True
             threading.Thread(target=self._watch, args=(code,), name="ending", daemon=True).start()

@@ -1,1 +1,1 @@
-"""Packet capture for containers. Packets are captured on each container's node, then decoded and saved locally."""
+"""Captures a container's packets on its node, then decodes and saves them where dnet-tui runs."""

@@ -44,7 +44,7 @@ _read_part = msgspec.json.Decoder(Part).decode
 
 
 def interest(snapshot: Snapshot) -> Interest:
-    """Returns the cluster data that a capture needs in order to find its containers and resolve addresses to names."""
+    """Returns which objects a packet capture needs loaded, to find its containers and to name IP addresses."""
     networks = frozenset(network.id for network in snapshot.networks.values() if network.is_swarm)
     return Interest(frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NETWORK, Kind.NODE}), networks=networks)
 
@@ -162,9 +162,9 @@ class Capture:
     # Names
 
     def _refresh(self) -> list[tuple[str, list[str]]]:
-        """Looks for new containers to capture, and returns them as (node ID, container IDs) pairs.
+        """Finds containers whose packets should be captured but are not yet, such as a new replica.
 
-        Also clears the cached names of IP addresses.
+        Returns (node ID, container IDs) pairs. Also clears the cached names of IP addresses.
         """
         snapshot, self._refreshed_at = self._cluster.snapshot, time.monotonic()
         self._owners, self._names = Owners(snapshot, tasks=True), {}
@@ -196,7 +196,7 @@ class Capture:
         return resolved
 
     def _is_on_network(self, container_id: str, address: str) -> bool:
-        """Returns whether a container's address is on one of the captured networks."""
+        """Returns whether a container's address is on one of the networks whose packets are being captured."""
         network = self._owners.owner(self.nodes[container_id], address).network
         return network is not None and network.id in self._networks
 

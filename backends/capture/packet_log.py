@@ -306,10 +306,10 @@ class PacketLog:
         )
 
     def _mark_arrived(self, captured: CapturedPacket, head: PacketHeaders, pending: list[_Sent]) -> None:
-        """Finds the sent packets that the incoming packet ``captured`` delivers, and marks them as arrived.
+        """Marks as arrived the sent packets whose data is in the received packet ``captured``.
 
-        ``pending`` holds the candidates. One incoming packet can deliver several sent packets, because TCP data may be
-        split or merged in transit.
+        ``pending`` holds the sent packets that may match. Several can match, because TCP data may be split or merged in
+        transit.
         """
         at, rest = head.sequence, head.span or 1
         while pending:

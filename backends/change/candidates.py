@@ -81,7 +81,10 @@ def _images(context: CompletionContext) -> Iterator[Candidate]:
 
 
 def _networks(context: CompletionContext) -> Iterator[Candidate]:
-    """Yields the names of the swarm's and this engine's networks for tab completion, except ingress."""
+    """Yields network names for tab completion: swarm-scoped networks and those of the connected engine.
+
+    The ingress network is left out.
+    """
     snapshot = context.snapshot
     mine = (n for n in snapshot.networks.values() if n.is_swarm or n.node_id in ("", snapshot.node_id))
     return _sorted({n.name: _network(n) for n in mine if not n.ingress})

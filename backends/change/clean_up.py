@@ -49,7 +49,10 @@ class CleanUp:
 
 
 async def plan_clean_up(cluster: Cluster, node_id: str) -> CleanUp:
-    """Plans the cleanup of a node without changing anything. Raises ``BackendError``."""
+    """Works out which containers, images and build cache a prune would remove from a node.
+
+    Changes nothing. Raises ``BackendError``.
+    """
     engine, env = await cluster.engine_at(node_id), CommandEnvironment()
     changer = Changer(cluster, Journal(None), node_id=node_id, node_engine=None if engine is cluster.engine else engine)
     snapshot = await changer.fetch_snapshot(_ALL_IMAGES)

@@ -1,4 +1,4 @@
-"""Diagnostics: errors, warnings and notes about a request, found before anything is sent."""
+"""Errors, warnings and notes about a docker command, found before anything is sent to the engine."""
 
 from __future__ import annotations
 

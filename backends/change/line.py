@@ -27,7 +27,7 @@ _SSH = "ssh://"
 
 
 def parse_line(text: str, env: CommandEnvironment | None = None) -> Request | tuple[FlagError, ...]:
-    """Parses a typed or pasted line into a request, or returns its errors. Does no I/O."""
+    """Parses a typed or pasted docker command into a ``Request`` object, or returns its errors. Does no I/O."""
     words = line_words(text)
     if isinstance(words, FlagError):
         return (words,)
@@ -54,14 +54,14 @@ def is_change(text: str) -> bool:
 
 
 def render(request: Request) -> str:
-    """Returns a request's docker command; ``parse_line`` is the inverse."""
+    """Formats ``request`` as a docker command line. ``parse_line`` is the inverse."""
     if isinstance(request, RequestSequence):
         return " && ".join(map(render, (*request.parts, *request.last)))
     return quoting.join(rendered_words(request))
 
 
 def redacted_line(request: Request) -> str:
-    """Returns a request's docker command with ``***`` in place of its secrets."""
+    """Returns ``request`` as a docker command line, with ``***`` in place of secret values such as passwords."""
     if isinstance(request, RequestSequence):
         return " && ".join(map(redacted_line, (*request.parts, *request.last)))
     return quoting.join(rendered_words(request, secrets=False))
@@ -121,7 +121,10 @@ def _parse(words: tuple[Word, ...], env: CommandEnvironment | None) -> Request |
 
 
 def version_errors(verb: AnyVerb, parsed: Parsed, env: CommandEnvironment | None) -> tuple[FlagError, ...]:
-    """Returns the CLI's errors for flags and commands that the engine's API version does not support."""
+    """Returns an error for each flag or command that is too new for the engine's API version.
+
+    The messages are the same as the docker CLI's.
+    """
     version = env.api_version if env is not None else ""
     if requires_newer_api(verb.since, version):
         message = (

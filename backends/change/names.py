@@ -30,8 +30,9 @@ _Object = TypeVar("_Object", bound=Findable)
 
 
 def _named(objects: Iterable[_Object], text: str) -> list[_Object]:
-    """Returns the objects whose ID or name is ``text``, or else those whose ID starts with ``text``. An image matches
-    by any of its tags and digests.
+    """Returns the objects whose ID or name is ``text``, or else those whose ID starts with ``text``.
+
+    An image's tags and digests all count as its names.
     """
     candidates, names = list(objects), {text, with_tag(text)}
     matches = [thing for thing in candidates if thing.id == text]

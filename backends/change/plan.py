@@ -1,5 +1,6 @@
-"""Builds the plan for a docker command: its API calls, warnings and predicted effects, shown to the user before
-anything is sent.
+"""Works out a docker command's API calls, warnings and predicted effects, without sending anything.
+
+The result, a ``Plan``, is shown to the user for confirmation.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ from backends.model import Snapshot
 
 
 class ConfirmationLevel(IntEnum):
-    """How much confirmation a change needs."""
+    """How the user must confirm a docker command before dnet-tui runs it."""
 
     DO = 0
     """No confirmation; for purely additive changes."""
@@ -62,18 +63,18 @@ class Plan(PlanSummary):
 
     @property
     def lines(self) -> tuple[str, ...]:
-        """The sentences that describe the change, followed by one for each changed value."""
+        """The sentences that describe what the docker command will do, followed by one for each changed setting."""
         of_services = (f"{service.name} {value.message}" for service in self.services for value in service.values)
         return (*self.main, *(value.message for value in self.values), *of_services)
 
     @property
     def message(self) -> str:
-        """The description of the change as one paragraph, or its title if there is no description."""
+        """What the docker command will do, as one paragraph. Falls back to ``self.title``."""
         return " ".join(self.lines) or f"{self.title}."
 
     @property
     def all_warnings(self) -> tuple[str, ...]:
-        """All warnings to show for this change, including those that the docker CLI prints, without duplicates."""
+        """All warnings to show for the planned command, without duplicates. Includes those the docker CLI prints."""
         findings = [finding for finding in self.findings if finding.severity is Severity.WARNING]
         return tuple(
             dict.fromkeys((*self.cautions, *(format_diagnostic(finding) for finding in findings), *self.warnings))
@@ -86,10 +87,10 @@ class Plan(PlanSummary):
 
     @property
     def confirmation_text(self) -> str:
-        """The text that the user must type to confirm a dangerous change.
+        """The text that the user must type to confirm a dangerous docker command.
 
-        This is the name of the changed object. For a change with no named object or with several, it is the subcommand,
-        such as ``prune``.
+        This is the name of the object that the command acts on. If the command names no object or several, it is the
+        subcommand, such as ``prune``.
 
         Typing is required if the swarm would lose its quorum, or if the Docker context is marked as production.
         """
@@ -98,27 +99,36 @@ class Plan(PlanSummary):
 
     @property
     def fatal(self) -> bool:
-        """True if the swarm would lose its quorum. The user must then type ``confirmation_text`` to proceed."""
+        """True if the command would cost the swarm its quorum.
+
+        The user must then type ``confirmation_text`` to run it anyway.
+        """
         return self.refusal is not None
 
     @property
     def errors(self) -> tuple[Diagnostic, ...]:
-        """The errors that prevent the change from being applied."""
+        """The errors that prevent the docker command from being run."""
         return tuple(f for f in self.findings if f.severity is Severity.ERROR)
 
     @property
     def effects(self) -> tuple[PredictedEffect, ...]:
-        """What the change is predicted to create, stop or remove; empty if the engine has not been queried."""
+        """What the docker command is predicted to create, stop or remove.
+
+        Empty if the prediction, which needs to query the engine, has not been made.
+        """
         return self.compiled.effects if self.compiled is not None else ()
 
     @property
     def risk_level(self) -> RiskLevel:
-        """The risk level, derived only from the predicted effects."""
+        """How risky the docker command is: the highest risk level among its predicted effects."""
         return danger_of(self.effects)
 
     @property
     def verdict(self) -> ConfirmationLevel:
-        """Whether the change is refused, can be sent at once, or needs confirmation, given its errors and risk."""
+        """Whether dnet-tui refuses the planned command, sends it at once, or asks the user to confirm it first.
+
+        This depends on the command's errors and risk level.
+        """
         if self.refusal is not None or self.errors:
             return ConfirmationLevel.REFUSE
         return {
@@ -129,7 +139,10 @@ class Plan(PlanSummary):
 
     @property
     def steps(self) -> tuple[ApiCall, ...]:
-        """All API calls of the change, including read-only ones. Empty for a preview, which is built offline."""
+        """All API calls of the docker command, including read-only ones.
+
+        Empty if the plan was made from cached data alone, without contacting the engine.
+        """
         return self.compiled.steps if self.compiled is not None else ()
 
     @property
@@ -225,10 +238,10 @@ def preview(
 
 
 def _limit_undo(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
-    """Adjusts an undo command for the ``effects`` that it cannot reverse.
+    """Adjusts an undo command if the original command has ``effects`` that cannot be reversed.
 
-    For example, the data in a deleted anonymous volume cannot be restored. The command either gets a note that says so,
-    or is dropped.
+    For example, the data in a deleted anonymous volume cannot be restored. The undo command then gets a note that says
+    so. It is dropped if it would be useless, as for a removed container.
     """
     if effects and all(effect.missing for effect in effects):
         return Undo()
@@ -248,10 +261,10 @@ def _limit_undo(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
 async def compile_request(
     request: Request, lookup: Lookup, env: CommandEnvironment | None = None
 ) -> Compiled | tuple[FlagError, ...]:
-    """Translates a request into the API calls that the docker CLI makes for the same command. Read-only calls are sent;
-    the others are only recorded.
+    """Translates the docker command ``request`` into the API calls that the docker CLI would make.
 
-    Raises ``BackendError`` if the engine cannot be queried.
+    Read-only calls are sent at once. The others are returned without being sent. Raises ``BackendError`` if the engine
+    cannot be queried.
     """
     recorder = Recorder(lookup)
     try:
@@ -270,7 +283,7 @@ def check(
     env: CommandEnvironment | None = None,
     routes: Sequence[SubnetRoute] = (),
 ) -> tuple[Diagnostic, ...]:
-    """Returns the errors, warnings and notes about a request, most severe first.
+    """Returns the errors, warnings and notes about a docker command, most severe first.
 
     For a service update, ``before`` and ``after`` are the old and new specs. Problems that the old spec already had are
     omitted.

@@ -1,4 +1,4 @@
-"""Types that describe a change to the user: its title, explanation, changed values and undo command."""
+"""Types that describe what a docker command will do: a title, explanation, changed values and undo command."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from backends.change.request import Request, RequestSequence
 
 @dataclass(frozen=True, slots=True)
 class PlanRefusal:
-    """The reason for refusing a plan, with safe alternatives."""
+    """The reason why dnet-tui refuses to run a docker command, with safe alternatives."""
 
     message: str
     alternatives: tuple[str, ...] = ()
@@ -68,7 +68,7 @@ class ServiceChange:
 
 @dataclass(frozen=True, slots=True)
 class Undo:
-    """How to revert a change."""
+    """How to revert a docker command after it has been applied."""
 
     request: Request | None = None
     """The request that reverts the change; ``None`` if the change cannot be undone."""

@@ -70,8 +70,10 @@ class Prune(Request):
     def required_keys(self, label: str, snapshot: Snapshot) -> tuple[str, ...]:
         """Returns the label keys that an object must have for ``--filter label!=LABEL`` to prune it.
 
-        Normally there are none: ``label!=env=prod`` also prunes objects that have no ``env`` label. The containerd
-        image store keeps images that have no ``env`` label, so the subclass for images returns ``("env",)`` there.
+        Normally there are none: ``label!=env=prod`` also prunes objects that have no ``env`` label.
+
+        Images in the containerd image store are the exception. There, that filter keeps images without an ``env``
+        label, so the subclass for images returns ``("env",)``.
         """
         return ()
 
@@ -144,7 +146,10 @@ def matcher(request: Prune, snapshot: Snapshot) -> Callable[[Container | Image |
 
 
 def check_filters(request: Prune, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Reports filters that the engine would reject or that look like a mistake. Runs as the user types."""
+    """Reports a prune command's ``--filter`` values that the engine would reject or that look like a mistake.
+
+    Runs as the user types.
+    """
     try:
         request.validate(snapshot)
     except BadCommand as refused:
@@ -204,10 +209,10 @@ def default_matcher(snapshot: Snapshot) -> Callable[[Container | Image | Network
 
 
 async def fetch_inputs(request: P, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment) -> tuple[P, Snapshot]:
-    """Adds the ``pruneFilters`` from Docker's ``config.json`` to a prune request, and validates its filters.
+    """Adds the ``pruneFilters`` from Docker's ``config.json`` to a prune command, and validates its filters.
 
-    The engine cannot validate them, because we delete the objects one by one instead of calling its prune endpoint.
-    Raises ``BadCommand``.
+    The engine never sees the filters, because dnet-tui deletes the objects one by one instead of calling the prune
+    endpoint. Raises ``BadCommand`` for an invalid filter.
     """
     request = with_default_filters(request, env.environ)
     request.validate(snapshot)
@@ -225,7 +230,7 @@ def prune_query(request: Prune, **more: str) -> str:
 def prunes(
     collection: str, more: Callable[[Request], Mapping[str, str]] = lambda _: {}
 ) -> Callable[[Prune, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns a function that records a prune command as an API request, such as ``POST /volumes/prune``.
+    """Returns a function that plans a prune command, by queuing a request such as ``POST /volumes/prune``.
 
     That request is only a placeholder and is never sent. ``delete_each`` later replaces it with one ``DELETE`` per
     object, so that only the objects shown to the user are removed.

@@ -1,6 +1,6 @@
-"""Requests: immutable representations of docker commands that change something.
+"""Defines ``Request``, the immutable representation of a docker command that changes something.
 
-Forms, typed and pasted commands, and scripts all produce requests.
+Forms, typed or pasted commands, and scripts all produce a ``Request``.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class Request:
 
     @classmethod
     def read(cls, arguments: tuple[str, ...], options: OptionSet) -> Self:
-        """Builds a request from a command's arguments. Raises ``BadCommand`` if they are invalid."""
+        """Builds this command object from its arguments and flags. Raises ``BadCommand`` if they are invalid."""
         values: dict[str, Any] = dict(zip(cls.argument_fields, arguments, strict=False))
         return cls(**values, options=options)
 

@@ -1,4 +1,4 @@
-"""Types for the Engine API calls of a docker command, and ``Recorder``, which collects such calls."""
+"""Types for the Engine API calls of a docker command. ``Recorder`` queues such calls without sending them."""
 
 from __future__ import annotations
 
@@ -153,8 +153,9 @@ class SpecChange:
 
 @dataclass(frozen=True, slots=True)
 class Compiled:
-    """A docker command translated into the exact API requests that the docker CLI would send, with names resolved to
-    IDs.
+    """A docker command translated into the exact API requests that the docker CLI would send.
+
+    Object names are resolved to IDs.
     """
 
     request: Request
@@ -180,7 +181,7 @@ class Compiled:
 
     @property
     def changed(self) -> tuple[SpecChange, ...]:
-        """The spec changes in ``self.targets`` that really change something: the new spec differs from the old."""
+        """The entries of ``self.targets`` whose new spec differs from the old one."""
         return tuple(target for target in self.targets if target.before != target.after)
 
     @property
@@ -214,8 +215,9 @@ class Compiled:
 
 
 class Recorder:
-    """Collects the API requests of a docker command. GET requests are sent immediately; all others are only recorded,
-    to be sent later.
+    """Collects the API requests of a docker command, so that the user can review them first.
+
+    GET requests are sent immediately. All others are only queued, to be sent later.
     """
 
     def __init__(self, lookup: Lookup) -> None:
@@ -237,23 +239,26 @@ class Recorder:
     async def get(
         self, path: str, headers: Mapping[str, str] | None = None, timeout: float | None = None
     ) -> dict[str, Any]:
-        """Fetches a JSON object and adds the request to the command's list of API calls. Raises ``BackendError``."""
+        """Sends a GET request and returns the JSON object in the response. Raises ``BackendError``.
+
+        The request is also added to ``self.steps``, the docker command's list of API calls.
+        """
         response = await self.fetch(path, headers, timeout)
         if not isinstance(response, dict):
             raise _unexpected_response(path, response)
         return response
 
     async def list(self, path: str) -> list[Any]:
-        """Fetches a JSON list from the engine and records the call. Raises ``BackendError``."""
+        """Sends ``GET path`` now, adds the call to ``steps``, and returns the JSON list. Raises ``BackendError``."""
         response = await self.fetch(path)
         if not isinstance(response, list | None):
             raise _unexpected_response(path, response)
         return response or []
 
     async def fetch(self, path: str, headers: Mapping[str, str] | None = None, timeout: float | None = None) -> Any:
-        """Sends a GET request, records it, and returns the response, which may be any JSON value.
+        """Sends a GET request and returns the response, which may be any JSON value. Raises ``BackendError``.
 
-        Raises ``BackendError``.
+        The request is also added to ``self.steps``, the docker command's list of API calls.
         """
         self.steps.append(ApiCall("GET", path, None, dict(headers or {})))
         response = await self._lookup.call("GET", path, headers=headers or None, timeout=timeout)
@@ -275,20 +280,20 @@ class Recorder:
         timeout: float | None = None,
         id_file: str = "",
     ) -> None:
-        """Records a modifying API request without sending it."""
+        """Queues an API request that changes something, such as a ``POST``, without sending it."""
         self.steps.append(
             ApiCall(method, path, body, dict(headers or {}), missing_ok, id_placeholder, timeout, id_file)
         )
 
     def replaces(self, kind: str, id: str, name: str, before: Spec, after: Spec) -> None:
-        """Records an object's settings before and after the most recently recorded API call.
+        """Stores an object's settings before and after the API call that was queued last.
 
-        They are used to show the user what will change, and to build the undo command.
+        The two versions are used to show the user what will change, and to build the undo command.
         """
         self._targets.append(SpecChange(kind, id, name, 0, before, after))
 
     async def peek(self, path: str) -> dict[str, Any]:
-        """Fetches a JSON object from the engine, and leaves the request out of the command's list of API calls.
+        """Fetches a JSON object from the engine, without listing the GET among the docker command's API calls.
 
         Use it for lookups that the docker CLI would not make. Raises ``BackendError``.
         """
@@ -304,7 +309,7 @@ class Recorder:
         headers: Mapping[str, str] | None = None,
         manual_changes: frozenset[tuple[str, ...]] = frozenset(),
     ) -> None:
-        """Records an API request that updates the spec of a service, a node or the swarm.
+        """Queues an API request that updates the spec of a service, a node or the swarm, without sending it.
 
         ``inspected`` is the object's current inspect data. ``after`` is the new spec.
         """
@@ -367,7 +372,10 @@ def name_segment(kind: str, name: str) -> str:
 
 
 def query(**params: str) -> str:
-    """Builds a query string sorted as in Go, such as ``?a=1&b=2``; empty if there are no parameters."""
+    """Builds a query string such as ``?a=1&b=2``; empty if there are no parameters.
+
+    The parameters are sorted by name, as the docker CLI sorts them.
+    """
     return f"?{urlencode(sorted(params.items()))}" if params else ""
 
 

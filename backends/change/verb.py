@@ -1,6 +1,7 @@
 """Defines ``Verb``, which describes one docker subcommand that makes changes, such as ``service update``.
 
-A verb says how the subcommand is parsed, checked, previewed and sent, and how its result is awaited and reported.
+A ``Verb`` says how to parse, check, preview and send the subcommand. It also says how to wait for the result and report
+it.
 """
 
 from __future__ import annotations
@@ -131,7 +132,7 @@ class Verb(Generic[R]):
     """API version that introduced the command."""
 
     def is_node_local(self, request: R, snapshot: Snapshot) -> bool:
-        """Whether a request changes objects that exist on only one node."""
+        """Whether the docker command ``request`` changes objects that exist on only one node, such as containers."""
         return self.needs_target_node_only or self.is_local(request, snapshot)
 
     @property
@@ -163,7 +164,7 @@ class Verb(Generic[R]):
         return " ".join(filter(None, ("docker", self.short_name, "[OPTIONS]" if self.table else "", self.arguments)))
 
     def count_error(self, count: int) -> FlagError | None:
-        """Returns the CLI's error for too few or too many arguments."""
+        """Returns the docker CLI's error if ``count`` is the wrong number of arguments for this subcommand."""
         if self.min_args <= count and (self.max_args is None or count <= self.max_args):
             return None
         command = f"docker: 'docker {self.short_name}'"

@@ -20,7 +20,7 @@ _RESULT_LABELS = {"lost": "sent, but did not arrive", "filtered": "arrived, but 
 
 
 def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]:
-    """Yields faults for blocked ports between nodes, and for overlays that drop all packets or only full-size ones."""
+    """Reports blocked ports between nodes, and overlay networks that drop all packets or only MTU-sized ones."""
     lost: dict[Pair, dict[str, str]] = {}
     pairs = {check[:2] for check in measured.port_checks}
     works = {(a, b, id) for (a, b, id), pings in measured.pings.items() if any(ping.result == "ok" for ping in pings)}
@@ -72,9 +72,9 @@ def _names(view: NetworkState, source: str, target: str) -> tuple[str, str]:
 
 
 def _where(view: NetworkState, source: str, target: str) -> FaultLocation:
-    """Returns the location of a connectivity fault: the pair of nodes ``source`` and ``target``.
+    """Returns where a connectivity problem lies: between the nodes ``source`` and ``target``.
 
-    If one of the two is empty, it stands for "all other nodes", and the location is just the remaining node.
+    An empty string stands for "all other nodes". The result then names only the node that was given.
     """
     if source and target:
         return FaultLocation("", view.name(source), view.name(target))
@@ -82,7 +82,7 @@ def _where(view: NetworkState, source: str, target: str) -> FaultLocation:
 
 
 def _unreachable_fault(view: NetworkState, measured: Measurements, source: str, target: str) -> NetworkFault:
-    """Returns the fault for nodes with no open port between them."""
+    """Describes the problem that node ``source`` cannot reach any of the swarm's ports on node ``target``."""
     a, b = _names(view, source, target)
     address = view.address(target)
     reachable = any(result == "ok" for (_, to, _), result in measured.port_checks.items() if to == target)
@@ -111,7 +111,7 @@ def _unreachable_fault(view: NetworkState, measured: Measurements, source: str, 
 def _blocked_port_fault(
     view: NetworkState, port: str, source: str, target: str, lost: list[dict[str, str]]
 ) -> NetworkFault:
-    """Returns the fault for a port that is blocked between two nodes."""
+    """Returns the network fault to report for a port that is blocked between two nodes."""
     a, b = _names(view, source, target)
     number, _, protocol = port.partition(" ")
     ports = {port: lost[0][port]}
@@ -151,7 +151,7 @@ def _fix_command(view: NetworkState, source: str, target: str, ports: Iterable[s
 def _overlay_faults(
     view: NetworkState, measured: Measurements, reported: set[frozenset[str]], lost: dict[Pair, dict[str, str]]
 ) -> Iterator[NetworkFault]:
-    """Yields a fault where pings over an overlay network fail between two nodes although their swarm ports are open."""
+    """Yields a problem if overlay network pings fail between two nodes whose swarm ports are open."""
     small: dict[FaultCause, set[Pair]] = {FaultCause.VXLAN_BLOCKED: set(), FaultCause.ENCRYPTION: set()}
     large: set[Pair] = set()
     for (a, b, id), pings in measured.pings.items():
@@ -176,7 +176,8 @@ def _overlay_faults(
 def _grouped_undirected(bad: set[Pair], pairs: set[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
     """Groups the node pairs whose pings failed (``bad``), so that a broken node is reported only once.
 
-    The arguments and result are as for ``grouped``, but here (a, b) and (b, a) count as the same pair.
+    ``pairs`` has all the tested pairs. (a, b) and (b, a) count as the same pair. Yields (source, target, pairs in the
+    group), where an empty source or target means all other nodes.
     """
     both = bad | {(b, a) for a, b in bad}
     reported: set[frozenset[str]] = set()
@@ -234,9 +235,9 @@ def _no_traffic_fault(view: NetworkState, cause: FaultCause, source: str, target
 def _mtu_fault(
     view: NetworkState, measured: Measurements, source: str, target: str, within: list[Pair]
 ) -> NetworkFault:
-    """Returns the fault to report when full-size packets are lost between nodes, but smaller ones arrive.
+    """Returns the problem to report when MTU-sized packets are lost between nodes, but smaller ones arrive.
 
-    If the nodes' interfaces have different MTUs, the fault names the interface with the smallest.
+    If the nodes' interfaces have different MTUs, the report names the interface with the smallest.
     """
     a, b = _names(view, source, target)
     bad = [

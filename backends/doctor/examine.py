@@ -1,7 +1,7 @@
-"""Runs the "doctor", which diagnoses network problems across the whole swarm.
+"""Runs the swarm network check (``doctor``), which diagnoses network problems on all nodes.
 
-It collects the network state, tests connectivity and rechecks the faults it finds. Faults are reported most severe
-first.
+It collects the network state, tests connectivity, and checks each problem again before reporting it. The most severe
+problems come first.
 """
 
 from __future__ import annotations
@@ -129,7 +129,7 @@ class DoctorReport:
 
 
 def is_minor(fault: NetworkFault) -> bool:
-    """Returns whether a fault is a warning rather than an error."""
+    """Returns whether a network problem is a warning rather than an error."""
     return fault.cause in _MINOR
 
 
@@ -177,7 +177,7 @@ async def examine(cluster: Cluster) -> DoctorReport:
 
 
 def _passed_checks(view: NetworkState, measured: Measurements, causes: set[FaultCause]) -> Iterator[str]:
-    """Yields the names of the checks that ran and passed."""
+    """Yields the names of the swarm network checks that ran and found no problem."""
     available = {
         "ports": measured.port_checks,
         "pings": measured.pings,
@@ -199,7 +199,7 @@ async def _collect(cluster: Cluster, pairs: Collection[frozenset[str]]) -> tuple
 
 
 def _faults(view: NetworkState, measurements: Measurements) -> list[NetworkFault]:
-    """Returns the network faults found, leaving out those that are only symptoms of another fault."""
+    """Returns the problems that the swarm network check found, except those that are symptoms of another one."""
     connectivity_faults = list(connectivity.faults(view, measurements))
     ends = {frozenset((one.where.source, one.where.target)) for one in connectivity_faults if one.where.source}
     nodes = {one.where.node for one in connectivity_faults if not one.where.source and one.cause in _BREAKS_DISCOVERY}

@@ -1,4 +1,7 @@
-"""Stores the results of earlier network checks (doctor runs) per swarm, to show which findings are new."""
+"""Stores earlier results of the swarm network check (``dnet-tui doctor``), to show which problems are new.
+
+Each swarm has its own history.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ _MAX_RUNS = 30
 
 
 class Run(Value, frozen=True, kw_only=True):
-    """Summary of one run of the doctor, the swarm-wide network check."""
+    """Summary of one run of the swarm-wide network check."""
 
     at: float
     findings: tuple[str, ...] = ()
@@ -56,7 +59,7 @@ def _read(path: Path | None) -> dict[str, list[Run]]:
 
 
 def first_seen(message: str, runs: Sequence[Run]) -> float | None:
-    """Returns the time since which every ``:doctor`` run has reported the problem ``message``.
+    """Returns since when the swarm network check has reported the problem ``message`` in every run.
 
     ``runs`` are the past runs, newest first. Returns ``None`` if the latest run did not report the problem.
     """

@@ -44,10 +44,9 @@ class Measurements:
 
 
 async def measure(cluster: Cluster, view: NetworkState, pairs: Collection[frozenset[str]] = ()) -> Measurements:
-    """Runs all connectivity tests between the nodes in ``view``. Also determines the path MTU between the two nodes of
-    each entry in ``pairs``.
+    """Runs all connectivity tests between the nodes in ``view``. Never raises ``BackendError``.
 
-    Never raises ``BackendError``.
+    ``pairs`` lists pairs of nodes whose path MTU should also be measured.
     """
     port_checks, pings, names = await asyncio.gather(
         ports_between(cluster, view, retry=bool(pairs)), _overlays(cluster, view, pairs), _names(cluster, view)
@@ -56,8 +55,9 @@ async def measure(cluster: Cluster, view: NetworkState, pairs: Collection[frozen
 
 
 async def _request(cluster: Cluster, node: str, kind: type[_Response], do: str, **values: object) -> _Response | None:
-    """Asks the helper program on a node to run the operation named ``do``, and returns its response; ``None`` on
-    timeout.
+    """Runs the operation ``do``, such as ``ping``, in dnet-tui's diagnostic script on a node.
+
+    Returns the script's response, or ``None`` on timeout.
     """
     try:
         async with asyncio.timeout(_REQUEST_TIMEOUT):
@@ -199,9 +199,10 @@ def resolvable_services(view: NetworkState, network: Network) -> dict[str, Servi
 
 
 async def _names(cluster: Cluster, view: NetworkState) -> dict[tuple[str, str], tuple[responses.LookupResult, ...]]:
-    """Resolves the service names on each overlay network, from inside one of that network's tasks per node.
+    """Looks up the service names of each overlay network in Docker's DNS.
 
-    Returns the results by (node ID, task ID).
+    On each node, the lookups run inside one task that is attached to the network. Returns the results by (node ID, task
+    ID).
     """
     queries: dict[tuple[str, str], set[str]] = {}
     at: dict[tuple[str, str], str] = {}

@@ -60,8 +60,8 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
 def _check_answer(view: NetworkState, task_id: str, answer: responses.LookupResult) -> tuple[FaultCause | None, str]:
     """Checks that a task's DNS lookup of a service name returned that service's addresses.
 
-    Returns (fault cause, detail), or ``(None, "")`` if no fault was found. If the answer contains another service's
-    address, the detail is that service's name. For any other wrong address, the detail is the address.
+    Returns (kind of problem, detail), or ``(None, "")`` if there is no problem. If the answer contains another
+    service's address, the detail is that service's name. For any other wrong address, the detail is the address.
     """
     short, networks = answer.name.removeprefix("tasks."), networks_of(view, task_id)
     service = next(
@@ -84,7 +84,7 @@ def _check_answer(view: NetworkState, task_id: str, answer: responses.LookupResu
 
 
 def missing_network_faults(view: NetworkState) -> Iterator[NetworkFault]:
-    """Yields a fault for each service that refers to another service but shares no network with it.
+    """Reports each service that refers to another service but shares no network with it.
 
     A reference is a host name in the service's environment, command or labels, such as ``DB_HOST=db``.
     """

@@ -1,6 +1,6 @@
-"""Client for one Docker engine, using the docker SDK's session.
+"""Client for one Docker engine, using the docker SDK's HTTP session.
 
-Importing this module imports neither the SDK nor requests.
+Importing this module imports neither the SDK nor the ``requests`` library.
 """
 
 from __future__ import annotations
@@ -121,7 +121,7 @@ class SdkEngine:
 
     @property
     def socket_path(self) -> str:
-        """Path of the local Unix socket that leads to the engine; empty before ``connect``."""
+        """Path of the Unix socket on this machine that leads to the engine; empty before ``connect``."""
         return self._socket_path
 
     @functools.cached_property

@@ -40,10 +40,10 @@ class Counter:
             self._bytes += size
 
     def arrived(self, since: float, size: int) -> None:
-        """Records that ``size`` bytes arrived, after a wait that began at the monotonic time ``since``.
+        """Records that ``size`` bytes of a response arrived, after waiting since ``since`` (monotonic time).
 
-        The wait is added to ``arriving``, the time that does not count towards request timeouts. If several requests
-        were waiting at once, the overlap is added only once.
+        Time spent receiving data does not count towards request timeouts. It is summed in ``self.arriving``, up to
+        ``size / _MIN_RATE`` seconds per call. Overlapping waits of several requests count only once.
         """
         self._parts += 1
         self._add_transfer_time(since, size / _MIN_RATE)
@@ -51,8 +51,8 @@ class Counter:
     def slow(self, since: float) -> None:
         """Records that all the time from ``since`` until now was spent receiving responses.
 
-        Call this if a request timed out while its data was still arriving. Timeouts exclude this time, so that a slow
-        connection is not mistaken for a dead one.
+        Request timeouts do not count time spent receiving, so that a slow connection is not mistaken for a dead one.
+        Call this if a request timed out although its data was still arriving.
         """
         self._add_transfer_time(since, float("inf"))
 

@@ -206,10 +206,10 @@ class HijackedExec:
             self._writer.write_eof()
 
     async def resize(self, columns: int, rows: int) -> None:
-        """Sets the window size.
+        """Sets the terminal size of the running command.
 
-        A command that is still starting has no terminal yet, so errors are retried briefly, as the docker CLI does.
-        After that they are ignored, since the command may have exited.
+        A command that is still starting has no terminal yet, so a failed request is retried briefly, as in the docker
+        CLI. If it still fails, the error is ignored, since the command may have exited.
         """
         if columns <= 0 or rows <= 0:
             return
@@ -351,10 +351,10 @@ async def start(engine: Caller, container_id: str, request: ExecRequest) -> Hija
 
 
 async def _start_shell_directly(engine: Caller, container_id: str, request: ExecRequest) -> HijackedExec | None:
-    """Opens the best available shell in a container, using one exec instead of two.
+    """Opens the best available shell in a container, with a single exec that both finds and starts it.
 
-    The exec runs an ``sh`` script that both finds the shell and starts it. Returns ``None`` if that fails. Also returns
-    ``None`` if ``sh`` might lose environment variables: dash drops those with names like ``node.role``.
+    The exec runs an ``sh`` script. Returns ``None`` if the script fails. Also returns ``None`` if an environment
+    variable has a name such as ``node.role``, because ``sh`` may be dash, which drops such variables.
     """
     try:
         container = await engine.call("GET", f"/containers/{segment(container_id)}/json")

@@ -11,7 +11,8 @@ from msgspec import Struct
 class Timeouts(Struct, frozen=True):
     """Timeouts for Engine API requests, in seconds.
 
-    ``write`` is long on purpose. Without quorum, the engine takes 10 to 20 s to report that a change failed.
+    ``write`` applies to requests that change something. It is long because, without quorum, the engine takes 10 to 20 s
+    to report that such a request failed.
     """
 
     read: float = 10.0

@@ -1,4 +1,7 @@
-"""Log stream parser: splits off timestamps and details, reassembles long lines and truncates overlong ones."""
+"""Parses log streams: splits off timestamps and ``--details`` attributes, and rejoins lines Docker split.
+
+Lines longer than ``LINE_LIMIT`` bytes are truncated.
+"""
 
 from __future__ import annotations
 
@@ -49,8 +52,9 @@ class LogParser:
         self._attributes: tuple[bytes, tuple[str, str, str]] = (b"", ("", "", ""))
 
     def feed(self, data: bytes, ends: Sequence[int] = ()) -> list[LogLine]:
-        """Adds received bytes and returns the log lines that are now complete. ``ends`` are the offsets in ``data`` at
-        which HTTP chunks end.
+        """Parses the next bytes of a log stream, and returns the log lines that are now complete.
+
+        ``ends`` are the offsets in ``data`` at which HTTP chunks end.
         """
         if not self._started:
             if not data:
@@ -76,7 +80,11 @@ class LogParser:
         return lines
 
     def _parse_tty(self, data: bytes, ends: Sequence[int], lines: list[LogLine]) -> None:
-        """Parses TTY output, which has no frames: a message ends at a newline or at the end of an HTTP chunk."""
+        """Parses the log of a container with a TTY, which has no frame headers between messages.
+
+        A message ends at a newline or at the end of an HTTP chunk. ``ends`` has the offsets in ``data`` at which chunks
+        end.
+        """
         start = 0
         for end in ends:
             if data.endswith(b"\n", 0, end) or not _may_start_message(data[end : end + _STAMP_SIZE]):

@@ -95,10 +95,10 @@ class Prefetch:
         return response is None or response.done.wait(timeout)
 
     def take(self, path: str, timeout: float) -> bytes | None:
-        """Waits up to ``timeout`` seconds for the prefetched response body for ``path``, and consumes it. Blocks, so
-        call it on a thread.
+        """Waits up to ``timeout`` seconds for the prefetched response to ``path``, and returns its body.
 
-        Returns ``None`` if the request failed or the response is too old; the caller then repeats the request.
+        Each response can be taken only once. This blocks, so call it on a thread. Returns ``None`` if the request
+        failed or the response is older than ``MAX_AGE``; the caller then repeats the request.
         """
         with self._lock:
             response = self._responses.pop(path, None)

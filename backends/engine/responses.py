@@ -1,4 +1,4 @@
-"""Decodes engine responses: listings, error messages and the engine's clock offset."""
+"""Decodes engine responses: lists of objects, error messages and the engine's clock offset."""
 
 from __future__ import annotations
 
@@ -221,7 +221,7 @@ def measure_offset(engine_time: float, sent: float, received: float, resolution:
 
 
 def clock_offset(engine_time: float | None, date: str, sent: float, received: float) -> ClockOffset | None:
-    """Returns how far the engine's clock is from the local clock, measured with one request.
+    """Returns how far the engine's clock is from this machine's clock, measured with one request.
 
     Uses ``engine_time`` if given, otherwise the HTTP ``Date`` header, which has only whole seconds. Returns ``None`` if
     neither is available.

@@ -31,7 +31,7 @@ CHANNEL_BYTES = 16 * 1024 * 1024
 
 
 class Overflow(Exception):
-    """Raised when a ``Channel`` is full and is not allowed to drop items."""
+    """Raised when a ``Channel``, the queue of items read from a stream, is full and may not drop any."""
 
 
 def _log_bytes(items: Iterable[object]) -> int:
@@ -243,7 +243,7 @@ class Parser(Protocol[_P]):
         """
 
     def finish(self) -> Sequence[_P]:
-        """Returns the remaining items after the body has ended cleanly."""
+        """Returns the items still buffered once the HTTP response body has ended normally."""
 
 
 class StreamOpener(Protocol):
@@ -253,7 +253,7 @@ class StreamOpener(Protocol):
 
 
 class Reader(Generic[_T]):
-    """Reads a streaming API response on a thread, and puts the parsed items into a ``Channel``.
+    """Reads a streaming API response on a thread, and queues the parsed items in ``channel`` for asyncio code.
 
     Set ``endless`` for a stream that should never end, such as ``/events``. Any EOF then counts as a lost connection.
     """
@@ -286,15 +286,15 @@ class Reader(Generic[_T]):
         self._throttle = ReadThrottle()
 
     async def open(self) -> None:
-        """Starts the thread and returns once the engine has accepted the request.
+        """Starts the thread that reads the stream, and waits until the engine has accepted the request.
 
-        Raises the engine's error otherwise.
+        Raises the engine's error if the request fails.
         """
         THREAD_POOL.run(self._run)
         await self._opened
 
     def stop(self, error: BackendError | None = None) -> None:
-        """Stops the thread. Consumers of the channel get ``error`` if given, or else a normal end of stream."""
+        """Stops reading the stream. Its consumers get ``error`` if given, or else a normal end of stream."""
         with self._lock:
             self._stopping = True
             response = self._response
@@ -303,7 +303,7 @@ class Reader(Generic[_T]):
         self._channel.end(error)
 
     async def join(self) -> None:
-        """Waits briefly for the thread to end."""
+        """Waits briefly for the thread that reads the stream to end."""
         try:
             async with asyncio.timeout(_JOIN_TIMEOUT):
                 await self._done.wait()

@@ -1,4 +1,4 @@
-"""Simulated Docker Engine for the demo and the tests, served by a real HTTP server on a unix socket.
+"""Simulated Docker Engine for ``--demo`` and the tests, served by a real HTTP server on a unix socket.
 
 ``FakeServer`` runs in the caller's event loop, ``ThreadedFakeServer`` in a thread of its own, and ``python -m
 backends.fake`` as a process.

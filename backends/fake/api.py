@@ -1,4 +1,4 @@
-"""Request routing and handler context for one simulated engine."""
+"""Routes one simulated engine's HTTP requests to their handlers, and holds the state that the handlers use."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Strings that attack a terminal, markup parser or layout; used by the ``hostile`` scenario."""
+"""Malicious strings that try to break a terminal, markup parser or layout.
+
+The simulated cluster uses them in its ``hostile`` test scenario.
+"""
 
 from __future__ import annotations
 

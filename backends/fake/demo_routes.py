@@ -1,4 +1,4 @@
-"""Simulated IP routing tables for the demo's hosts, derived from the node addresses."""
+"""Simulated IP routing tables for the hosts in demo mode, derived from the node addresses."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _PREFIX_LENGTH = 16
 
 
 class DemoRoutes:
-    """Makes up an IP routing table for each node in the demo. Implements ``backends.routes.RouteSource``."""
+    """Makes up an IP routing table for each simulated node. Implements ``backends.routes.RouteSource``."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster

@@ -24,7 +24,7 @@ Rule = tuple[str, str, str, int]
 class FakeNet:
     """Simulated network for the port tests that run before a machine joins the swarm.
 
-    It tracks who is listening on each machine and which traffic is blocked.
+    It tracks the test programs that listen on each machine, and which traffic is blocked.
     """
 
     def __init__(self) -> None:
@@ -41,7 +41,10 @@ class FakeNet:
 
 
 class FakeMachine:
-    """Simulated ``backends.joining.machine.Machine``: a host that answers the shell commands of the pre-join checks."""
+    """Simulated host that answers the shell commands which check a machine before it joins the swarm.
+
+    Implements ``backends.joining.machine.Machine``.
+    """
 
     sudo = False
     python = ""

@@ -33,7 +33,7 @@ class Nic(NamedTuple):
     peer: int = 0
 
     def to_json(self, **extra: object) -> Obj:
-        """Returns the interface in the JSON format of ``backends.probe.on_node``, plus the ``extra`` fields."""
+        """Returns the interface as JSON, as a node's diagnostic script would report it, plus the ``extra`` fields."""
         addresses = [self.address] if self.address else []
         fields = {"name": self.name, "index": self.number, "mtu": self.mtu, "kind": self.kind}
         fields |= {"master": self.master, "peer": self.peer, "port": 0}

@@ -1,4 +1,4 @@
-"""Log responses of the simulated engine: multiplexed frames, timestamps, details, tail and follow."""
+"""The simulated engine's log responses, with the options ``timestamps``, ``details``, ``tail``, ``follow``."""
 
 from __future__ import annotations
 

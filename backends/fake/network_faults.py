@@ -1,9 +1,9 @@
-"""Network faults of the simulated swarm.
+"""Simulated network problems, for the fake swarm.
 
-dnet-tui diagnoses networks by sending requests to a script on each node (the probe). A fault is a small function that
-alters the simulated responses. It receives the request's name, the host name and the response.
+dnet-tui diagnoses networks by sending requests to a script on each node. A problem is simulated by a small function
+that alters this script's responses. The function receives the request's name, the host name and the response.
 
-Tests add their own to ``World.network_faults``. This one turns off IP forwarding on one node: ``lambda do, host,
+Tests add such functions to ``World.network_faults``. This one turns off IP forwarding on one node: ``lambda do, host,
 response: response.update(forwards=False) if (do, host) == ("node", "worker-1") else None``.
 """
 

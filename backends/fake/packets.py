@@ -92,7 +92,7 @@ def captured(world: World, container_id: str, since: float, until: float) -> Ite
 def encode_capture(world: World, request: Obj, since: float, until: float) -> str:
     """Returns the simulated packets between ``since`` and ``until``, encoded as a real node would send them.
 
-    The packets are packed into records, compressed with zlib and encoded in base64.
+    Each packet gets a ``RECORD`` header. The whole batch is compressed with zlib and encoded in base64.
     """
     records = list[bytes]()
     for number, container_id in enumerate(request["namespaces"]):

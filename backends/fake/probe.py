@@ -270,7 +270,7 @@ def _notify_sniffers(
 
 
 def _mark(namespace: _Namespace, request: Obj) -> Obj:
-    """Simulates sending labelled test packets to other nodes (the ``mark`` request).
+    """Simulates the diagnostic script's ``mark`` request, which sends labelled test packets to other nodes.
 
     Each packet carries a text that identifies it. Packet sniffers on the receiving node record that text.
     """

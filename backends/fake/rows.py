@@ -1,4 +1,4 @@
-"""Objects as they appear in the engine's list responses."""
+"""Formats simulated objects as they appear in list responses, such as ``GET /containers/json``."""
 
 from __future__ import annotations
 

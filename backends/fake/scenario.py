@@ -50,9 +50,10 @@ SCENARIOS = {
 def open_scene(
     name: str, *, clock: Callable[[], float] | None = None, seed: int = 1, count: int = 100, rate: float = 0.0
 ) -> Scene:
-    """Builds a scenario; raises ``ValueError`` for an unknown name.
+    """Builds the simulated cluster ``name``, such as ``no-quorum``. Raises ``ValueError`` for an unknown name.
 
-    ``count`` (containers) and ``rate`` (events per second) apply only to ``synthetic``.
+    ``count`` (containers) and ``rate`` (events per second) apply only to ``synthetic``, the cluster used for
+    benchmarks.
     """
     from backends.fake.network_faults import DEMO_FAULTS
     from backends.fake.scenes import demo, hostile, small, synthetic

@@ -1,4 +1,4 @@
-"""Simulates activity in the demo: a crash loop, repeated rollouts, flapping health checks and user changes."""
+"""Keeps the simulated swarm busy: a crash loop, repeated rollouts, flapping health checks and user edits."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from backends.fake.world import FakeHost
 
 
 def start(scene: Scene) -> None:
-    """Starts the demo activity by scheduling its first steps. Each step schedules its successor."""
+    """Starts the scripted activity in the simulated swarm, such as crashing tasks and a rolling update."""
     activity = DemoActivity(scene)
     activity.after(0.8, activity.crash_loop)
     activity.after(3.0, activity.resume_rollout)
@@ -28,7 +28,7 @@ def start(scene: Scene) -> None:
 
 
 class DemoActivity:
-    """Scripted changes to the demo swarm; deterministic for a given seed."""
+    """Scripted activity in the simulated swarm, such as crashing tasks; deterministic for a given seed."""
 
     def __init__(self, scene: Scene) -> None:
         self.scene = scene
@@ -51,7 +51,7 @@ class DemoActivity:
         return next((s for s in self.world.services.values() if s["Spec"]["Name"] == name), None)
 
     def crash_loop(self) -> None:
-        """Starts the demo's crash loop, in which the tasks of ``shop_worker`` fail about every eight seconds."""
+        """Makes the tasks of the simulated service ``shop_worker`` fail about every eight seconds."""
         service = self._service("shop_worker")
         if service is None:
             return
@@ -122,7 +122,10 @@ class DemoActivity:
         self.after(5.0, recover)
 
     def visitor(self) -> None:
-        """Alternates between restarting the container ``toolbox`` and briefly connecting it to an overlay network."""
+        """Simulates activity of the container ``toolbox``.
+
+        One call restarts it, and the next briefly connects it to an overlay network.
+        """
         self._round += 1
         host = self.world.hosts["manager-1"]
         container = next((c for c in host.containers.values() if c["Name"] == "/toolbox"), None)

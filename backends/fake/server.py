@@ -53,9 +53,11 @@ class FakeServer:
 
     Use it as ``async with FakeServer("demo") as server: connect(server.socket_path)``.
 
-    ``scenario`` is a name from ``backends.fake.scenario``. To let several servers share one swarm, pass the same
-    ``Scene`` instead. ``node`` is the host name of the node to simulate; each scenario has a default. To simulate a
-    host outside the swarm, pass that host as ``engine``. ``api`` overrides the highest API version.
+    ``scenario`` names one of the simulated swarms in ``backends.fake.scenario``. It can also be a running simulation (a
+    ``Scene``), so that several servers can share one swarm.
+
+    ``node`` is the host name of the node to simulate; each scenario has a default. To simulate a host outside the
+    swarm, pass that host as ``engine``. ``api`` overrides the highest API version.
     """
 
     def __init__(

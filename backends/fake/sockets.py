@@ -1,4 +1,4 @@
-"""Sockets of the demo's containers, as ``/proc/net/tcp`` would show them on each node."""
+"""Sockets of the simulated containers, as ``/proc/net/tcp`` would show them on each node."""
 
 from __future__ import annotations
 

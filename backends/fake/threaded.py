@@ -1,4 +1,4 @@
-"""Runs a simulated engine in its own thread, so that the demo never stalls the UI's event loop."""
+"""Runs a simulated Docker engine in its own thread, so that it never stalls the UI's event loop."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ class ThreadedFakeServer:
         return self.server.socket_path
 
     def engine_of(self, node: str) -> str:
-        """Returns the socket path of another node's engine."""
+        """Returns the socket path of the simulated engine on the node ``node``."""
         assert self._loop is not None
         return asyncio.run_coroutine_threadsafe(self.server.engine_of(node), self._loop).result()
 

@@ -32,7 +32,10 @@ _T = TypeVar("_T")
 
 
 class FakeWatcher:
-    """``backends.api.ExecSession`` that reports the resource usage and connections of one simulated node."""
+    """Simulates the metrics collector on one node, which reports resource usage and network connections.
+
+    Implements ``backends.api.ExecSession``.
+    """
 
     command = ("simulated",)
 
@@ -109,7 +112,10 @@ class FakeWatcher:
         return TrafficReport(time.monotonic(), self._request.traffic, 1.1, changed, gone)
 
     async def write(self, data: bytes) -> None:
-        """Updates what is sampled from each JSON request line in ``data``. Ignores all other lines."""
+        """Receives dnet-tui's instructions on which metrics to collect.
+
+        Each instruction is a line of JSON in ``data``. All other lines are ignored.
+        """
         for row in data.split(b"\n"):
             if row.startswith(b"{"):
                 self._request = _read_wanted(row)
@@ -125,7 +131,7 @@ class FakeWatcher:
         return 0
 
     async def close(self) -> None:
-        """Does nothing: there is no process."""
+        """Does nothing, because the simulated metrics collector has no process to stop."""
 
 
 def _counters(values: ContainerCounters, container: dict[str, object]) -> ContainerCounters:

@@ -1,1 +1,4 @@
-"""Detects network faults in the state collected from a swarm's nodes, for the ``trace`` and ``doctor`` commands."""
+"""Detects network problems in the state collected from a swarm's nodes.
+
+Used by the connectivity test (``trace``) and the swarm network check (``doctor``).
+"""

@@ -1,4 +1,4 @@
-"""A network fault: its cause, message, evidence and fix."""
+"""Types that describe a diagnosed network problem: its cause, the observations behind it, and a fix."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from backends.redaction import redacted_text
 
 
 class FaultCause(StrEnum):
-    """Causes of network faults. The values appear in machine-readable output.
+    """Causes of network problems. The values appear in machine-readable output.
 
-    The members are grouped by network layer. Their order matters: ``dnet-tui doctor`` sorts faults in reverse of this
-    order.
+    The members are grouped by network layer. Their order matters: the swarm network check (``dnet-tui doctor``) sorts
+    problems by cause, from the last member to the first.
     """
 
     # names
@@ -74,20 +74,23 @@ class FaultCause(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class FaultLocation:
-    """Where a fault is: on ``node``, or on the network path from ``source`` to ``target``. All fields are names."""
+    """Where a network problem is: on ``node``, or on the path from ``source`` to ``target``.
+
+    All fields are names, not IDs.
+    """
 
     node: str = ""
     source: str = ""
     target: str = ""
 
     def record(self) -> dict[str, str]:
-        """Returns the location as a dict for JSON output."""
+        """Returns the nodes that a network problem affects, as a dict for JSON output."""
         return {"node": self.node, "from": self.source, "to": self.target}
 
 
 @dataclass(frozen=True, slots=True)
 class NetworkFault:
-    """A diagnosed network problem, with the evidence for it and a command that fixes it."""
+    """A diagnosed network problem, with the observations behind it and a shell command that fixes it."""
 
     cause: FaultCause
     message: str
@@ -108,6 +111,6 @@ class NetworkFault:
 
     @property
     def location_text(self) -> str:
-        """The fault's location for display: a node name, ``source → target``, or ``swarm`` if it has neither."""
+        """Where the network problem is, for display: a node name, ``source → target``, or else ``swarm``."""
         ends = filter(None, (self.where.source, self.where.target))
         return self.where.node or " → ".join(ends) or "swarm"

@@ -1,4 +1,4 @@
-"""Faults in the subnets and addresses of networks."""
+"""Detects problems with the subnets and IP addresses of Docker networks."""
 
 from __future__ import annotations
 
@@ -117,7 +117,10 @@ def _duplicates(view: NetworkState) -> Iterator[NetworkFault]:
 
 
 def duplicate(network: Network, address: str, nodes: list[str]) -> NetworkFault:
-    """Returns the fault for an IP address that several containers use. ``nodes`` has each container's node name."""
+    """Describes the problem that several containers on ``network`` share the IP address ``address``.
+
+    ``nodes`` has the name of each container's node.
+    """
     node_names = listing(sorted(set(nodes)))
     return NetworkFault(
         FaultCause.DUPLICATE_ADDRESS,

@@ -1,4 +1,4 @@
-"""Faults of a single node: its engine, kernel, firewall and interfaces."""
+"""Finds network problems on a single node: in its engine, kernel, firewall and interfaces."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _RULE = re.compile(r"(?P<table>\S+) \[(?P<packets>\d+):\d+\] -A (?P<chain>\S+) (
 
 
 def faults(view: NetworkState) -> Iterator[NetworkFault]:
-    """Finds faults local to a node, such as a hung engine, a missing kernel module or lost iptables rules."""
+    """Finds problems on individual nodes: a hung engine, a missing kernel module, lost iptables rules."""
     for swarm_node in view.snapshot.nodes.values():
         if swarm_node.state == "down":
             why = f": {swarm_node.message}" if swarm_node.message else ""
@@ -176,7 +176,10 @@ def allow_command(texts: Iterable[str], source: str, *ports: str, arrived: bool 
 
 
 def _lost_rules(view: NetworkState, node_id: str, node: responses.NodeNetState) -> Iterator[NetworkFault]:
-    """Yields a fault if a node's iptables rules no longer jump to Docker's chains, as after a firewall reload."""
+    """Reports a problem if a node's iptables rules no longer jump to Docker's chains.
+
+    This happens, for example, after a firewall reload.
+    """
     engine = view.snapshot.engines.get(node_id) or view.snapshot.engine
     if not node.rules or (engine is not None and engine.firewall.startswith("nftables")):
         return

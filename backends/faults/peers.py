@@ -21,9 +21,9 @@ _PARTS = {
 
 
 def faults(view: NetworkState) -> Iterator[NetworkFault]:
-    """Finds nodes that have lost gossip contact, and overlay faults that stop traffic between nodes.
+    """Finds nodes that have lost gossip contact, and overlay network problems that stop traffic between nodes.
 
-    An overlay fault is an interface that is down, or a missing or wrong ARP or VXLAN forwarding entry.
+    Such a problem is an interface that is down, or a missing or wrong ARP or VXLAN forwarding entry.
     """
     reported: set[frozenset[str]] = set()
     for (node_id, network_id), local_network in view.networks.items():
@@ -63,7 +63,7 @@ def _is_down(link: responses.NetInterface) -> bool:
 
 
 def _interface_fault(view: NetworkState, network: Network, node_id: str, link: responses.NetInterface) -> NetworkFault:
-    """Returns the fault for an overlay interface that is down or not attached to a bridge."""
+    """Returns the network fault to report for an overlay interface that is down or not attached to a bridge."""
     name, effect, state = view.name(node_id), _PARTS[link.kind], "not attached to a bridge" if link.up else "down"
     held = view.nodes[node_id].held if node_id in view.nodes else ()
     return NetworkFault(
@@ -84,7 +84,10 @@ def _is_established(view: NetworkState, network: Network, node_id: str) -> bool:
 
 
 def gossip_lost(view: NetworkState, node_id: str, other_id: str, network: Network) -> NetworkFault:
-    """Returns the fault for a node whose peer list for ``network`` lacks the node ``other_id``."""
+    """Describes lost gossip contact between two nodes, with a firewall command that may fix it.
+
+    The symptom is that the node ``node_id`` does not list ``other_id`` as a peer on ``network``.
+    """
     name, other, other_node = view.name(node_id), view.name(other_id), view.nodes.get(other_id)
     return NetworkFault(
         FaultCause.GOSSIP_BLOCKED,
@@ -102,7 +105,10 @@ def gossip_lost(view: NetworkState, node_id: str, other_id: str, network: Networ
 
 
 def wrong_advertise_address(view: NetworkState, node_id: str, callers: str, evidence: str) -> NetworkFault:
-    """Returns the fault for a node that advertises an address at which others cannot reach it."""
+    """Returns the problem report for a node that other nodes cannot reach at its advertised address.
+
+    ``callers`` names those other nodes. ``evidence`` describes the test that failed.
+    """
     name, address, observed = view.name(node_id), view.address(node_id), view.seen_at(node_id)
     return NetworkFault(
         FaultCause.NODE_ADDRESS,
@@ -131,7 +137,7 @@ def mac_address(view: NetworkState, network_id: str, node_id: str, address: str)
 def stale_entries(
     view: NetworkState, network: Network, node_id: str, other_id: str, address: str
 ) -> Iterator[NetworkFault]:
-    """Yields a fault if a node's ARP or VXLAN forwarding entry for a remote container is missing or wrong.
+    """Reports a problem if a node's ARP or VXLAN forwarding entry for a remote container is missing or wrong.
 
     The container has the IP ``address`` on ``network`` and runs on the node ``other_id``.
     """

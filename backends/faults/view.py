@@ -26,7 +26,7 @@ SETTLE_TIME = 10.0
 
 @dataclass(frozen=True, slots=True)
 class NetworkState:
-    """The network state of the nodes at one point in time. It is the input for fault detection.
+    """The network state of the nodes at one point in time, from which network problems are detected.
 
     Nodes that could not be read have no data here. ``access`` gives the reason for each of them.
     """

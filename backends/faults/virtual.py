@@ -13,7 +13,11 @@ from backends.state.wording import listing
 
 
 def faults(view: NetworkState) -> Iterator[NetworkFault]:
-    """Yields faults in the load balancers behind virtual IPs: no forwarding, or missing or stale backends."""
+    """Yields problems with the load balancers behind services' virtual IPs.
+
+    A load balancer may have IP forwarding turned off, lack a running task's address, or keep an address that no task
+    has.
+    """
     for (node_id, network_id), balancer in view.balancers.items():
         network = view.snapshot.networks.get(network_id)
         if network is None or not balancer.has_ipvs or not balancer.marked:
@@ -60,9 +64,10 @@ def _of_service(view: NetworkState, node_id: str, network: Network, service: Ser
 
 
 def stale_endpoint(service: str, stale: list[str], node: str, what: str, network_id: str) -> NetworkFault:
-    """Returns the fault for load balancer backends (``stale``) whose IP addresses no task has any more.
+    """Returns the problem to report when a load balancer still forwards to IP addresses that no task has.
 
-    ``what`` names the affected frontend, such as ``port 80/tcp`` or ``virtual IP 10.0.1.2``.
+    ``stale`` lists those addresses. ``what`` names what clients connect to, such as ``port 80/tcp`` or ``virtual IP
+    10.0.1.2``.
     """
     return NetworkFault(
         FaultCause.STALE_ENDPOINT,

@@ -1,4 +1,4 @@
-"""Records file uploads and edits in containers in the journal, dnet-tui's log of changes."""
+"""Adds an entry to dnet-tui's log of changes whenever a file in a container is uploaded or edited."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ _T = TypeVar("_T")
 def copy_line(changer: Changer, container: Container, source: str, target: str, *flags: str) -> str:
     """Returns the ``docker cp`` command line that copies a file into a container.
 
-    Adds ``-H ssh://NODE`` if the container is on another node. Pass ``-`` as ``source`` if there is no local file, as
-    when the user saves a file from the editor.
+    Adds ``-H ssh://NODE`` if the container is on another node. Pass ``-`` as ``source`` if the content does not come
+    from a file on this machine, as when the user saves from the editor.
     """
     snapshot = changer.cluster.snapshot
     node = snapshot.nodes.get(container.node_id)
@@ -35,10 +35,10 @@ def copy_line(changer: Changer, container: Container, source: str, target: str, 
 
 
 async def journaled(changer: Changer, container: Container, line: str, work: Coroutine[None, None, _T]) -> _T:
-    """Awaits ``work``, which changes a container's files, and records its start and result in the change journal.
+    """Awaits ``work``, which changes a container's files, and adds its start and result to the log of changes.
 
-    ``line`` is the equivalent docker command. Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the
-    journal cannot be written. Exceptions from ``work`` propagate.
+    ``line`` is the equivalent docker command. Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the log
+    cannot be written. Exceptions from ``work`` propagate.
     """
     swarm, engine = cluster_ids(changer.cluster.snapshot)
     started = changer.now()

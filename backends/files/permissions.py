@@ -1,4 +1,4 @@
-"""Pure functions that describe how a copy changes the owner and mode of the files it replaces."""
+"""Pure functions that describe how copying files changes the owner and mode of those it overwrites."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Packs local files into tar streams for upload to a container, and unpacks downloaded tar streams.
+"""Packs files on this machine into tar streams for upload to a container, and unpacks downloaded streams.
 
 Even a malicious stream cannot write outside the destination path.
 """
@@ -154,7 +154,7 @@ def read_member(stream: BinaryIO, path: str, consume: Callable[[tarfile.TarInfo,
 
 
 def destination_for(name: str, target: str, *, is_folder: bool, contents: bool = False) -> Path:
-    """Returns the local path to which a file or directory called ``name`` is copied.
+    """Returns the path on this machine to which a file or directory called ``name`` is copied.
 
     This is ``target/name`` if ``target`` is an existing directory, and otherwise ``target``. With ``contents``, only a
     directory's contents are copied, so ``name`` is not appended. Follows ``target`` if it is a symlink. Raises
@@ -194,7 +194,7 @@ def _follow(path: Path) -> Path:
 
 
 def permissions_of(path: Path) -> Permissions:
-    """Reads the owner and mode of a local file. Raises ``OSError``."""
+    """Reads the owner and mode of a file on this machine. Raises ``OSError``."""
     status = path.lstat()
     return Permissions(status.st_uid, status.st_gid, status.st_mode)
 
@@ -223,7 +223,7 @@ class _StrictHeader(tarfile.TarInfo):
 
 
 class StagedCopy:
-    """Unpacks a download into a local staging directory, then moves it to ``target``.
+    """Unpacks files copied from a container into a staging directory, then moves them to ``target``.
 
     Call ``unpack``, then ``commit`` to do the move. With ``merge``, the files are added to the existing directory
     ``target``. Always call ``discard`` at the end, to remove the staging directory.

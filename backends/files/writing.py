@@ -215,9 +215,10 @@ class _Upload:
         return posixpath.join(self._path, name) if name else self._path
 
     async def _compare(self) -> None:
-        """Checks each upload path in the container, and records whether it is new, replaces a file or is mounted.
+        """Checks what already exists at each destination path in the container, before uploading.
 
-        Raises ``Conflict`` if something exists there that must not be replaced, such as a directory in place of a file.
+        Records whether the upload creates a file there, replaces one, or overwrites a mounted one. Raises ``Conflict``
+        if a path holds something that must not be replaced, such as a directory where a file should go.
         """
         files = self._files
         sizes = Counter(posixpath.dirname(path) for path in self._items)
@@ -329,10 +330,10 @@ class _Upload:
     # Moving the staged files into place
 
     async def _commit(self) -> bool:
-        """Moves the uploaded files from their staging directory to their destinations.
+        """Moves the uploaded files from their temporary directory in the container to their destinations.
 
-        Uses ``mv`` if possible, and hard links otherwise. If the file system does not support the hard links, changes
-        nothing and returns ``False``.
+        Uses ``mv`` if possible, and hard links otherwise. If hard links are needed but the file system does not support
+        them, changes nothing and returns ``False``.
         """
         if not self._stages or (not self._merge and await self._rename()):
             return True
@@ -414,7 +415,10 @@ class _Upload:
     # Cleaning up
 
     async def _clean_up(self) -> str:
-        """Removes the staging directories, and returns a message about any that may remain."""
+        """Removes the upload's temporary directories from the container.
+
+        Returns a message about any that may remain, or an empty string.
+        """
 
         async def remove_all() -> None:
             async with asyncio.timeout(_CLEANUP_TIMEOUT):
@@ -480,7 +484,10 @@ class _InPlace:
         )
 
     async def write(self, item: Item, progress: CopyProgress) -> None:
-        """Backs up the old contents locally, then writes the new contents. Restores the backup on failure."""
+        """Overwrites a file in the container, after backing up its old contents on this machine.
+
+        If writing fails, the backup is restored.
+        """
         with tempfile.NamedTemporaryFile(prefix=f"{posixpath.basename(self.path)[:50]}.", delete=False) as old:
             keep = False
             try:
@@ -540,7 +547,7 @@ async def run_to_completion(work: Coroutine[None, None, _T]) -> _T:
 
 
 def local_failure(error: OSError) -> str:
-    """Formats a local ``OSError`` as a sentence."""
+    """Formats an ``OSError`` from this machine's file system as a sentence."""
     return f"{f'{error.filename}: ' if error.filename else ''}{error.strerror or error}."
 
 

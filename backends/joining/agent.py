@@ -162,9 +162,9 @@ class Agent:
         return {"results": results}
 
     def received(self, request: Dict[str, Any]) -> Dict[str, Any]:
-        """Returns ``[port, text]`` for each test datagram received so far.
+        """Returns ``[port, text]`` for each UDP datagram of the port test that has arrived so far.
 
-        Test datagrams start with the nonce from the ``listen`` request.
+        A datagram belongs to the test if it starts with the nonce that was passed to ``listen``.
         """
         return {"datagrams": sorted(self.datagrams)}
 
@@ -180,7 +180,7 @@ class Agent:
         return {}
 
     def handle(self, line: str) -> None:
-        """Handles one request and writes its response."""
+        """Runs the port test operation requested in the JSON ``line``, such as ``listen``, and writes the response."""
         request = json.loads(line)
         handler = {
             "listen": self.listen,

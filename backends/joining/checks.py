@@ -78,9 +78,10 @@ def ports_of(snapshot: Snapshot) -> tuple[tuple[int, str], ...]:
 def evaluate(
     preflight: PreflightResults, role: str, snapshot: Snapshot, *, other_managers: int = 0
 ) -> tuple[Check, ...]:
-    """Evaluates all checks for a machine that will join as a ``worker`` or ``manager``.
+    """Judges whether a machine can join the swarm, from the test results in ``preflight``.
 
-    ``other_managers`` is the number of other machines that will join as managers.
+    Returns one ``Check`` each for SSH, the engine, the clock, the swarm ports and so on. ``role`` is ``worker`` or
+    ``manager``. ``other_managers`` is the number of other machines that will join as managers.
     """
     checks = [_ssh(preflight)]
     blocked = CheckState.NONE if preflight.problem is not None else CheckState.WAIT
@@ -284,9 +285,10 @@ def _port(ports: PortResults, port: int, protocol: str, role: str) -> Check:
 
 
 def _untested(probes: Sequence[Probe]) -> str:
-    """Describes the port tests that could not be run, listing the affected nodes for each reason.
+    """Describes the port tests that could not be run between a joining machine and the swarm's nodes.
 
-    Example: ``with worker-4: its host key has changed``. The caller puts "Not tested" in front.
+    Nodes are grouped by reason, as in ``with worker-4: its host key has changed``. The caller puts "Not tested" in
+    front.
     """
     by_reason: dict[str, dict[str, None]] = {}
     for probe in probes:

@@ -67,7 +67,7 @@ class JoinProgress:
 
     @property
     def step(self) -> str:
-        """Name of the first join step (``STEPS``) that is not complete; empty once all are."""
+        """Name of the next step in joining this machine to the swarm (see ``STEPS``); empty when done."""
         return next((name for name in STEPS if name not in self.done), "")
 
 
@@ -92,8 +92,8 @@ class JoinOperation:
     async def run(self, role: str) -> JoinProgress:
         """Joins the machine to the swarm as a ``worker`` or ``manager``. Failures are reported in the result.
 
-        Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the journal (the log of changes) cannot be
-        written. In both cases the join request was not sent.
+        Raises ``ReadOnly`` if dnet-tui is in read-only mode, and ``OSError`` if its log of changes cannot be written.
+        In both cases the join request was not sent.
         """
         self.progress = JoinProgress(role, started_at=self.clock.time())
         self._update(done="connect")

@@ -41,7 +41,7 @@ class JoinCandidate:
 
     @property
     def name(self) -> str:
-        """Host name if known, else the typed address."""
+        """The machine's host name if known, or else the address that the user typed."""
         engine = self.preflight.engine
         return (engine.name if engine is not None else "") or self.text
 
@@ -67,9 +67,9 @@ class JoinCandidate:
 
 
 class JoinQueue:
-    """The machines that the user is adding to the swarm; runs their checks and joins in the background.
+    """The machines that the user is adding to the swarm. Checks and joins each one in the background.
 
-    ``on_change`` is called after each change. Use from one event loop only.
+    ``on_change`` is called whenever the list or a machine's status changes. Use from one event loop only.
     """
 
     def __init__(
@@ -134,7 +134,10 @@ class JoinQueue:
             self._put(replace(row, role=role))
 
     async def remove(self, id: int) -> None:
-        """Removes a machine from the queue. A join that was already sent continues on the machine."""
+        """Removes a machine from the queue of machines to add to the swarm.
+
+        This does not cancel a ``docker swarm join`` that is already running on the machine.
+        """
         task = self._tasks.pop(id, None)
         if task is not None:
             task.cancel()
@@ -157,9 +160,10 @@ class JoinQueue:
         self._start_task(id, self._run_preflight(id, again))
 
     def join(self, id: int) -> None:
-        """Starts joining a machine to the swarm. If its checks failed, callers must first confirm with the user.
+        """Starts joining a queued machine to the swarm.
 
-        While the checks are still running, this instead toggles whether the machine joins as soon as they pass.
+        If the machine failed its pre-join checks, callers must first ask the user to confirm. If the checks are still
+        running, this only toggles whether the machine joins as soon as they pass.
         """
         row = self._rows.get(id)
         if row is None or row.status in ("joining", "joined", "pending", "gave up"):
@@ -170,7 +174,7 @@ class JoinQueue:
         self._start_task(id, self._join(id))
 
     def abort(self, id: int) -> None:
-        """Aborts a join that the machine's engine is still attempting."""
+        """Aborts a ``docker swarm join`` that is still in progress on a machine."""
         joining = self._joins.get(id)
         if joining is not None:
             self._start_task(id, self._abort(joining))

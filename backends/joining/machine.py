@@ -26,7 +26,7 @@ class Machine(Protocol):
 
     @property
     def sudo(self) -> bool:
-        """True if ``sudo -n`` may be used where it is needed."""
+        """True if dnet-tui may use ``sudo -n`` on the machine for commands that need root."""
 
     @property
     def python(self) -> str:
@@ -41,7 +41,7 @@ class Machine(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Facts:
-    """System information reported by a machine; unavailable fields are empty."""
+    """System information about a machine that is to join the swarm; unavailable fields are empty."""
 
     root: bool = False
     python: str = ""
@@ -115,7 +115,8 @@ def read_facts(text: str) -> Facts:
 def _ports(text: str | None) -> frozenset[int] | None:
     """Parses a list of hexadecimal port numbers taken from ``/proc/net``.
 
-    Returns ``None`` if the list is malformed or empty. An empty list means that the file could not be read.
+    Returns ``None`` if ``text`` is malformed. Also returns ``None`` if it is empty, which means that ``/proc/net``
+    could not be read.
     """
     try:
         return frozenset(int(word, 16) for word in (text or "").split()) or None

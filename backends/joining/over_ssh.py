@@ -31,9 +31,9 @@ class SshHostConnector:
         self._targets: list[SshJoinTarget] = []
 
     def target(self, text: str) -> JoinTarget:
-        """Returns a ``JoinTarget`` for an SSH destination such as ``user@host``, without connecting.
+        """Returns a not yet opened connection to a machine that is to join the swarm.
 
-        Raises ``Unreachable`` if ``text`` is not a valid destination.
+        ``text`` is an SSH destination such as ``user@host``. Raises ``Unreachable`` if it is invalid.
         """
         try:
             names.parse_hop(text)
@@ -101,7 +101,7 @@ class SshMachine:
 
 
 class SshJoinTarget:
-    """``JoinTarget`` for a machine that is about to join the swarm and is reached over SSH."""
+    """SSH connection to a machine that is about to join the swarm. Implements ``JoinTarget``."""
 
     def __init__(self, text: str, machines: Machines, engine_for: Callable[[Transport], Engine], sudo: bool) -> None:
         self._text, self._machines = text, machines

@@ -35,7 +35,7 @@ class Reachability(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Probe:
-    """Test of one port, in one direction, between the joining machine and a swarm node."""
+    """Test of one port, in one direction, between a swarm node and a machine that is about to join."""
 
     node: str
     port: int
@@ -64,14 +64,17 @@ class PortEnd:
 
 @dataclass(frozen=True, slots=True)
 class PortResults:
-    """Results of all port tests. ``busy`` lists the swarm ports that are already in use on the joining machine."""
+    """Results of testing the swarm ports between a machine that is about to join and the existing nodes.
+
+    ``busy`` lists the swarm ports that are already in use on that machine.
+    """
 
     probes: tuple[Probe, ...] = ()
     busy: tuple[int, ...] = ()
 
 
 def manager_port(node: Node | None) -> int:
-    """Returns a manager's port, or the default one if it is unknown."""
+    """Returns the port of a manager's swarm API, or the default (2377) if it is unknown."""
     return node.manager.port if node is not None and node.manager is not None else MANAGER_PORT
 
 

@@ -29,8 +29,8 @@ async def run_preflight(
 ) -> PreflightResults:
     """Checks whether a machine can join the swarm: SSH login, Docker engine, clock and ports.
 
-    Calls ``on_update`` as each result arrives. With ``again`` (a retry by the user), refused logins are tried again.
-    Never raises ``BackendError``.
+    Calls ``on_update`` as each result arrives. Set ``again`` if the user asked for a retry: an SSH login that was
+    rejected earlier is then tried again. Never raises ``BackendError``.
     """
     results = PreflightResults(login=target.login)
 
@@ -80,7 +80,8 @@ async def run_preflight(
 def nodes_to_try(snapshot: Snapshot) -> tuple[Node, ...]:
     """Returns the swarm nodes against which to test the ports of a machine that is about to join.
 
-    Picks up to ``MAX_NODES`` ready nodes: the local node first, then managers, then workers.
+    Picks up to ``MAX_NODES`` ready nodes. The node that dnet-tui is directly connected to comes first, then managers,
+    then workers.
     """
     up = [node for node in snapshot.nodes.values() if node.state == "ready"]
     up.sort(key=lambda node: (node.id != snapshot.node_id, node.role != "manager", node.name))

@@ -116,7 +116,7 @@ _CONNECT_TIMEOUT, _STOP_TIMEOUT = 3.0, 2.0
 
 
 class AgentClient(Prober):
-    """Runs port tests on a machine through ``agent.py``, a helper script that dnet-tui starts there.
+    """Runs port tests on a machine through ``agent.py``, a script that dnet-tui starts on that machine.
 
     Use ``start_agent`` to create an instance.
     """

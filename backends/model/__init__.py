@@ -1,4 +1,4 @@
-"""The immutable domain model of a swarm. No engine access."""
+"""Immutable classes for a swarm's objects, such as services and nodes. They never contact a Docker engine."""
 
 from __future__ import annotations
 

@@ -50,10 +50,10 @@ class Event(Value, frozen=True, kw_only=True):
 
     @property
     def at(self) -> float:
-        """Timestamp by the local clock, for display and for computing ages."""
+        """The event's time by this machine's clock, for display and for computing ages."""
         return self.time - self.ahead
 
     @property
     def order(self) -> int:
-        """Sort key for events from different nodes: the event's time by the local clock, in nanoseconds."""
+        """Sort key for events from different nodes: the event's time by this machine's clock, in nanoseconds."""
         return (self.time_nano or int(self.time * 1e9)) - int(self.ahead * 1e9)

@@ -34,7 +34,7 @@ class LinkState(StrEnum):
 
 
 class Link(Value, frozen=True, kw_only=True):
-    """Connection to one engine."""
+    """The state of dnet-tui's connection to one Docker engine."""
 
     endpoint: str
     """Address for display: ``unix:///var/run/docker.sock``."""
@@ -57,7 +57,7 @@ def _none(_: type[_T]) -> Mapping[str, _T]:
 
 
 class NetworkCheckFault(Value, frozen=True, kw_only=True):
-    """A fault on a node or between nodes, found by a network check."""
+    """A network problem on a node or between two nodes, found by the swarm network check."""
 
     name: str
     """Name of the affected node, or of both nodes if the fault is between two."""
@@ -122,7 +122,7 @@ class Snapshot:
         return self.engine.swarm.node_id if self.engine else ""
 
     def node_name(self, node_id: str) -> str:
-        """Returns a node's host name, or its short ID if unknown. Without a swarm, returns this machine's name."""
+        """Returns a node's host name, or its short ID if unknown. Without a swarm, returns the engine's host name."""
         node = self.nodes.get(node_id)
         if node is not None:
             return node.name
@@ -145,7 +145,7 @@ EMPTY = Snapshot()
 
 @dataclass(frozen=True, slots=True)
 class Changes:
-    """Difference between two snapshots."""
+    """Difference between two snapshots of the cluster's state."""
 
     keys: frozenset[Key] = frozenset()
     """Objects that were added, changed or removed."""

@@ -25,7 +25,10 @@ class TaskAttachment(Value, frozen=True, kw_only=True):
 
 
 class Task(Value, frozen=True, kw_only=True):
-    """A swarm task (``GET /tasks``). Tasks emit no events, so changes are detected by comparing successive listings."""
+    """A swarm task (``GET /tasks``).
+
+    Docker emits no events for tasks, so changes are detected by comparing successive responses.
+    """
 
     id: str
     version: int = 0
@@ -59,7 +62,7 @@ class Task(Value, frozen=True, kw_only=True):
 
     @property
     def is_over(self) -> bool:
-        """True if the task has ended or is kept only as history."""
+        """True if the task is in a final state, such as ``complete``, ``failed`` or ``shutdown``."""
         return self.state in ENDED
 
     @property

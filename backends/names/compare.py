@@ -69,11 +69,10 @@ class Comparer:
     def compare(
         self, entries: Sequence[NameEntry], named: Mapping[str, responses.LookupResult]
     ) -> tuple[NameComparison, ...]:
-        """Compares the addresses that each name should resolve to with the actual DNS answers.
+        """Compares the addresses that each DNS name should resolve to with the answers that a container got.
 
-        ``entries`` holds the expected addresses, and ``named`` maps each DNS name to its answer. Names with problems
-        come first in the result. After that, names mentioned in the querying container's configuration come before the
-        others.
+        ``entries`` holds the expected addresses, and ``named`` maps each name to its answer. The result lists names
+        with problems first. Ties go to names that appear in the container's configuration.
         """
         owners: dict[str, list[NameEntry]] = {}
         for entry in entries:
@@ -156,10 +155,11 @@ class Comparer:
         return (NameState.WARNING if "." in entry.name else NameState.WRONG), fault
 
     def _idle(self, entry: NameEntry) -> tuple[NameState, NetworkFault | None]:
-        """Judges a failed DNS lookup of a service that has no running tasks. Returns ``(state, fault)``.
+        """Decides whether a failed DNS lookup of a service without running tasks is a problem.
 
-        The failure is a fault only if the client container needs the service: its configuration mentions the name, as
-        in ``DB_HOST=db``. There is no fault while a task of the service is starting or stopping.
+        Returns the name's state, and the problem or ``None``. It is a problem only if the client container's
+        configuration mentions the service, as in ``DB_HOST=db``. It is never a problem while a task of the service is
+        starting or stopping.
         """
         if any(place.changing for place in entry.networks):
             return NameState.CHANGING, None

@@ -48,8 +48,8 @@ class NameEntry:
     def query_names(self) -> tuple[str, ...]:
         """All DNS names to look up for this service, container or host, such as ``web`` and ``tasks.web``.
 
-        The lookups run inside a container. If that container's settings mention one of the names, as in ``DB_HOST=db``,
-        that name comes first.
+        The lookups run inside a client container. A name that appears in the client's settings, such as ``db`` in
+        ``DB_HOST=db``, comes first.
         """
         used = (self.host.name,) if self.host is not None else ()
         tasks = (f"tasks.{self.name}",) if any(place.virtual_ip for place in self.networks) else ()
@@ -83,11 +83,11 @@ def expected_names(
 
 
 def _caller(endpoint: TraceEndpoint, own: Service | None, environment: Mapping[str, str]) -> Service:
-    """Returns a ``Service`` that stands in for the container ``endpoint``, for use with ``mentions.hosts``.
+    """Describes the container ``endpoint`` as a ``Service``, so that ``mentions.hosts`` can scan its settings.
 
-    That function finds the host names in a service's settings. The result is a copy of ``own``, the container's service
-    if it has one, with ``environment`` added. All labels except the stack label are dropped: host names in labels are
-    meant for other tools, not for the container.
+    ``mentions.hosts`` finds host names, such as ``db`` in ``DB_HOST=db``, but accepts only services. If the container
+    belongs to a service, pass that as ``own``. The result is then a copy of ``own`` with ``environment`` added. Only
+    the stack label is kept, because host names in labels are meant for other tools.
     """
     env = tuple(f"{name}={value}" for name, value in environment.items())
     if own is None:
@@ -96,7 +96,10 @@ def _caller(endpoint: TraceEndpoint, own: Service | None, environment: Mapping[s
 
 
 def _on_networks(endpoint: TraceEndpoint, view: NetworkState) -> Iterable[NameEntry]:
-    """Returns one entry for each service and container that shares a network with ``endpoint``."""
+    """Returns the DNS names that the container ``endpoint`` should be able to resolve on its networks.
+
+    There is one entry for each service and each running standalone container on those networks.
+    """
     entries: dict[Key, NameEntry] = {}
     index = relations(view.snapshot)
     for id in endpoint.addresses:

@@ -25,7 +25,10 @@ _BATCH_SIZE = 50
 
 @dataclass(frozen=True, slots=True)
 class Sibling:
-    """Another replica of the checked container's service, and the DNS names that resolve differently there."""
+    """The result of repeating a container's DNS lookups in another replica of the same service.
+
+    ``differs`` lists the names that resolve differently in that replica.
+    """
 
     endpoint: TraceEndpoint
     differs: tuple[str, ...] = ()
@@ -145,7 +148,10 @@ async def _with_fresh_tasks(cluster: Cluster, view: NetworkState, services: Coll
 async def _resolve(
     cluster: Cluster, endpoint: TraceEndpoint, entries: Collection[NameEntry]
 ) -> dict[str, responses.LookupResult] | str:
-    """Returns the DNS answers by name, or an error message if the lookups could not run."""
+    """Looks up the DNS names of ``entries`` from inside the container ``endpoint``.
+
+    Returns the answers by name, or an error message if the lookups could not run.
+    """
     names = list(dict.fromkeys(name for one in entries for name in one.query_names))
     results: dict[str, responses.LookupResult] = {}
     try:

@@ -48,10 +48,9 @@ class BackendSet:
 
 
 def backend_sets(row: NameComparison, view: NetworkState) -> Iterator[BackendSet]:
-    """Yields the load-balancing targets of the DNS name in ``row``, one set of tasks per entry point.
+    """Yields the sets of tasks to which connections to the DNS name in ``row`` are load-balanced.
 
-    The first entry point is the name itself. If the name belongs to a service, each of the service's published ingress
-    ports is another.
+    The first set is for the name itself. For a service, one more set follows for each published ingress port.
     """
     addresses, key = row.addresses, row.entry.key
     if addresses is not None and (addresses.tasks or addresses.changing):

@@ -32,7 +32,7 @@ _decode_envelope = msgspec.json.Decoder(_Envelope).decode
 
 
 class RequestFailed(BackendError):
-    """Raised when a program that dnet-tui runs on a node, such as its network probe, fails to serve a request.
+    """Raised when a diagnostic script that dnet-tui runs on a node fails to serve a request.
 
     The message is a short reason.
     """
@@ -54,7 +54,7 @@ class NodeProgram:
 
     @property
     def ended(self) -> bool:
-        """True once the program has exited or disconnected."""
+        """True once the script that dnet-tui started on the node has exited or disconnected."""
         return self._reader.done()
 
     async def request(
@@ -77,9 +77,9 @@ class NodeProgram:
     async def stream_request(
         self, do: str, *, at: str = "", limit: float = 2.0, **values: object
     ) -> AsyncGenerator[bytes, None]:
-        """Sends a request to the script on the node, and yields each JSON line of the response as it arrives.
+        """Sends a request to dnet-tui's script on the node, and yields each response line as it arrives.
 
-        The lines are not decoded. The arguments are the same as for ``request``.
+        The lines are undecoded JSON. The arguments are the same as for the method ``request``.
         """
         if self.ended:
             raise self._disconnected_error()

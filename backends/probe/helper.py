@@ -54,10 +54,10 @@ def equivalent_command(api_version: str = "", *, rootless: bool = False) -> str:
 
 
 def _image() -> bytes:
-    """Returns the root file system of the helper container's image as a tar archive.
+    """Returns, as a tar archive, the root file system of the container that inspects a node's networking.
 
-    It holds only empty directories and symlinks. The symlinks point into ``/node``, where the node's own root is
-    mounted.
+    The archive holds only empty directories and symlinks. The symlinks point into ``/node``, where the node's own root
+    is mounted.
     """
     file = io.BytesIO()
     with tarfile.open(fileobj=file, mode="w") as tar:
@@ -73,7 +73,7 @@ def _image() -> bytes:
 
 
 async def start(engine: Engine, command: tuple[str, ...]) -> ExecSession:
-    """Runs ``command`` in a helper container with access to all processes and namespaces of the engine's node.
+    """Runs ``command`` in a temporary container that can access all processes and namespaces of the node.
 
     The container exits when the returned session is closed. Never pulls an image. Raises ``BackendError``.
     """
@@ -112,8 +112,8 @@ async def _run(
 
     The container exits and is removed when the session closes.
 
-    ``image`` must exist on the node, unless it is dnet-tui's own helper image (``IMAGE``). That image is created on
-    demand. Its containers run the node's programs, through a read-only mount.
+    ``image`` must exist on the node. The exception is dnet-tui's own image, ``IMAGE``, which is created on demand. A
+    container of that image runs programs installed on the node, whose file system it mounts read-only.
     """
     if image == IMAGE:
         mount: dict[str, Json] = {"Type": "bind", "ReadOnly": True}
@@ -159,10 +159,10 @@ async def _run(
 
 
 async def sweep(engine: Engine) -> None:
-    """Removes dnet-tui's helper containers that were created but never started, and their image if unused.
+    """Removes dnet-tui's own diagnostic containers that were never started, and their image if unused.
 
-    Such a container is left behind if dnet-tui is killed before starting it. Helpers that did start are removed by the
-    engine when they exit. Never raises ``BackendError``.
+    Such a container is left behind if dnet-tui is killed between creating and starting it. Those that did start are
+    removed by the engine when they exit. Never raises ``BackendError``.
     """
     params = {"all": "1", "filters": f'{{"label":["{HELPER}"],"status":["created"]}}'}
     with contextlib.suppress(BackendError):

@@ -1,7 +1,7 @@
 """Starts the network probe, dnet-tui's diagnostic script, on each node.
 
-The probe needs root. It gets root from the login itself (SSH or local), from ``sudo``, or by running in a privileged
-helper container.
+The script needs root. If the user is not root on the node, it uses ``sudo`` or runs in a temporary privileged
+container.
 """
 
 from __future__ import annotations
@@ -70,9 +70,9 @@ class NeedsHelper(PermissionRefused):
 
 
 class NodeProbePool:
-    """Manages the network probe on each node: a Python script that inspects the node's network namespaces.
+    """Manages the diagnostic script on each node, which inspects the node's network namespaces.
 
-    Each probe is started on first use. ``start(node_id, command)`` runs a command on a node as the login user, or
+    The script is started on first use. ``start(node_id, command)`` runs a command on a node as the login user, or
     raises ``BackendError``. ``sudo(node_id)`` returns whether ``sudo -n`` may be used on that node.
     """
 
@@ -140,7 +140,7 @@ class NodeProbePool:
         return tuple(await asyncio.gather(*map(check, dict.fromkeys(node_ids))))
 
     async def aclose(self) -> None:
-        """Stops the network probe process on every node, along with any container started to run it."""
+        """Stops the network diagnostic script on every node, along with any container started to run it."""
         tasks, self._programs = tuple(self._programs.values()), {}
         for task in tasks:
             if not task.done():

@@ -1,6 +1,6 @@
-"""Packs the modules in ``on_node`` into one script that can be sent to a node's shell and run there.
+"""Packs the modules in ``on_node`` into one script that diagnoses a node's networking.
 
-This script, the network probe, inspects the node's networking.
+The script is sent to the node's shell and run there. Other modules call it the "probe".
 """
 
 from __future__ import annotations

@@ -170,7 +170,7 @@ class PingResult(Value, frozen=True, kw_only=True):
 
 
 class PingResults(Value, frozen=True, kw_only=True):
-    """Response to a ``ping`` request."""
+    """The results of the pings that the diagnostic script on a node was asked to send."""
 
     pinged: tuple[PingResult, ...] = ()
 
@@ -211,7 +211,7 @@ class Rules(Value, frozen=True, kw_only=True):
 
 
 class ConnectAttempts(Value, frozen=True, kw_only=True):
-    """Outgoing TCP connection attempts in a namespace."""
+    """Outgoing TCP connection attempts in a network namespace."""
 
     dialled: tuple[tuple[str, int, int, int, int], ...] = ()
     """(address, port, attempts, accepted, refused) for each destination; the last three are connection counts."""
@@ -242,7 +242,7 @@ class CaptureChunk(Value, frozen=True, kw_only=True):
 
 
 class MarkResults(Value, frozen=True, kw_only=True):
-    """Response to a ``mark`` request, which sends test packets to other nodes.
+    """The result of asking the diagnostic script on a node to send test packets to other nodes.
 
     ``problems`` has one entry per packet: an error message, or an empty string if the packet was sent.
     """

@@ -43,9 +43,11 @@ async def start(cluster: Cluster, key: Key, request: ExecRequest) -> ExecSession
     """Runs a command in the network namespace of a container, task or node.
 
     If ``request.tools`` names an image, the command runs in a temporary container of that image. Otherwise it runs as
-    root with the node's own binaries. Getting root may require a privileged helper container.
+    root with the node's own binaries. If the user is not root and cannot use ``sudo``, this takes a privileged
+    container.
 
-    Raises ``NeedsHelper`` if the user has not allowed that container, and ``BackendError`` for other failures.
+    Raises ``NeedsHelper`` if the user has not allowed that privileged container, and ``BackendError`` for other
+    failures.
     """
     node_id, container = locate(cluster.snapshot, key)
     if not request.tools:

@@ -1,6 +1,6 @@
 """Computes the state of a service's rolling update: its phase, each replica's progress, and failures.
 
-Failures are compared with the service's ``--update-max-failure-ratio``.
+Also computes how many failures the service's ``--update-max-failure-ratio`` allows.
 """
 
 from __future__ import annotations
@@ -135,8 +135,8 @@ def policy(service: Service, *, rollback: bool = False) -> RolloutConfig:
 def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float | None = None) -> Rollout:
     """Computes the state of a service's latest rolling update or rollback.
 
-    ``rolled_at`` is the start time of the rollback, if a Docker event reported it. If the tasks from before and after
-    the rollback use the same image, this time is the only way to tell them apart.
+    ``rolled_at`` is the start time of the rollback, if a Docker event reported it. It is needed to tell the tasks of
+    the update from those of the rollback when both use the same image.
     """
     tasks = listed_tasks(service, snapshot)
     parts = sides(service, tasks or (), rolled_at)
@@ -171,10 +171,10 @@ def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float |
 
 
 def _evaluate(service: Service, tasks: Sequence[Task], parts: TaskClassifier, snapshot: Snapshot) -> Convergence:
-    """Returns the progress of a service's rollout, judging only by the service's current state.
+    """Returns the progress of a service's rolling update, judging only by the service's current state.
 
-    ``evaluate_convergence`` normally requires some time to pass, for example to see that new tasks keep running. Here
-    that time is treated as over, because dnet-tui did not watch this rollout from its start.
+    ``evaluate_convergence`` normally waits a while to see that the new tasks keep running. That wait is skipped here,
+    because dnet-tui did not watch this update from its start.
     """
     old = frozenset(task.id for task in tasks if (task.created or 0.0) < parts.started)
     started = None if service.update is None else 0.0

@@ -10,7 +10,7 @@ from backends.rollouts.rollout import Phase, Replica, Rollout
 
 
 class IntervalKind(StrEnum):
-    """State of a replica during an interval."""
+    """What a replica is doing during one time span of a rolling update's timeline."""
 
     BEFORE = "before"
     """The replica runs a task of the previous spec or, after a rollback, of the restored spec."""

@@ -1,4 +1,4 @@
-"""A single attempt to connect and log in, with timeouts and readable errors."""
+"""A single attempt to connect to an SSH server and log in, with timeouts and readable errors."""
 
 from __future__ import annotations
 

@@ -28,8 +28,8 @@ _LINE = re.compile(r"\s*(\w+)(?:\s*=\s*|\s+)(.*?)\s*\Z")
 class HostBlocks:
     """The ``Host`` lines of all SSH config files. Hosts that match the same lines can share cached settings.
 
-    Every ``Include`` is followed, even one inside a ``Host`` block for another host. This is harmless: at worst, two
-    hosts with identical settings are cached separately.
+    Every ``Include`` is read, even one inside a ``Host`` block, which ssh would apply only to some hosts. The extra
+    lines are harmless: at worst, two hosts with identical settings are cached separately.
     """
 
     def __init__(self, home: Path, file: Path | None) -> None:

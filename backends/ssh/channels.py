@@ -29,7 +29,7 @@ CHANNEL_TIMEOUT = 15.0
 
 
 class ChannelSession:
-    """Receives a channel's data.
+    """Receives an SSH channel's data.
 
     Duck-types ``asyncssh.SSHClientSession`` and ``SSHUNIXSession``. Subclasses override the methods they need.
     """
@@ -112,10 +112,11 @@ async def open_session(
     """Opens an SSH session channel that runs ``command``, or the login shell if ``command`` is ``None``.
 
     The server allows only ``MaxSessions`` sessions at once, so this waits for a free slot and passes it to ``on_slot``.
-    One slot is reserved for short requests.
+    One slot is reserved for short-lived requests (``SessionUse.SHORT``).
 
     Raises ``TimedOut`` if no slot becomes free, and ``asyncssh.ChannelOpenError`` if the server allows no sessions at
-    all. With ``use=SessionUse.SPARE``, raises ``Unreachable`` at once if only the reserved slot is left.
+    all. An optional stream (``SessionUse.SPARE``) does not wait: ``Unreachable`` is raised if only the reserved slot is
+    left.
     """
     import asyncssh
 

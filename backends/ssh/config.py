@@ -97,7 +97,7 @@ class SshConfig:
         return self._home
 
     def forget(self) -> None:
-        """Clears the cache, since the files may have been edited."""
+        """Clears the cached SSH configuration, so that edits to the config files take effect."""
         self._cache.clear()
         self._by_signature.clear()
         self._which.cache_clear()

@@ -171,7 +171,10 @@ class Proxy:
         """Last line of the subprocess's stderr."""
 
     async def start(self) -> socket.socket:
-        """Starts the process and returns the local end of its socket pair. Raises ``OSError``."""
+        """Starts the SSH ``ProxyCommand`` and returns a socket connected to its stdin and stdout.
+
+        Raises ``OSError``.
+        """
         ours, theirs = socket.socketpair()
         try:
             ours.setblocking(False)

@@ -65,8 +65,8 @@ class EngineAccessFinder:
     """Finds a way to reach the Docker engine on an SSH host.
 
     Tries ``/var/run/docker.sock`` first. If that fails, tries the engine that the host's own docker CLI is configured
-    to use. With ``use_remote_context``, the first step is skipped, as in ``docker -H ssh://``. With ``sudo``, ``sudo
-    -n`` is tried as a last resort.
+    to use. ``use_remote_context`` goes straight to that engine, as ``docker -H ssh://`` does. If ``sudo`` is set,
+    passwordless sudo is tried last.
     """
 
     def __init__(

@@ -63,8 +63,8 @@ class HostKeyEntry:
 class Trust:
     """What the known_hosts files say about one host.
 
-    ``own`` holds (line, key) for the lines that match this exact host, including its port if that is not 22. Only these
-    lines can prove that the host's key has changed. The key is ``None`` if it cannot be parsed.
+    ``own`` holds (line, key) for the lines that match both the host and its port. The key is ``None`` if it cannot be
+    parsed. Only these lines can prove that the host's key has changed.
 
     ``unread`` lists the known_hosts files that could not be read, each with the reason.
     """

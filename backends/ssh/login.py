@@ -156,8 +156,9 @@ class Login:
     async def kbdint_challenge_received(
         self, name: str, instructions: str, lang: str, prompts: list[tuple[str, bool]]
     ) -> list[str] | None:
-        """Returns the answers to the server's prompts, or ``None`` to give up. A challenge without prompts expects
-        ``[]``.
+        """Returns the answers to the SSH server's keyboard-interactive prompts, or ``None`` to give up.
+
+        If the server sends no prompts, the answer is ``[]``.
         """
         answers: list[str] = []
         for prompt, echo in prompts:
@@ -178,8 +179,8 @@ class Login:
     def close(self) -> None:
         """Closes the ssh-agent connection and cancels any unanswered login prompt.
 
-        If the next connection attempt is to use the answer, set ``self.pending`` to ``None`` first. The prompt then
-        stays open.
+        To keep the prompt open, set ``self.pending`` to ``None`` before the call. The next connection attempt can then
+        use the user's answer.
         """
         self._connection = None
         if self._prompt_future is not None and self.pending is not None:

@@ -29,7 +29,7 @@ class InputRequired(Exception):
         self._wait_for_answer = wait_for_answer
 
     async def wait(self) -> bool:
-        """Waits until the prompt is answered or declined; returns whether it was answered."""
+        """Waits until the user answers or declines the SSH login prompt; returns whether it was answered."""
         return await self._wait_for_answer() is not None
 
 

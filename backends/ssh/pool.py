@@ -1,4 +1,4 @@
-"""Pool of SSH connections, one per target: opened on demand, shared, kept open, and reconnected after a loss."""
+"""Pool of shared SSH connections, one per destination. They open on demand and reconnect when lost."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ BACKOFF = (0.2, 1.0, 2.0)
 
 
 class SshLink:
-    """Shared SSH connection to one target, obtained from ``SshPool.lease``. Use it from only one event loop."""
+    """Shared SSH connection to one host, obtained from ``SshPool.lease``. Use it from only one event loop."""
 
     def __init__(self, target: SshTarget, pool: SshPool) -> None:
         self.target = target
@@ -116,7 +116,10 @@ class SshLink:
         return dial.bytes_received(sock) if sock is not None else 0
 
     def check_alive(self) -> None:
-        """Aborts the connection if nothing has been received for too long, so that everything waiting on it fails."""
+        """Aborts the SSH connection if nothing has arrived on it for ``DEAD_LINK_TIMEOUT`` seconds.
+
+        Requests that wait on the connection then fail instead of hanging.
+        """
         connection, login = self._connection, self._login
         if connection is None or login is None:
             return
@@ -232,7 +235,10 @@ class SshLink:
         self._update_report(phase=phase, problem=error, steps=steps)
 
     async def _confirm_host_key(self, unknown: BackendError) -> None:
-        """Asks the user whether to trust the target's unknown host key. Re-raises ``unknown`` if the user declines."""
+        """Asks the user whether to trust the SSH server's unknown host key.
+
+        Re-raises the error ``unknown`` if the user declines.
+        """
         assert isinstance(unknown, HostKeyUnknown)
         self._update_report(phase=LinkPhase.ASKING, problem=unknown)
         try:
@@ -339,7 +345,10 @@ class SshPool:
 
     @contextlib.asynccontextmanager
     async def lease(self, target: SshTarget) -> AsyncIterator[SshLink]:
-        """Yields the shared SSH connection for a target, without opening it. It is closed when its last lease ends."""
+        """Yields the shared SSH connection to the host ``target``, without connecting yet.
+
+        The connection is closed when the last ``with`` block that uses it ends.
+        """
         link = self._links.get(target)
         if link is None:
             link = self._links[target] = SshLink(target, self)

@@ -18,7 +18,7 @@ _TOO_MANY = "too many authentication failures"
 
 
 def describe_address(target: SshTarget) -> str:
-    """Formats a target's address and jump hosts for display, e.g. ``10.20.1.25 port 22``."""
+    """Formats an SSH server's address and jump hosts for display, e.g. ``10.20.1.25 port 22``."""
     via = f" through {target.via}" if target.via else ""
     return f"{target.host} port {target.port}{via}"
 

@@ -69,7 +69,8 @@ class Questions(Protocol):
     async def ask(self, question: Question) -> str | None:
         """Shows the prompt and returns the user's answer, or ``None`` if the user declines.
 
-        May take hours, and is cancelled when the answer is no longer needed. Must not log the answer.
+        The user may take hours to answer. The call is cancelled when the answer is no longer needed. Implementations
+        must not log the answer.
         """
 
 

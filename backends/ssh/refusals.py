@@ -31,7 +31,7 @@ class Refusal:
 
 
 class Refusals:
-    """Remembers which SSH targets had a login or host key rejected, so that they are not retried automatically."""
+    """Remembers which SSH hosts had a login or host key rejected, so that they are not retried automatically."""
 
     def __init__(self) -> None:
         self._by_target: dict[SshTarget, Refusal] = {}
@@ -55,7 +55,7 @@ class Refusals:
         self._by_target.pop(target, None)
 
     def allow_through(self, hop: SshTarget) -> None:
-        """Permits new connections to the targets that were blocked because their jump host ``hop`` rejected a login.
+        """Permits new connections to the hosts that were blocked because their jump host ``hop`` rejected a login.
 
         Called after a login to ``hop`` has succeeded.
         """

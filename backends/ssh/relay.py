@@ -109,20 +109,20 @@ class Client(asyncio.Protocol):
             self.transport.pause_reading()
 
     def _mark_short(self) -> None:
-        """Stops counting this connection's SSH session as long-lived, once the session is idle or closing.
+        """Stops counting this connection's SSH session as long-lived. Called when it is idle or closing.
 
-        Only a limited number of sessions may be long-lived, and the SSH server takes a moment to close one. If it still
-        counted, a new log stream, for example, could be blocked during that time.
+        The number of long-lived sessions, such as log streams, is limited. The SSH server takes a moment to close a
+        session, and a new log stream should not have to wait for that.
         """
         if self.slot is not None:
             self.use = SessionUse.SHORT
             self.slot.set_use(self.use)
 
     def _track_request(self, data: bytes) -> bool:
-        """Handles bytes that the local client sends. Returns whether they may be forwarded over SSH now.
+        """Handles bytes that the client on this machine sends. Returns whether they may be forwarded over SSH now.
 
-        The first HTTP request opens the SSH channel. Each request is classified as short or long-lived. The SSH server
-        allows only a few sessions, and short requests have priority for them.
+        The first HTTP request opens the SSH channel. Each request is classified as short or long-lived. Short requests
+        have priority, because the SSH server allows only a few sessions at a time.
         """
         assert self.exchange is not None
         if self.channel is not None:
@@ -159,7 +159,7 @@ class Client(asyncio.Protocol):
         return self.exchange is None or self.channel is not None or bool(self._buffered)
 
     def pause_writing(self) -> None:
-        """Stops reading from the SSH channel while the local write buffer is full."""
+        """Stops reading from the SSH channel while the write buffer of this client's socket is full."""
         if self.channel is not None:
             self.channel.pause_reading()
 
@@ -176,9 +176,9 @@ class Client(asyncio.Protocol):
         self._relay.unregister(self)
 
     def on_response_complete(self) -> None:
-        """Called when a response is complete. If another request is waiting for an SSH session, frees this one.
+        """Closes this connection after a response, if another request is waiting for a free SSH session.
 
-        The session is freed by closing this connection, and only if the connection is idle.
+        Each connection occupies one SSH session. The connection stays open if it is not idle.
         """
         self._mark_short()
         if self._relay.has_waiters():
@@ -201,14 +201,14 @@ class Client(asyncio.Protocol):
         return True
 
     def drop_if_optional(self) -> bool:
-        """Closes the connection if it carries a dispensable stream (events or stats); returns whether it did."""
+        """Closes the connection if it streams events or stats, to free its SSH session. Returns whether it did."""
         if self.use is not SessionUse.SPARE or self.channel is None or self.transport is None:
             return False
         self.drop()
         return True
 
     def drop(self) -> None:
-        """Closes the local connection and the channel."""
+        """Closes the client's local socket connection and the SSH channel that it is relayed to."""
         if self.channel is not None:
             self.channel.close()
         if self.transport is not None:
@@ -295,7 +295,7 @@ class Relay:
         return self._needs_session()
 
     def register(self, client: Client) -> None:
-        """Adds a newly accepted connection to the relay's set of open clients."""
+        """Adds a newly accepted connection to the set of open client connections."""
         self._clients.add(client)
 
     def open_channel(self, client: Client) -> None:

@@ -27,7 +27,7 @@ _VARIABLE = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*)\}")
 
 @dataclass(frozen=True, slots=True)
 class Resolution:
-    """The SSH destinations to try for a node, best first. The local node has none, since it needs no SSH."""
+    """The SSH destinations to try for a node, best first. There are none if the node is this machine."""
 
     targets: tuple[SshTarget, ...]
     mapping_name: str = ""
@@ -83,8 +83,8 @@ class TargetResolver:
         Set ``is_local`` if the node is this machine; the result is then empty. Set ``duplicate_name`` if another node
         has the same host name; the address is then tried before the name.
 
-        ``via`` is the SSH host on which dnet-tui reaches the swarm's engine. As a last resort, it is used as a jump
-        host.
+        ``via`` is the SSH host that dnet-tui already uses for the Docker API. As a last resort, it serves as a jump
+        host to the node.
 
         A destination with an unusable SSH setting is skipped. Raises ``Unreachable`` if all are skipped, or if the SSH
         config for the host name cannot be read.
@@ -137,7 +137,7 @@ class TargetResolver:
         return Resolution(tuple(targets), name, overrides.socket, overrides.sudo, tuple(skipped))
 
     async def host(self, text: str, origin: str = "") -> SshTarget:
-        """Returns the SSH target for a ``[user@]host[:port]`` string. Raises ``Unreachable`` if it is malformed."""
+        """Returns the SSH host and login settings for ``[user@]host[:port]``. Raises ``Unreachable`` if malformed."""
         try:
             hop = names.parse_hop(text)
         except ValueError as error:
@@ -145,9 +145,10 @@ class TargetResolver:
         return await self.login(hop.host, hop.user, hop.port, origin)
 
     async def login(self, host: str, user: str = "", port: int = 0, origin: str = "") -> SshTarget:
-        """Returns the SSH target for ``host``, taking an empty ``user`` or a ``port`` of 0 from the SSH config.
+        """Returns the settings for an SSH login to ``host``. Raises ``Unreachable`` for an invalid host or user.
 
-        ``origin`` describes where ``host`` came from. Raises ``Unreachable`` for an invalid host or user.
+        If ``user`` or ``port`` is not given, it comes from the SSH config. ``origin`` is display text that says where
+        ``host`` came from.
         """
         if not names.is_host(host):
             raise Unreachable(f"{host!r} is not a valid host name or address.")

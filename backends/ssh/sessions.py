@@ -47,8 +47,8 @@ class SessionSlot:
     def set_use(self, use: SessionUse) -> bool:
         """Changes what the SSH session is used for, such as from a short request to a long-lived stream.
 
-        Returns ``False`` if the session was already released, or if the change would leave no session for short
-        requests.
+        Returns ``False`` if the session was already released. Also returns ``False`` if the limit on long-lived
+        sessions is reached. That limit keeps some sessions free for short requests.
         """
         sessions = self._sessions
         if sessions is None:
@@ -61,7 +61,7 @@ class SessionSlot:
         return True
 
     def free(self, *, opened: bool = True) -> None:
-        """Releases this slot, which counts against the SSH server's session limit, after its session has ended.
+        """Records that the SSH session has ended, so that it no longer counts against the server's session limit.
 
         Pass ``opened=False`` if the server refused to open the session.
         """
@@ -104,8 +104,8 @@ class Sessions:
     def is_saturated(self) -> bool:
         """True if no SSH session can be spared for optional streams, such as events and stats.
 
-        One session is always reserved for short requests, and shells and logs may occupy all the others. The property
-        also stays true for a few seconds after an optional stream was closed to free its session.
+        That is the case when shells and logs occupy every session except the one reserved for short requests. It is
+        also the case for a few seconds after an optional stream was closed to free its session.
         """
         just_dropped = asyncio.get_running_loop().time() - self._dropped_at < _DROP_GRACE
         return just_dropped or self._uses[SessionUse.LONG] >= self._long_lived_slots
@@ -132,8 +132,8 @@ class Sessions:
     async def take(self, use: SessionUse = SessionUse.SHORT) -> SessionSlot:
         """Reserves an SSH session. If the server's session limit is reached, waits in line for a free one.
 
-        Optional streams, such as events (``SessionUse.SPARE``), must leave room for short requests. If they cannot,
-        ``Unreachable`` is raised immediately.
+        Some sessions are kept free for short requests. If an optional stream such as events (``SessionUse.SPARE``)
+        would need one of those, ``Unreachable`` is raised immediately.
         """
         while self.used >= self.limit or not self.has_room_for(use):
             if use is SessionUse.SPARE and not self.has_room_for(use):
@@ -192,7 +192,10 @@ class Sessions:
         self._wake_next()
 
     def _drop_excess(self, max_sessions: int) -> None:
-        """Closes one optional stream (events, stats) if more than ``max_sessions`` long-lived SSH sessions are open."""
+        """Frees an SSH session if more than ``max_sessions`` long-lived ones are open.
+
+        It does so by closing a stream that dnet-tui can do without, such as events or container stats.
+        """
         spare = self._uses[SessionUse.SPARE]
         too_many = spare > 0 and self._uses[SessionUse.LONG] + spare > max_sessions
         if too_many and any(drop() for drop in tuple(self.drop_optional)):
@@ -201,8 +204,8 @@ class Sessions:
     def _wake_next(self) -> None:
         """Wakes the first waiting caller for which an SSH session is now available.
 
-        Optional streams (events, stats) may use only some of the sessions. If those are all taken, a caller waiting to
-        open such a stream is woken too, so that it fails instead of waiting forever.
+        Events and stats streams may occupy only some of the sessions. If that quota is used up, a caller that wants
+        such a stream is woken anyway. It then fails instead of waiting forever.
         """
         for use, waiter in tuple(self._waiters):
             has_room = self.has_room_for(use)

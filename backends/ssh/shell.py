@@ -82,7 +82,8 @@ async def run(
 ) -> Completed:
     """Runs ``command`` in the remote login shell.
 
-    Raises ``TimedOut`` after ``limit`` seconds, or the connection's error; a non-zero exit is not an error.
+    Raises ``TimedOut`` after ``limit`` seconds, and ``BackendError`` if the SSH connection fails. A non-zero exit code
+    is not an error.
     """
     collector = Collector(cap)
     await run_collecting(link, command, collector, stdin=stdin, limit=limit, end_input=True)
@@ -182,9 +183,10 @@ class SshShell(ChannelSession):
                 self._channel.change_terminal_size(columns, rows)
 
     async def wait(self) -> int:
-        """Waits for the exit code, which is 128 plus the signal number after a signal.
+        """Waits for the remote command to end, and returns its exit code.
 
-        Raises ``Disconnected`` if the connection was lost first.
+        If a signal killed it, the code is 128 plus the signal number. Raises ``Disconnected`` if the connection was
+        lost first.
         """
         await self._ended.wait()
         if self._code is None:

@@ -46,7 +46,7 @@ class NodeMapping:
 class SshTarget:
     """Everything needed for one SSH login: host, user, keys and jump hosts.
 
-    Targets that compare equal share one SSH connection. The comparison ignores the fields ``origin`` and ``facts``.
+    Instances that compare equal share one SSH connection. The comparison ignores the fields ``origin`` and ``facts``.
     """
 
     host: str
@@ -131,7 +131,7 @@ def mapping_of(mappings: Mapping[str, NodeMapping], hostname: str, node_id: str 
 
 
 def hop_target(target: SshTarget) -> SshTarget:
-    """Returns the SSH target for logging in to the last jump host of ``target``.
+    """Returns the SSH destination for logging in to the last jump host of ``target``.
 
     For example, if ``target`` is reached through A and then B, returns B with A as its jump host.
     """

@@ -59,7 +59,7 @@ class Rule:
 
     @property
     def channels(self) -> tuple[str, ...]:
-        """How the rule notifies the user, such as ``("bell", "message")``. See ``CHANNELS``."""
+        """How this alarm rule notifies the user, such as ``("bell", "message")``. ``CHANNELS`` lists the choices."""
         return self.notify if self.notify is not None else ("bell", "message") if self.severe else ("message",)
 
     @property
@@ -92,7 +92,7 @@ AlarmId = tuple[str, str]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Alarm:
-    """An active or resolved problem."""
+    """An alarm about a problem in the cluster, such as missing replicas. It may be active or resolved."""
 
     rule: str
     subject_id: str
@@ -154,7 +154,8 @@ class Alarms:
     def listed(self) -> tuple[Alarm, ...]:
         """The alarms to show to the user: resolved ones first, then current ones.
 
-        A current alarm is shown once its problem has lasted long enough, or if the problem already existed at startup.
+        A current alarm is shown once its problem has lasted for the waiting time that its rule sets. A problem that
+        already existed at startup is shown at once.
         """
         return (*self.past, *(alarm for alarm in self.current.values() if alarm.listed))
 
@@ -167,9 +168,9 @@ class Alarms:
 
 
 def advance(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: float) -> Alarms:
-    """Fires and resolves alarms for a new snapshot. Returns the new state, or ``state`` itself if nothing changed.
+    """Fires and resolves alarms for a new snapshot, and returns the new alarm state.
 
-    ``events`` are the events received since the previous call.
+    ``events`` are the events received since the previous call. If nothing changed, ``state`` itself is returned.
     """
     unchanged = replace(state, fired=()) if state.fired else state
     managed = snapshot.is_manager and not snapshot.manager_problem
@@ -280,7 +281,7 @@ def _lacks_metrics(alarm: Alarm, rules: Mapping[str, Rule], snapshot: Snapshot) 
 def _merge(old: Alarm, new: Alarm) -> Alarm:
     """Returns the alarm ``old`` updated with the message of ``new``, a later report of the same problem.
 
-    If the severity has risen to error, the result counts as a new alarm.
+    If the severity has risen to error, returns ``new`` instead, with the start time and mute state of ``old``.
     """
     if not old.reason:
         return new

@@ -45,12 +45,13 @@ _SEVERITY_ORDER = ("", "ok", "chg", "warn", "err")
 
 
 def describe(event: Event, lookup: ContainerLookup, ahead: float = 0.0) -> Event:
-    """Returns a Docker event with a ``severity`` and a readable ``text`` added: ``healthy → unhealthy``.
+    """Returns ``event`` with a ``severity`` and a readable ``text`` added, such as ``healthy → unhealthy``.
 
-    Events that need no explanation, or that already have a text, get neither. ``lookup`` finds containers in the state
+    Neither is added if the event needs no explanation or already has a text. ``lookup`` finds containers in the state
     they had just before the event.
 
-    ``ahead`` is how many seconds the engine's clock is ahead of ours. It is always copied to the returned event.
+    ``ahead`` is how many seconds the engine's clock is ahead of this machine's. It is stored in the returned event in
+    either case.
     """
     describer = _DESCRIBERS.get(event.type) if event.source is _ENGINE and not event.text else None
     level, text = describer(event, lookup) if describer is not None else ("", "")

@@ -14,8 +14,8 @@ from backends.state.service_health import ServiceHealth, service_health
 def services_health(snapshot: Snapshot, now: float) -> Mapping[str, ServiceHealth]:
     """Returns the health of every service, by service ID.
 
-    The results are cached, so this is cheap enough to call on every redraw. A service is evaluated again only if it,
-    its tasks or the nodes have changed, or if its result has expired with time.
+    The results are cached, so this is cheap enough to call on every redraw. A service is evaluated again only when its
+    cached result expires, or when the service, its tasks or the nodes change.
     """
     return _SERVICES.of(snapshot, now)
 

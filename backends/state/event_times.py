@@ -1,7 +1,7 @@
 """Pure functions that correct the timestamps of Docker events.
 
-Timestamps can be wrong because a node's clock is off, or because the engine replayed a ``remove`` event from its
-history.
+A timestamp can be wrong because a node's clock is off. Also, when the engine sends past events, it gives swarm
+``remove`` events the current time instead of the time at which they happened.
 """
 
 from __future__ import annotations
@@ -60,10 +60,10 @@ _BY_MANAGER = frozenset({"created", "pending", "orphaned"})
 
 
 def choose_offset(current: ClockOffset | None, new: ClockOffset) -> ClockOffset:
-    """Returns the measurement to use for the offset between an engine's clock and ours.
+    """Chooses between two measurements of the offset between an engine's clock and this machine's.
 
     Prefers ``current``, because changing the offset may reorder the engine's events. Returns ``new`` only if it is more
-    than twice as precise, or if it shows that a clock was adjusted.
+    than twice as precise, or if it shows that one of the clocks was adjusted.
     """
     if current is None:
         return new
@@ -83,8 +83,8 @@ def leader_of(nodes: Mapping[str, Node]) -> str:
 def stamped_by(event: Event, leader: str) -> str:
     """Returns the ID of the node whose clock produced an event's timestamp.
 
-    Most swarm events carry the time of the Raft ``leader``. Removals and local events carry the time of the node that
-    reported them (see moby's ``eventTimestamp``).
+    For most swarm-scoped events, this is the Raft ``leader``. For ``remove`` events, and for events that are not
+    swarm-scoped, it is the node that reported the event (see moby's ``eventTimestamp``).
     """
     of_leader = event.action in _BY_MANAGER if event.type == "task" else base_action(event) != "remove"
     return leader if event.scope == "swarm" and of_leader else event.node_id

@@ -55,7 +55,7 @@ class Finding(Struct, frozen=True):
 
     @property
     def kind(self) -> Kind:
-        """Kind of the affected object; a standalone engine counts as a node."""
+        """Kind of the object that has the problem; a standalone engine counts as a node."""
         return Kind.NODE if self.key.kind is Kind.ENGINE else self.key.kind
 
 

@@ -15,9 +15,9 @@ R = TypeVar("R")
 class Grouping(Generic[V]):
     """Index that sorts objects into named groups, such as tasks by service ID.
 
-    Each lookup passes in an immutable map of the objects, such as ``snapshot.tasks``. If it is not the map of the
-    previous lookup, only the objects that differ are indexed again. The module's function ``replaced`` can announce
-    which objects differ. Otherwise they are found by comparing with ``is``.
+    Each lookup passes in an immutable map of the objects, such as ``snapshot.tasks``. When a lookup passes a different
+    map than the last one, only the objects that differ are indexed again. They are found by comparing with ``is``,
+    unless they were already reported through the function ``replaced``.
 
     Maps can be passed in any order: a lookup in an older snapshot still gives the right result.
     """
@@ -38,7 +38,7 @@ class Grouping(Generic[V]):
         _ALL.add(self)
 
     def of(self, source: Mapping[str, V], name: str) -> tuple[V, ...]:
-        """Returns the sorted objects of ``source`` in group ``name``.
+        """Returns the objects of ``source`` in the group ``name``, sorted: for example, one service's tasks.
 
         The same tuple object is returned until one of its members changes.
         """
@@ -101,8 +101,8 @@ class Grouping(Generic[V]):
     def note(self, old: Mapping[str, V], new: Mapping[str, V], ids: Collection[str]) -> None:
         """Records that only the objects ``ids`` differ between the maps ``old`` and ``new``.
 
-        The next lookup can then update the index for just these objects, instead of scanning all of them. If many
-        changes pile up without a lookup, the index is cleared so that it does not keep old objects in memory.
+        The next lookup then regroups just these objects, instead of all of them. If many changes pile up without a
+        lookup, the cached groups are cleared, so that they do not keep old objects in memory.
         """
         if old is self._newest:
             self._newest = new
@@ -115,9 +115,9 @@ _ALL: WeakSet[Grouping[Any]] = WeakSet()
 
 
 def replaced(old: Mapping[str, Any], new: Mapping[str, Any], ids: Collection[str]) -> None:
-    """Tells every ``Grouping`` that the map ``new`` differs from ``old`` only in the entries ``ids``.
+    """Tells every ``Grouping`` index that ``new`` differs from ``old`` only at the keys ``ids``.
 
-    Each one can then update its index without scanning the whole map.
+    The indexes can then be updated without scanning all of ``new``.
     """
     for grouping in _ALL:
         grouping.note(old, new, ids)

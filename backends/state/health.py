@@ -1,7 +1,7 @@
 """Computes the health of tasks, nodes, networks, containers and the manager quorum.
 
-Each result has a state, such as ``running`` or ``failed``, and a reason. All tables use the same states.
-``severity(word)`` determines the colour in which a state is shown.
+Each result has a state, such as ``running`` or ``failed``, and a reason. All tables in the UI use the same state names.
+The function ``severity`` determines the colour of each state.
 """
 
 from __future__ import annotations
@@ -131,7 +131,8 @@ class Quorum(Struct, frozen=True):
 def quorum(snapshot: Snapshot) -> Quorum:
     """Returns the quorum status as seen by the connected engine.
 
-    Without a leader, node states are outdated, and only this engine is certain to be reachable.
+    If the swarm has no leader, the nodes' reported states are out of date. At most half of the managers are then
+    counted as reachable.
     """
     membership = snapshot.engine.swarm if snapshot.engine else None
     managers = [n for n in snapshot.nodes.values() if n.manager is not None or n.role == "manager"]

@@ -14,7 +14,8 @@ from backends.state.relations import relations
 def monitored_nodes(snapshot: Snapshot) -> set[str]:
     """Returns the IDs of the nodes to collect metrics from.
 
-    These are the node that dnet-tui is connected to, and all nodes that respond, even if they deny access.
+    These are the node that dnet-tui is connected to, and all nodes that respond, even if they deny access to their
+    Docker engine.
     """
     reachable = {id for id, link in snapshot.links.items() if link.state in (LinkState.LIVE, LinkState.DENIED)}
     return {snapshot.node_id, *reachable}
@@ -84,7 +85,10 @@ def replicas(snapshot: Snapshot, key: Key) -> Iterator[tuple[Task | Container, L
 
 
 def history_key(snapshot: Snapshot, key: Key) -> str:
-    """Returns the key under which an object's past metrics are stored; empty unless it is a container, task or node."""
+    """Returns the ID under which the past metrics of a container, task or node are stored.
+
+    Returns an empty string for any other kind of object.
+    """
     if key.kind is Kind.TASK and key.id in snapshot.tasks:
         return snapshot.tasks[key.id].container_id[:ID_LENGTH]
     return key.id[:ID_LENGTH] if key.kind is Kind.CONTAINER else key.id if key.kind is Kind.NODE else ""

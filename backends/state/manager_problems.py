@@ -1,4 +1,4 @@
-"""Messages that explain why an engine cannot report the swarm's objects, such as a lost quorum."""
+"""Messages that explain why an engine cannot list the swarm's objects, for example because quorum is lost."""
 
 from __future__ import annotations
 

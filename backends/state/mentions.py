@@ -71,10 +71,10 @@ def _hosts(variable: str, value: str) -> Iterator[MentionedHost]:
 
 
 def mentioned(service: Service, snapshot: Snapshot) -> tuple[Mention, ...]:
-    """Returns the other services that a service names in its environment, command or labels, each once.
+    """Returns the other services that ``service`` names in its environment, command or labels, each once.
 
-    A service can also be named by a network alias. An alias counts if the two services share that network or are in the
-    same stack.
+    For example, ``DB_HOST=db`` names the service ``db``. Another service's network alias counts too, if both services
+    are on that network or in the same stack.
     """
     mentions: dict[str, Mention] = {}
     for host in hosts(service):
@@ -85,9 +85,9 @@ def mentioned(service: Service, snapshot: Snapshot) -> tuple[Mention, ...]:
 
 
 def resolve_host(host: str, caller: Service, snapshot: Snapshot) -> tuple[Service, ...]:
-    """Returns the services that the host name ``host`` stands for when ``caller`` uses it.
+    """Returns the services that the service ``caller`` means by the host name ``host``.
 
-    There are several if they share an alias.
+    There can be several, because services can share a network alias.
     """
     names = _NAMES.get((snapshot.services,), lambda: _names(snapshot.services.values()))
     host = host.lower().removeprefix("tasks.")
@@ -99,8 +99,8 @@ def resolve_host(host: str, caller: Service, snapshot: Snapshot) -> tuple[Servic
 def _names(services: Iterable[Service]) -> dict[tuple[str, str], list[Service]]:
     """Indexes services by each host name that can refer to them. The keys are (scope, lowercase name).
 
-    The scope says where the name applies: on one network (its ID), in one stack (``stack NAME``), or everywhere
-    (empty).
+    The scope says where the name is valid. It is a network ID, ``stack NAME`` for one stack, or an empty string for
+    everywhere.
     """
     index: dict[tuple[str, str], list[Service]] = {}
     for service in services:

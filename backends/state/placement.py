@@ -1,4 +1,4 @@
-"""Service placement: the scheduler's filters, evaluated locally for each node.
+"""Predicts which nodes can run a service, by reimplementing the swarm scheduler's filters.
 
 Source: swarmkit ``manager/scheduler/filter.go`` (ready, resources, plugins, constraints, platform, host ports, replicas
 per node, cluster volumes). The scheduler itself is not queried.
@@ -50,7 +50,10 @@ class NodeVerdict(Struct, frozen=True):
 
 
 class Remedy(Struct, frozen=True):
-    """Change that would let the service run. ``command`` is the equivalent docker command, or empty."""
+    """A suggested fix for a service whose tasks cannot be scheduled.
+
+    ``command`` is the docker command that applies the fix, or empty.
+    """
 
     text: str
     command: str = ""
@@ -74,10 +77,10 @@ class Placement(Struct, frozen=True):
 
     @property
     def unknown(self) -> str:
-        """Names the service's CSI cluster volumes if they might prevent scheduling; otherwise empty.
+        """Names the service's CSI cluster volumes if they might keep its task from being scheduled.
 
-        dnet-tui cannot check whether such a volume is available on a node. The result is also empty if some node is
-        certain to be able to run the task.
+        dnet-tui cannot check whether such a volume is available on a node. The result is empty if some node can
+        definitely run the task.
         """
         open_ = [tuple(t.text for t in v.tests if t.passed is None and t.text) for v in self.nodes if v.fits]
         return "" if () in open_ else listing(sorted({text for texts in open_ for text in texts}))
@@ -316,9 +319,9 @@ def _unmet(tests: Sequence[Test], singular: bool, constraints: Sequence[Constrai
 
 
 def _constraint_phrase(constraints: Sequence[Constraint]) -> str:
-    """Returns the phrase that says that a node meets the placement constraints, such as ``has it``.
+    """Returns the words for "meets the placement constraints" in the explanation of a pending service.
 
-    It is used to explain why a service is pending: ``6 nodes lack label disk=ssd; worker-5 has it and is down``.
+    An example is ``has it`` in ``6 nodes lack label disk=ssd; worker-5 has it and is down``.
     """
     if not constraints:
         return ""

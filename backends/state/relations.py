@@ -240,7 +240,7 @@ class Relations:
 
     @property
     def ports(self) -> tuple[PublishedAt, ...]:
-        """All published ports with their conflicts, sorted by number."""
+        """All published ports, sorted by number. Each entry notes any conflict with another user of that port."""
         s = self.snapshot
         standalone = _PUBLISHING.of(s.containers, "")
 

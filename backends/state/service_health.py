@@ -1,4 +1,4 @@
-"""Health of a service: its state label, its replicas, and the reason for its state."""
+"""Works out a service's health: its state (such as ``degraded``), the reason, and each replica's health."""
 
 from __future__ import annotations
 
@@ -145,9 +145,9 @@ def service_health(
 ) -> ServiceHealth:
     """Determines a service's health from its tasks. If ``tasks`` is ``None``, uses the engine's task counts.
 
-    Set ``counts_newer`` if the engine's counts were fetched after ``tasks``. Its count of running tasks is then
-    preferred. However, the engine also counts tasks on down nodes as running. If those could explain a higher count,
-    ``tasks`` is used after all.
+    Set ``counts_newer`` if ``service.running``, the engine's count of running tasks, was fetched after ``tasks``. That
+    count is then preferred. The exception is a count that may be higher only because the engine includes tasks on down
+    nodes.
 
     ``now`` is in seconds since the epoch.
     """
@@ -308,8 +308,8 @@ def _superseded(service: Service, slots: Sequence[SlotHealth]) -> set[str]:
 def completed_tasks(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node]) -> list[Task]:
     """Returns the tasks that exited with code 0 and that Swarm will not replace right away.
 
-    Their replicas have either finished for good or are waiting for the restart delay to pass. Only each replica's
-    newest task is considered. Not meant for services in a job mode.
+    Swarm will either never replace such a task, or do so only after the restart delay. Only each replica's newest task
+    is considered. Not meant for job services.
     """
     always = service.restart.condition == "any"
     if restarts_immediately(service) and not service.restart.max_attempts:
@@ -325,7 +325,7 @@ def completed_tasks(service: Service, tasks: Sequence[Task], nodes: Mapping[str,
 
 
 def _one_shot(base: ServiceHealth, service: Service, done: int) -> ServiceHealth:
-    """Returns the health of a service whose missing replicas have all exited successfully, with code 0."""
+    """Returns the health of a service that is short of replicas only because some exited with code 0."""
     reason = f"{min(done, base.wanted)} of {base.wanted} completed"
     scheduled = any(slot.current is not None and slot.current.desired_state == "ready" for slot in base.slots)
     if scheduled:

@@ -40,5 +40,5 @@ def severity(word: str) -> Severity:
 
 
 def rank(word: str) -> int:
-    """Returns the sort key of a state label; the worst state sorts first."""
+    """Returns the sort key of a state such as ``running`` or ``failed``; the worst state sorts first."""
     return _RANK[severity(word)]

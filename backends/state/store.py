@@ -22,11 +22,11 @@ _ORDER = attrgetter("order")
 def identity(event: Event) -> int:
     """Returns a hash that identifies an event, to detect duplicates when several engines report it.
 
-    The hash covers the event's time, object, action and ``source``. Storing only a hash saves keeping the event in
-    memory.
+    The hash covers the event's time, object and action, and whether Docker or dnet-tui produced it. Storing only the
+    hash saves memory.
 
-    The time is ignored when a swarm object is removed, because each manager stamps that event with its own clock
-    (moby's ``eventTimestamp``). This is safe, since an object is removed only once.
+    The time is ignored when a swarm object is removed, because each manager dates that event by its own clock (moby's
+    ``eventTimestamp``). This is safe, since an object is removed only once.
     """
     if event.scope == "swarm" and event.action == "remove":
         return hash((event.id, event.type, event.source))
@@ -99,7 +99,7 @@ class EventRing:
         return self._ordered[-count:] if count > 0 else []
 
     def after(self, total: int) -> Sequence[Event]:
-        """Returns the events added since an earlier moment, oldest first. ``total`` is ``self.total`` at that time.
+        """Returns the events added since ``self.total`` had the value ``total``, oldest first.
 
         Events that have already been dropped from the buffer are omitted. An event that arrived late may be older than
         events returned by a previous call.

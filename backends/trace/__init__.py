@@ -1,1 +1,4 @@
-"""Diagnoses why a container or node cannot reach a target, by testing each hop from the source's network namespace."""
+"""Diagnoses why a container or node cannot reach a destination, such as another service.
+
+Each hop is tested from the network namespace of that container or node.
+"""

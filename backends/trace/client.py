@@ -1,4 +1,4 @@
-"""The step of a network trace that looks for faults in the client application.
+"""The part of a connectivity trace that looks for problems in the client application.
 
 For example, the client may have cached an old IP address, or may send its requests to an HTTP proxy.
 """
@@ -25,10 +25,10 @@ _NO_HTTP |= frozenset({6380, 8883, 9042, 9092, 11211, 27017, 61616})
 
 
 def check(pair: Pair) -> HopOutcome:
-    """Checks the client container of a network trace for reasons why it cannot reach the target.
+    """Checks the client container of a connectivity trace for reasons why it cannot reach the server.
 
-    It may be connecting to an old IP address of the target. It may hold idle connections that the IPVS load balancer
-    has dropped. Or a variable such as ``HTTP_PROXY`` may divert its requests.
+    The client may be connecting to an old IP address of the server. It may hold idle connections that the IPVS load
+    balancer has dropped. Or a variable such as ``HTTP_PROXY`` may divert its requests.
     """
     inside = pair.evidence.view.containers.get(pair.a.id)
     if inside is None:
@@ -88,9 +88,9 @@ def _faults(pair: Pair) -> Iterator[NetworkFault]:
 
 
 def _restart_command(pair: Pair) -> tuple[str, str]:
-    """Returns (command, node) to restart the client side of a traced connection.
+    """Returns (command, node) to restart the service or container at which a connectivity trace starts.
 
-    The node is where to run the command. It is empty if the client is a service.
+    The node is where to run the command. It is empty for a service.
     """
     service = pair.evidence.source.service
     if service is not None:
@@ -104,7 +104,7 @@ def _live_addresses(pair: Pair) -> set[str]:
 
 
 def _idle(pair: Pair) -> Iterator[NetworkFault]:
-    """Yields a fault if the IPVS load balancer has dropped idle connections that the client still has open."""
+    """Yields a network fault if the IPVS load balancer dropped idle connections that the client still has open."""
     for network in pair.networks:
         balancer = pair.evidence.view.balancers.get((pair.a.node_id, network.id))
         if balancer is None or not balancer.has_ipvs:
@@ -130,9 +130,9 @@ def _idle(pair: Pair) -> Iterator[NetworkFault]:
 
 
 def _proxy(pair: Pair, name: str) -> Iterator[NetworkFault]:
-    """Yields a fault if the client container would send its requests for the host ``name`` to a proxy.
+    """Yields a problem if the client container would send its requests for the host ``name`` to a proxy.
 
-    This is judged from its environment variables, such as ``HTTP_PROXY`` and ``NO_PROXY``.
+    This is judged from the container's environment variables, such as ``HTTP_PROXY`` and ``NO_PROXY``.
     """
     if pair.port in _NO_HTTP or pair.evidence.protocol != "tcp":
         return

@@ -1,4 +1,4 @@
-"""The source and the target of a network trace: containers, nodes, or an external address."""
+"""The source and the destination of a connectivity trace: containers, nodes, or an external address."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ STARTING_STATES = ("preparing", "starting")
 
 @dataclass(frozen=True, slots=True)
 class TraceEndpoint:
-    """A container or node that sends or receives packets."""
+    """A container or node that sends or receives packets in a connectivity trace."""
 
     name: str
     node_id: str
@@ -46,12 +46,12 @@ class TraceEnd:
 
     @property
     def is_replica(self) -> bool:
-        """True if this source or target is one replica of a service, rather than the whole service."""
+        """True if this end of a connectivity test is one replica of a service, rather than the whole service."""
         return self.service is not None and self.key != self.service.key
 
     @property
     def is_node(self) -> bool:
-        """True if this end of a network trace uses a node's own network stack.
+        """True if this source or destination of a connectivity test uses a node's own network stack.
 
         That is the case for a node, and for a container or service on the ``host`` network.
         """
@@ -59,9 +59,9 @@ class TraceEnd:
 
 
 def end_of(snapshot: Snapshot, key: Key) -> TraceEnd:
-    """Builds the source or target of a network trace from ``key``, a node, service, task or container.
+    """Builds the source or destination of a connectivity trace from a node, service, task or container.
 
-    Raises ``LookupError`` with a message for the user if the object no longer exists.
+    Raises ``LookupError`` with a message for the user if the object ``key`` no longer exists.
     """
     index = relations(snapshot)
     if key.id not in getattr(snapshot, f"{key.kind.value}s"):
@@ -100,10 +100,10 @@ def end_of(snapshot: Snapshot, key: Key) -> TraceEnd:
 
 
 def published(snapshot: Snapshot, node_id: str, port: int, protocol: str) -> TraceEnd:
-    """Returns the target for a connectivity trace to a published port on the node ``node_id``.
+    """Returns the destination for a connectivity test to a published port on the node ``node_id``.
 
-    If ``node_id`` is empty, the target covers all ready nodes that publish the port. Raises ``LookupError`` if there is
-    no such node.
+    If ``node_id`` is empty, the test covers all ready nodes that publish the port. Raises ``LookupError`` if there are
+    none, or if the engine is not in a swarm.
     """
     ports = [item for item in relations(snapshot).ports if (item.port, item.protocol) == (port, protocol)]
     nodes = [node_id]
@@ -171,10 +171,10 @@ def _of_task(snapshot: Snapshot, task: Task) -> TraceEndpoint:
 
 
 def _of_node(snapshot: Snapshot, name: str, node_id: str) -> TraceEndpoint:
-    """Returns a node as the source or target of a network trace. Also used for a container on the host network.
+    """Returns a node as the source or destination of a connectivity test.
 
-    On each bridge network, the node has the gateway address. If the engine reports no gateway, the network's subnet is
-    stored in place of the address.
+    Also used for a container on the host network. The node's address on each bridge network is that network's gateway
+    address. If the engine reports no gateway, the subnet is stored instead.
     """
     bridges = [one for one in snapshot.networks.values() if one.driver == "bridge" and one.node_id == node_id]
     addresses = {one.id: one.ipam.configs[0].gateway or one.subnets[0] for one in bridges if one.subnets}

@@ -44,7 +44,10 @@ _BETWEEN_NODES = frozenset(
 
 
 def report(evidence: Evidence) -> TraceReport:
-    """Builds the trace report from the test results. Blocked paths are listed first, working paths last."""
+    """Builds the report of a connectivity test from its raw results, ``evidence``.
+
+    Blocked connections are listed first, working ones last.
+    """
     checks = outside.checks_for(evidence) or _CONTAINER_CHECKS
     paths = [_evaluate_path(pair, checks) for pair in pairs_of(evidence)]
     paths = paths or [_not_running(evidence)]
@@ -58,9 +61,9 @@ def report(evidence: Evidence) -> TraceReport:
 
 
 def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...]) -> TracedPath:
-    """Checks each hop on the network path from one source to one target.
+    """Checks each hop on the network path from one source to one destination.
 
-    Once a fault is found, later hops that fail are marked as unknown, since that fault may be their cause.
+    Once a problem is found, later hops that fail are reported as unknown, since that problem may be their cause.
     """
     hops: list[TraceHop] = []
     root_fault = path.unreachable_node_fault(pair)
@@ -75,7 +78,10 @@ def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...])
 
 
 def _not_running(evidence: Evidence) -> TracedPath:
-    """Returns the trace result for a source that has no running replica to test from, with the reason."""
+    """Returns the result of a connectivity trace whose source has no running replica to test from.
+
+    The result says why no replica is running.
+    """
     pair = Pair(
         replace(evidence, target=evidence.source),
         TraceEndpoint(evidence.source.name, ""),
@@ -103,9 +109,9 @@ def _summary(draft: TraceReport) -> str:
 
 
 def _impact(draft: TraceReport, evidence: Evidence) -> str:
-    """Returns a note on how widespread a failed network trace's fault is.
+    """Returns a note on how widespread the problem behind a failed connectivity test is.
 
-    The note says which other clients have the same fault, and which ones can reach the target.
+    The note says which other clients have the same problem, and which ones can reach the destination.
     """
     fault = draft.fault
     if fault is None:
@@ -128,9 +134,9 @@ def _impact(draft: TraceReport, evidence: Evidence) -> str:
 
 
 def _between(evidence: Evidence, first: TracedPath) -> list[str]:
-    """Returns other connections, such as ``web to db``, that a fault between two nodes may also affect.
+    """Returns other connections, such as ``web to db``, that a network problem between two nodes may affect.
 
-    The two nodes run the source and the target of ``first``, the connection that was traced.
+    ``first`` is the connection that was tested. The two nodes are those of its client and its server.
     """
     index, snapshot = relations(evidence.view.snapshot), evidence.view.snapshot
     source_node = next(

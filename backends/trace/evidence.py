@@ -1,4 +1,7 @@
-"""Runs the tests of a trace (DNS, ping, connect) in the source's and target's network namespaces."""
+"""Runs DNS lookups, pings and connection attempts to test whether one container can reach a destination.
+
+They run in the network namespaces of the source and the destination.
+"""
 
 from __future__ import annotations
 
@@ -40,9 +43,9 @@ MESH = "ingress on "
 
 @dataclass(frozen=True, slots=True)
 class Evidence:
-    """Raw test results of a trace, which checks whether a source can reach a target over the network.
+    """Raw results of a connectivity trace: the DNS lookups, pings and connections tried from source to target.
 
-    The dictionary keys identify containers and nodes by name.
+    The dictionary keys identify containers and nodes by name, unless a field says otherwise.
     """
 
     view: NetworkState
@@ -74,7 +77,7 @@ class Evidence:
     """
 
     def route_mtu(self, endpoint: TraceEndpoint, address: str) -> int:
-        """Returns the MTU of an endpoint's route to an address; 0 if unknown."""
+        """Returns the MTU of the route from the container or node ``endpoint`` to ``address``; 0 if unknown."""
         return _size(self.view, self.routes, endpoint, address)
 
     def ping(self, endpoint: TraceEndpoint, address: str, *, full_size: bool = False) -> responses.PingResult | None:
@@ -107,7 +110,7 @@ def virtual(service: Service | None, networks: Collection[str]) -> list[str]:
 
 
 def names_of(end: TraceEnd) -> list[str]:
-    """Returns the DNS names under which clients look up a trace target, such as ``web`` and ``tasks.web``."""
+    """Returns the DNS names of the destination of a connectivity test, such as ``web`` and ``tasks.web``."""
     if end.host or end.is_node:
         return [end.host] if end.host and not is_address(end.host) else []
     if end.service is not None:
@@ -116,7 +119,7 @@ def names_of(end: TraceEnd) -> list[str]:
 
 
 class Tester:
-    """Runs the DNS, route, ping and connection tests of one network trace and collects the results."""
+    """Tests the connectivity from ``source`` to ``target``: DNS, routes, pings and connection attempts."""
 
     def __init__(self, cluster: Cluster, source: TraceEnd, target: TraceEnd, port: int, protocol: str) -> None:
         self._inside, self._cluster, self._protocol = cluster.inside, cluster, protocol
@@ -137,10 +140,10 @@ class Tester:
         self._elsewhere: dict[str, bool] = {}
 
     async def evidence(self) -> Evidence:
-        """Tests whether the source can reach the target over the network, and returns the raw results.
+        """Runs the tests of a connectivity trace, and returns their raw results. Never raises ``BackendError``.
 
-        First reads the network state of both. Then tests each path between them, and runs further tests on the paths
-        that fail. Never raises ``BackendError``.
+        First reads the network state of the source and the destination. Then tests each path between them, and runs
+        further tests on the paths that fail.
         """
         networks = {one.id: one for end in (self._source, self._target) for one in end.networks}
         networks |= {one.id: one for one in self._cluster.snapshot.networks.values() if one.ingress}
@@ -204,7 +207,8 @@ class Tester:
     def _neighbours(self, networks: Iterable[str], nodes: Collection[str]) -> list[str]:
         """Returns the IDs of the nodes that run tasks on ``networks``, excluding those in ``nodes``.
 
-        These nodes are inspected too, because a container there may have the same IP address as one being traced.
+        A connectivity test also inspects these nodes, to find containers that have the same IP address as a tested
+        container.
         """
         index, snapshot = relations(self._cluster.snapshot), self._cluster.snapshot
         common = [id for id in networks if (one := snapshot.networks.get(id)) is not None and not one.ingress]
@@ -212,9 +216,9 @@ class Tester:
         return sorted(node_ids - set(nodes))[:_MAX_OTHER_NODES]
 
     def _target_nodes(self) -> set[str]:
-        """Returns the IDs of the nodes that run the traced target.
+        """Returns the IDs of the nodes that run the destination of the connectivity trace.
 
-        If it is not running anywhere, returns the nodes on which its tasks are starting.
+        If the destination is a service with no running task, returns the nodes on which its tasks are starting.
         """
         service = self._target.service
         tasks = relations(self._cluster.snapshot).tasks_of(service.id) if service is not None else ()
@@ -222,9 +226,10 @@ class Tester:
         return {endpoint.node_id for endpoint in self._to} or starting
 
     def _chosen_ports(self) -> tuple[int, ...]:
-        """Returns the ports to test: the requested one, else the target's listening ports, else its published ports.
+        """Returns the destination ports for a connectivity test.
 
-        UDP ports are used only if the target has no TCP ports.
+        If the user named no port, these are the ports that the destination listens on. Failing that, they are the
+        container ports that its service publishes. A TCP test switches to UDP ports if there are no TCP ports.
         """
         if self._port:
             return (self._port,)
@@ -253,7 +258,7 @@ class Tester:
         await asyncio.gather(*(self._connect(endpoint, hosts, (GOSSIP_PORT,), 1.0) for endpoint, hosts in endpoints))
 
     async def _try_mesh(self) -> None:
-        """Tests the routing mesh: pings the target service's tasks from the nodes' ingress load balancers."""
+        """Tests the routing mesh: pings the destination service's tasks from the nodes' ingress load balancers."""
         ingress = next((id for id, one in self._cluster.snapshot.networks.items() if one.ingress), "")
         hosts = [
             endpoint.addresses[ingress]
@@ -271,7 +276,7 @@ class Tester:
                 self._lookups[endpoint.name, named.name] = named
 
     async def _try_from(self, endpoint: TraceEndpoint) -> None:
-        """Tests the routes, connections and pings from one source endpoint to the target's addresses."""
+        """Tests routing, connecting and ping from ``endpoint`` to the destination of the connectivity test."""
         hosts = self._hosts(endpoint)
         if not hosts:
             return
@@ -282,9 +287,10 @@ class Tester:
         await asyncio.gather(self._connect(endpoint, hosts, self._ports), self._ping(endpoint, hosts, sizes, count))
 
     def _hosts(self, endpoint: TraceEndpoint) -> list[str]:
-        """Returns the IP addresses to test when tracing from the container or node ``endpoint`` to the target.
+        """Returns the destination IP addresses that a connectivity test from ``endpoint`` should try.
 
-        If the target is a service, its virtual IPs come first, then the addresses of its replicas.
+        ``endpoint`` is a container or node. If the destination is a service, its virtual IPs come first, then the
+        addresses of its replicas.
         """
         target = self._target
         if target.host:
@@ -323,9 +329,10 @@ class Tester:
             )
 
     def _sources_with_failures(self, *, each_minute: bool = False) -> list[TraceEndpoint]:
-        """Returns up to eight of the replicas being tested as clients that have had failed TCP connection attempts.
+        """Returns up to eight client replicas whose kernel counters show failed TCP connection attempts.
 
-        With ``each_minute``, a replica must average at least one failure per minute.
+        The clients are the source replicas of this connectivity test. With ``each_minute``, a replica must average at
+        least one failure per minute.
         """
         sources = []
         for endpoint in self._from:
@@ -335,8 +342,9 @@ class Tester:
         return sources[:8]
 
     async def _investigate(self) -> None:
-        """Runs follow-up tests, such as capturing packets and reading firewall rules, to find the cause of any
-        failures.
+        """Runs follow-up tests to find out why a connectivity test failed.
+
+        For example, it captures packets and reads firewall rules.
         """
         failing = any(one.result != "open" for one in self._connected.values())
         losing = any(one.lost for one in self._pinged.values())
@@ -368,9 +376,10 @@ class Tester:
         self._port_checks = await ports_between(self._cluster, self._view, retry=False)
 
     async def _try_elsewhere(self) -> None:
-        """Connects to the target from other containers, to tell a faulty node from a faulty target.
+        """Connects to the destination from containers other than the connectivity trace's source.
 
-        Uses only containers that share a network with the target, and at most one per node.
+        This shows whether a node or the destination itself is at fault. Uses only containers that share a network with
+        the destination, and at most one per node.
         """
         target = next((endpoint for endpoint in self._to if endpoint.id and endpoint.addresses), None)
         tested_ids = {endpoint.id for endpoint in (*self._from, *self._to)}
@@ -396,10 +405,10 @@ class Tester:
         await asyncio.gather(*(connect_from(*args) for args in list(chosen.values())[:_MAX_OTHER_NODES]))
 
     async def _read_again(self, endpoint: TraceEndpoint) -> None:
-        """Reads the target container's sockets again, after the connection tests have run.
+        """Reads the destination container's sockets again, after the connection tests have run.
 
-        If a listening socket has connections waiting to be accepted, the process may just be busy. The sockets are then
-        read up to three times.
+        Connections that are waiting to be accepted may only mean that the server is briefly busy. So if there are any,
+        the sockets are read up to three times.
         """
         for _ in range(3):
             state = self._after[endpoint.id] = await self._request(endpoint, responses.ContainerNetState, "container")
@@ -411,13 +420,17 @@ class Tester:
             await self._connect(endpoint, [LOOPBACK], self._ports, 0.5)  # it may listen on IPv6 only
 
     async def _read_rules(self, endpoint: TraceEndpoint) -> None:
-        """Reads a node's or container's firewall rules after the tests; the counters show which rules matched."""
+        """Reads a node's or container's firewall rules after a connectivity test.
+
+        The rules' packet counters show which of them matched the test traffic.
+        """
         self._rules[endpoint.id or endpoint.node_id] = await self._request(endpoint, responses.Rules, "rules")
 
     async def _retest_and_sniff(self) -> None:
-        """Repeats the tests for the first source and target that fail or lose packets, with a packet capture.
+        """Repeats a failed connectivity test while capturing packets, to show where they are lost.
 
-        The capture runs on the source's node and the target's node, to show which packets leave and which arrive.
+        Only the first client and server whose test failed or lost packets are retested. Packets are captured on the
+        nodes of both.
         """
         failing = next(
             (

@@ -1,4 +1,4 @@
-"""The DNS step of a connection trace: checks that the source resolves the target's name correctly."""
+"""The DNS step of a connectivity trace: checks that the source container resolves the destination's name."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ _DOCKER_DNS = "127.0.0.11"
 
 
 def check(pair: Pair) -> HopOutcome:
-    """Checks that the trace's source container resolves the target's name to the right IP addresses."""
+    """Checks that a connectivity trace's source resolves the destination's name to the right IP addresses."""
     if pair.target.is_node or not pair.a.id:
         return passed(NAME, "not needed: reached by IP address")
     return check_answer(pair, pair.target.service.name if pair.target.service is not None else pair.target.name)
 
 
 def check_answer(pair: Pair, name: str) -> HopOutcome:
-    """Checks that ``name`` resolves to the target's addresses in the source container."""
+    """Checks that, inside the client container, the DNS name ``name`` resolves to the destination's addresses."""
     answer = pair.evidence.lookups.get((pair.a.name, name))
     if answer is None:
         return unknown(NAME, "could not be queried from its namespace")
@@ -98,7 +98,7 @@ def _unexpected_fault(
 
 
 def _lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> NetworkFault:
-    """Returns the fault that explains why ``name`` does not resolve in the container that a trace starts from."""
+    """Returns the problem that keeps ``name`` from resolving in the container where a connectivity test starts."""
     node, inside = pair.node(pair.a), pair.evidence.view.containers.get(pair.a.id)
     servers = inside.servers if inside is not None else ()
     if hung := next(pair.known_faults(FaultCause.ENGINE_HUNG), None):

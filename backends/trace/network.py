@@ -1,4 +1,7 @@
-"""The "network" hop of a trace: checks that source and target share a network, with working interfaces and routes."""
+"""The step of a connectivity trace that checks that source and destination share a working network.
+
+The network's interfaces and routes are checked too.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ DEFAULT_BRIDGE = "bridge"
 
 
 def check(pair: Pair) -> HopOutcome:
-    """Checks that the source and the target share a network, and that their interfaces and routes on it work."""
+    """Checks that both ends of a connectivity trace share a network, with working interfaces and routes."""
     if fault := without_subnet(pair):
         return failed(NETWORK, fault)
     if pair.networks:
@@ -47,7 +50,7 @@ def check(pair: Pair) -> HopOutcome:
 
 
 def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
-    """Returns a fault if the source or target container of a trace has no working interface on ``network``."""
+    """Returns a network fault if either container of a connectivity test has no working ``network`` interface."""
     for endpoint in filter(None, (pair.a, pair.b)):
         container, address = pair.evidence.view.containers.get(endpoint.id), endpoint.addresses.get(network.id)
         if container is None or not container.interfaces or not address:
@@ -73,7 +76,7 @@ def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
 
 
 def _route_fault(pair: Pair, network: Network) -> NetworkFault | None:
-    """Returns a fault if a container has no route to the target, or its route uses the wrong interface."""
+    """Returns a problem if the client container has no route to the server, or uses the wrong interface."""
     route, container = (
         pair.evidence.routes.get((pair.a.name, pair.address)),
         pair.evidence.view.containers.get(pair.a.id),
@@ -105,8 +108,8 @@ def _has_address(interface: responses.NetInterface, address: str) -> bool:
 def _connect(pair: Pair, networks: list[Network], end: TraceEnd, endpoint: TraceEndpoint | None) -> tuple[str, str]:
     """Returns (command, node to run it on) for attaching ``end`` to one of ``networks``.
 
-    ``end`` is the service or container that is the source or target of a network trace. Both strings are empty if
-    ``end`` cannot join any of the networks.
+    ``end`` is the service or container at either end of a connectivity trace. Both strings are empty if it cannot join
+    any of the networks.
     """
     for network in networks:
         if end.service is not None and network.is_swarm:
@@ -121,9 +124,9 @@ def _connect(pair: Pair, networks: list[Network], end: TraceEnd, endpoint: Trace
 
 
 def without_subnet(pair: Pair) -> NetworkFault | None:
-    """Returns a fault if the traced service cannot start because one of its networks has no subnet.
+    """Diagnoses a destination service that cannot start because one of its networks has no subnet.
 
-    Swarm reports no error in this case: the tasks just keep waiting.
+    Returns ``None`` if that is not the problem. Swarm reports no error in this case: the tasks just keep waiting.
     """
     if pair.b is not None or all(network.subnets for network in pair.target.networks):
         return None

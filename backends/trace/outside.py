@@ -1,4 +1,4 @@
-"""The steps of a connectivity trace whose target is a port on a node or an address outside the swarm."""
+"""The checks of a connectivity test whose destination is a port on a node or an address outside the swarm."""
 
 from __future__ import annotations
 
@@ -27,10 +27,10 @@ PUBLISHED, FILTER, BALANCER = "published", "filter", "balancer"
 
 
 def checks_for(evidence: Evidence) -> tuple[Callable[[Pair], HopOutcome], ...]:
-    """Returns the checks that a trace runs, in order, if its target is a node or an address outside the swarm.
+    """Returns the checks to run, in order, when testing a connection to a node or to a host outside the swarm.
 
-    Each check covers one step of the connection, such as DNS, routing or the firewall. The result is empty for other
-    targets.
+    Each check covers one stage of the connection, such as DNS, routing or the firewall. The result is empty for other
+    destinations, such as a service.
     """
     if evidence.target.host:
         return (_name, _route, _firewall, _port, client.check)
@@ -51,7 +51,10 @@ def _address(pair: Pair) -> str:
 
 
 def _connect_result(pair: Pair) -> str:
-    """Returns the outcome of connecting to the target port, such as ``open`` or ``refused``; empty if not tested."""
+    """Returns the result of the test connection to ``pair.port``, such as ``open`` or ``refused``.
+
+    Returns an empty string if the port was not tested.
+    """
     attempt = pair.evidence.connected.get((pair.a.name, _address(pair), pair.port))
     return attempt.result if attempt is not None else ""
 
@@ -172,7 +175,7 @@ def _published(pair: Pair) -> HopOutcome:
 
 
 def _own_listeners(pair: Pair) -> set[str]:
-    """Returns the addresses on which the target's node itself, not a container, listens on ``pair.port``."""
+    """Returns the addresses on which the destination node itself, not a container, listens on ``pair.port``."""
     node = pair.evidence.view.nodes.get(pair.b.node_id) if pair.b is not None else None
     wanted = (pair.port, pair.evidence.protocol)
     return {one.local for one in (node.sockets if node is not None else ()) if (one.port, one.protocol) == wanted}
@@ -184,9 +187,9 @@ def _on_nodes(pair: Pair, publication: PublishedAt) -> str:
 
 
 def _firewall(pair: Pair) -> HopOutcome:
-    """Checks whether a firewall on the source's or the target's node blocks the traced connection.
+    """Checks whether a firewall on the source or destination node blocks the connection being tested.
 
-    Passes immediately if a test connection to the target port succeeded.
+    Passes immediately if a test connection to the destination port succeeded.
     """
     if _connect_result(pair) == "open":
         return passed(FILTER, "traffic allowed")
@@ -207,7 +210,10 @@ def _firewall(pair: Pair) -> HopOutcome:
 
 
 def dropped(pair: Pair, node_id: str) -> NetworkFault | None:
-    """Returns a fault if a firewall rule on the node dropped or rejected packets to the port during the test."""
+    """Reports a firewall rule on the node that dropped or rejected packets during a connectivity test.
+
+    Only packets to the tested port count. Returns ``None`` if there is no such rule.
+    """
     node, after = pair.evidence.view.nodes.get(node_id), pair.evidence.rules.get(node_id)
     before = {
         (table, chain, rest): count for table, count, chain, rest in rules(node.rules if node is not None else ())
@@ -306,10 +312,10 @@ def _listener(pair: Pair) -> HopOutcome:
 
 
 def _over_mesh(pair: Pair) -> NetworkFault | None:
-    """Returns the fault, if any, that stops the routing mesh from forwarding a connection.
+    """Returns the problem, if any, that stops the routing mesh from forwarding a connection.
 
-    The client connects to a published port on one node. This checks the paths from that node to the nodes that run the
-    service's tasks.
+    The client connects to a published port on one node. This checks the network paths from that node to the nodes that
+    run the service's tasks.
     """
     causes = (FaultCause.GOSSIP_BLOCKED, FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR)
     nodes = {_target_node(pair), *(pair.evidence.view.name(one.node_id) for one in pair.target.backends)}

@@ -1,4 +1,4 @@
-"""One path tested by a network trace, from a source replica to a target replica, with the test results."""
+"""A source and destination replica between which connectivity is tested, with the test results."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ HopOutcome = tuple[TraceHop, NetworkFault | None]
 
 @dataclass(frozen=True)
 class Pair:
-    """One connection that a network trace tests: from the replica ``a`` to ``port`` on the replica ``b``.
+    """One connection that a connectivity trace tests: from the replica ``a`` to ``port`` on the replica ``b``.
 
-    ``passive_faults`` holds the faults found by inspecting the nodes' state, without sending packets.
+    ``passive_faults`` holds the network problems found by inspecting the nodes, without sending packets.
     """
 
     evidence: Evidence
@@ -44,13 +44,16 @@ class Pair:
 
     @property
     def to(self) -> str:
-        """The target as ``name:port``, or just its name if there is no port."""
+        """The destination of the tested connection as ``name:port``, or just its name if there is no port."""
         name = self.b.name if self.b is not None else self.target.name
         return f"{name}:{self.port}" if self.port else name
 
     @cached_property
     def networks(self) -> tuple[Network, ...]:
-        """Networks that the source and the target share, starting with those on which the target's name resolves."""
+        """The networks that the source and destination of the connectivity test share.
+
+        Networks on which the destination's name resolves in DNS come first.
+        """
         if self.b is not None:
             shared = [self.snapshot.networks.get(id) for id in common(self.a, self.b)]
             return tuple(
@@ -61,7 +64,7 @@ class Pair:
         return tuple(one for one in self.target.networks if one.id in self.a.addresses)
 
     def _name_resolves_elsewhere(self, network: Network) -> bool:
-        """Returns true if no DNS lookup of the target's name gave one of the target's addresses on ``network``.
+        """Returns true if no DNS lookup of the destination's name gave one of its addresses on ``network``.
 
         Uses the lookups already made from the source container of the connectivity test.
         """
@@ -84,24 +87,24 @@ class Pair:
 
     @property
     def virtual(self) -> tuple[str, ...]:
-        """The traced service's virtual IPs on the networks that it shares with the source."""
+        """The destination service's virtual IPs on the networks that it shares with the connection's source."""
         return tuple(virtual(self.target.service, [one.id for one in self.networks]))
 
     @property
     def addresses(self) -> set[str]:
-        """The target's addresses on all networks."""
+        """The IP addresses of the connectivity trace's destination on all networks, including virtual IPs."""
         service = self.target.service
         virtual_ips = {one.address.partition("/")[0] for one in service.virtual_ips} if service is not None else set()
         return virtual_ips | {address for endpoint in self.target.endpoints for address in endpoint.addresses.values()}
 
     @property
     def connection(self) -> responses.ConnectResult | None:
-        """Result of connecting directly to the target replica's IP address, bypassing any virtual IP."""
+        """Result of the test connection to the destination container's own IP address, not its virtual IP."""
         return self.evidence.connected.get((self.a.name, self.address, self.port))
 
     @property
     def inside(self) -> responses.ContainerNetState | None:
-        """Network state of the target's container, if known."""
+        """Network state of the container that the connectivity test tries to reach, if known."""
         return self.evidence.view.containers.get(self.b.id) if self.b is not None else None
 
     @property
@@ -113,34 +116,40 @@ class Pair:
         return self.evidence.view.name(endpoint.node_id)
 
     def where(self, node: str = "") -> FaultLocation:
-        """Returns the location for a fault: the traced source and target, and the faulty ``node`` if known."""
+        """Returns where a network problem is: the two ends of the tested connection, and ``node`` if known."""
         return FaultLocation(node, self.a.name, self.b.name if self.b is not None else self.target.name)
 
     def fault(
         self, cause: FaultCause, message: str, fix: str = "", on: str = "", *evidence: str, node: str = ""
     ) -> NetworkFault:
-        """Creates a ``NetworkFault`` for the connection from this pair's source to its target.
+        """Describes a problem that a connectivity test found between this pair's source and destination.
 
-        ``fix`` is a shell command that repairs the fault, and ``on`` is the name of the node on which to run it.
+        ``fix`` is a shell command that repairs the problem, and ``on`` is the name of the node on which to run it.
         """
         return NetworkFault(cause, message, self.where(node), fix, on, tuple(filter(None, evidence)))
 
     def allow_command(self, node_id: str, source: str, *ports: str, arrived: bool = False) -> str:
-        """Returns the firewall commands that allow packets from ``source`` into a node."""
+        """Returns a shell command that opens a node's firewall for packets from ``source`` to ``ports``.
+
+        ``arrived`` means that the packets were seen to reach the node. The result is empty if the firewall does not
+        seem to block them.
+        """
         node, after = self.evidence.view.nodes.get(node_id), self.evidence.rules.get(node_id)
         texts = (after.rules if after is not None else ()) or (node.rules if node is not None else ())
         return allow_command(texts, source, *ports, arrived=arrived)
 
     def overlay_interface_fault(self, address: str) -> NetworkFault | None:
-        """Returns a known fault in an overlay network's interface that affects traffic to ``address``, if any."""
+        """Returns a problem already found in an overlay network's interface that affects traffic to ``address``.
+
+        The interface may be down, for example. Returns ``None`` if there is no such problem.
+        """
         causes = (FaultCause.INTERFACE_DOWN, FaultCause.INTERFACE_TAKEN_OVER)
         return next((one for one in self.known_faults(*causes) if one.networks and one.address in ("", address)), None)
 
     def known_faults(self, *causes: FaultCause) -> Iterator[NetworkFault]:
-        """Yields the known faults that could affect traffic from this source to this target.
+        """Yields the network problems with one of ``causes`` that could affect the connection being tested.
 
-        These faults were found by reading the nodes' network state, not by sending test packets. Only those with one of
-        the given ``causes`` are included.
+        These problems were found by reading the nodes' network state, not by sending test packets.
         """
         names = {self.node(self.a), *((self.node(self.b),) if self.b is not None else ())}
         ids = {network.id for network in (*self.networks, *self.target.networks)}
@@ -163,9 +172,9 @@ def passed(name: str, evidence: str, *details: str, ms: float = 0.0) -> HopOutco
 
 
 def unknown(name: str, why: str, *details: str) -> HopOutcome:
-    """Returns the result for a step of a network trace that could not be decided.
+    """Returns the ``UNKNOWN`` result for one step of a connectivity trace, such as the DNS lookup.
 
-    Either the step could not be tested, or an earlier fault makes its test inconclusive.
+    Either the step could not be tested, or a failure at an earlier step makes its test inconclusive.
     """
     return TraceHop(name, HopResult.UNKNOWN, why, details), None
 
@@ -175,7 +184,7 @@ def failed(name: str, fault: NetworkFault, evidence: str = "", *details: str) ->
 
 
 def pairs_of(evidence: Evidence) -> list[Pair]:
-    """Returns a ``Pair`` for each tested combination of source replica, target replica and port."""
+    """Returns the connections that a connectivity test covers: one per source replica, target replica and port."""
     rules, ports = faults(evidence.view), evidence.ports or (0,)
     targets: list[TraceEndpoint | None] = [*evidence.target.endpoints[:MAX_REPLICAS]] or [None]
     return [

@@ -1,6 +1,6 @@
-"""The checks of a network trace that cover the path between source and target.
+"""Checks the network path between the two ends of a connectivity test, such as two containers.
 
-They test virtual IPs, the connection between the nodes, overlay networks and packet sizes.
+The checks cover virtual IPs, the connection between the nodes, overlay networks and packet sizes.
 """
 
 from __future__ import annotations
@@ -60,10 +60,10 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
 
 
 def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
-    """Returns a fault if the node where a network trace starts cannot reach the node ``id`` at all.
+    """Reports a problem if the node where a connectivity test starts cannot reach the node ``id`` at all.
 
-    ``id`` defaults to the node of the trace's target. The fault says whether that node is down, or only unreachable
-    from the starting node.
+    ``id`` defaults to the test's destination node. The report says whether that node is down, or only unreachable from
+    the starting node.
 
     Swarm takes half a minute to mark a node as down. So the results of pings and test connections are used in addition
     to the node's state.
@@ -116,7 +116,7 @@ def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
 
 
 def _misaddressed(pair: Pair, id: str) -> NetworkFault | None:
-    """Returns a fault if no other node can connect to the node ``id`` at its advertised address.
+    """Returns a problem report if no other node can connect to the node ``id`` at its advertised address.
 
     A successful ping does not prove that the address is right. An unrelated host with that address would answer the
     ping, but refuse the connection.
@@ -184,14 +184,14 @@ def check_gossip(pair: Pair) -> HopOutcome:
 
 
 def _node_responds(pair: Pair) -> bool:
-    """Returns false if a ping from the source's node to the target's node failed; true if it worked or was not sent."""
+    """Returns false only if a ping between the nodes at the two ends of a connectivity trace failed."""
     assert pair.b is not None
     host = pair.evidence.pinged.get((pair.node(pair.a), pair.evidence.view.address(pair.b.node_id), SMALL))
     return host is None or host.result == "ok"
 
 
 def check_vxlan(pair: Pair) -> HopOutcome:
-    """Checks that a small ping from the source container reaches the target.
+    """Checks that a small ping from the source container reaches the destination of the connectivity test.
 
     If the two are on different nodes of an overlay network, this tests the VXLAN tunnel.
     """
@@ -233,7 +233,10 @@ def check_vxlan(pair: Pair) -> HopOutcome:
 
 
 def _stale(pair: Pair) -> NetworkFault | None:
-    """Returns a fault if packets to the target are misrouted by a duplicate IP address or a stale ARP or FDB entry."""
+    """Reports a duplicate IP address or a stale ARP or FDB entry that misroutes the connection being tested.
+
+    Returns ``None`` if there is no such problem.
+    """
     for fault in pair.known_faults(
         FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR, FaultCause.DUPLICATE_ADDRESS
     ):
@@ -333,7 +336,7 @@ def _packet_counts(pair: Pair, sender: str, receiver: str) -> dict[str, int]:
 
 
 def check_size(pair: Pair) -> HopOutcome:
-    """Checks that an MTU-sized ping from the source reaches the target."""
+    """Checks that an MTU-sized ping gets from one end of the tested connection to the other."""
     if pair.b is not None and pair.a.id == pair.b.id:
         return passed(SIZE, "it connects to itself")
     small = pair.evidence.ping(pair.a, pair.address) if pair.address else None

@@ -24,7 +24,7 @@ class HopResult(StrEnum):
 
 
 class TraceVerdict(StrEnum):
-    """Whether the source of a network trace can reach the target."""
+    """The result of a connectivity trace: whether the source container or node can reach the destination."""
 
     REACHED = "reached"
     BLOCKED = "blocked"
@@ -33,7 +33,7 @@ class TraceVerdict(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class TraceHop:
-    """Result of one step of a network trace, such as the DNS lookup or the connection, with its evidence."""
+    """Result of one step of a connectivity test, such as the DNS lookup. ``evidence`` says what was observed."""
 
     name: str
     result: HopResult
@@ -49,7 +49,7 @@ class TraceHop:
 
 @dataclass(frozen=True, slots=True)
 class TracedPath:
-    """Trace result for the path from one source replica to one target replica."""
+    """Result of a connectivity test from one container to another, hop by hop."""
 
     source: str
     target: str
@@ -58,7 +58,11 @@ class TracedPath:
 
     @property
     def verdict(self) -> TraceVerdict:
-        """Blocked if any hop failed, reached if the connection to the port succeeded, otherwise unknown."""
+        """The result of the connectivity trace along this path.
+
+        It is ``BLOCKED`` if any check failed, ``REACHED`` if connecting to the port succeeded, and ``UNKNOWN``
+        otherwise.
+        """
         if self.fault is not None or any(hop.result is HopResult.FAIL for hop in self.hops):
             return TraceVerdict.BLOCKED
         reached = any(hop.name == PORT and hop.result is HopResult.PASS for hop in self.hops)
@@ -67,7 +71,7 @@ class TracedPath:
 
 @dataclass(frozen=True, slots=True)
 class TraceReport:
-    """Result of a network trace: whether the source reaches the target, with the hops of each tested path."""
+    """Result of a connectivity trace: whether the source reaches the target, and each tested path's hops."""
 
     source: str
     target: str
@@ -84,12 +88,18 @@ class TraceReport:
 
     @property
     def first(self) -> TracedPath:
-        """The tested network path with the worst result. The trace report shows this path's hops and fault."""
+        """The source and destination pair with the worst result in this connectivity test.
+
+        The report shows the individual checks and the problem found for this pair.
+        """
         return self.paths[0] if self.paths else TracedPath(self.source, self.target, ())
 
     @property
     def verdict(self) -> TraceVerdict:
-        """Returns the worst verdict of all paths."""
+        """The worst result among the tested network paths: ``BLOCKED``, else ``UNKNOWN``, else ``REACHED``.
+
+        It is ``BLOCKED`` if there are no paths.
+        """
         verdicts = {one.verdict for one in self.paths}
         return next(
             (one for one in (TraceVerdict.BLOCKED, TraceVerdict.UNKNOWN) if one in verdicts or not verdicts),
@@ -98,9 +108,9 @@ class TraceReport:
 
     @property
     def fault(self) -> NetworkFault | None:
-        """The network fault found by the trace; ``None`` if there is none.
+        """The network problem that the connectivity test found; ``None`` if there is none.
 
-        A trace can test several pairs of replicas. This is the fault of the pair with the worst result.
+        If several pairs of replicas were tested, this is the problem of the pair with the worst result.
         """
         return self.first.fault
 

@@ -1,4 +1,4 @@
-"""Entry point of a network trace, which tests whether a source can reach a target."""
+"""Entry point of a connectivity trace, which tests whether a container or node can reach a destination."""
 
 from __future__ import annotations
 

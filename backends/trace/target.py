@@ -1,4 +1,4 @@
-"""The steps of a network trace that check the target: its tasks, its port and its listening socket."""
+"""The checks that a connectivity trace runs on its destination: tasks, port and listening socket."""
 
 from __future__ import annotations
 
@@ -100,7 +100,7 @@ def _has_health_check(pair: Pair, task: Task) -> bool:
 
 
 def _start(pair: Pair) -> tuple[str, str]:
-    """Returns the ``docker start`` command for the target container, and the name of the node to run it on."""
+    """Returns (``docker start`` command, node to run it on) for the container that a connectivity test targets."""
     container = pair.snapshot.containers.get(pair.target.key.id) if pair.target.key is not None else None
     return (
         (command_line("docker start", container.name), pair.evidence.view.name(container.node_id))
@@ -185,9 +185,9 @@ def _counts(sniffed: responses.SniffResult | None, kind: str, pair: Pair) -> dic
 
 
 def _container_firewall_fault(pair: Pair) -> NetworkFault | None:
-    """Returns a fault if a firewall rule in the source or target container blocked or redirected the test packets.
+    """Returns a network fault if a container's firewall blocked or redirected a connectivity test's packets.
 
-    Docker's own rules for published ports are ignored.
+    Both the source and the destination container are checked. Docker's own rules for published ports are ignored.
     """
     for endpoint in (pair.b, pair.a):
         firewall = pair.evidence.rules.get(endpoint.id) if endpoint is not None and endpoint.id else None
@@ -230,7 +230,10 @@ def _listeners(inside: responses.ContainerNetState, pair: Pair) -> list[response
 
 
 def check_listener(pair: Pair) -> HopOutcome:
-    """Checks that a process in the target container listens on the port, at an address that the source can reach."""
+    """Checks that a process in the destination container listens on the port being tested.
+
+    A process that listens only on a loopback address does not count, because the source cannot reach it.
+    """
     target = pair.inside
     if pair.b is None or target is None:
         return unknown(
@@ -282,7 +285,7 @@ def check_listener(pair: Pair) -> HopOutcome:
 
 
 def _frozen_fault(pair: Pair) -> NetworkFault:
-    """Returns the fault for a target that listens on the port but is too busy to respond, or is frozen."""
+    """Diagnoses a destination container that listens on the port, but is frozen or too busy to respond."""
     assert pair.b is not None
     name, node, id = pair.b.name, pair.node(pair.b), pair.b.id[:12]
     after = pair.evidence.after.get(pair.b.id)

@@ -113,15 +113,18 @@ class ConnectionTable:
     def resume(self, now: float) -> None:
         """Records that traffic monitoring has resumed after a pause.
 
-        The kernel forgets closed connections after 60 seconds, so a longer pause may have missed some. In that case,
-        the time at which monitoring began is reset.
+        The kernel forgets closed connections after 60 seconds, so some may have been missed during a longer pause.
+        After such a pause, the period that counts as monitored starts anew.
         """
         if now - self._latest > _TIME_WAIT_SECONDS:
             self._since.clear()
             self._revision += 1
 
     def is_pending(self, node_id: str) -> bool:
-        """Returns whether a node has neither sent its first report of network connections nor failed."""
+        """Returns whether dnet-tui is still waiting for a node's first report of its network connections.
+
+        This is false once collecting the connections has failed on that node.
+        """
         return node_id not in self._since and node_id not in self._problems
 
     def traffic(self, snapshot: Snapshot, now: float, *, tasks: bool = False) -> Traffic:
@@ -173,7 +176,10 @@ class ConnectionTable:
         yield from self._problems.items()
 
     def _purge(self, now: float) -> None:
-        """Drops connections that closed long ago, and the oldest if there are too many."""
+        """Forgets connections that closed more than ``RECENT`` seconds ago.
+
+        Also limits the closed connections to the newest ``MAX_CLOSED``.
+        """
         self._purged_at, oldest = now, now - RECENT
         closed = [life.closed for table in self._tables.values() for life in table.ends.values() if life.closed]
         if len(closed) > MAX_CLOSED:
@@ -190,7 +196,10 @@ class ConnectionTable:
 def _update(
     table: ContainerSockets, sockets: SocketChanges, order: str, since: float, now: float, closed_at: float
 ) -> None:
-    """Applies changes in a container's sockets; ``closed_at`` is the close time for those that disappeared."""
+    """Updates ``table`` with the sockets that a container has opened and closed.
+
+    ``closed_at`` is the time to record for the closed ones.
+    """
     if sockets.listens is not None:
         table.listens = {}
         for protocol, text in sockets.listens:

@@ -1,4 +1,4 @@
-"""Reverse DNS for external addresses, through the local resolver."""
+"""Reverse DNS lookups for IP addresses outside the swarm, using this machine's resolver."""
 
 from __future__ import annotations
 

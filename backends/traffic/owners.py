@@ -117,7 +117,7 @@ class Owners:
         return FlowEndpoint(name=self._name_of(address), address=address)
 
     def service(self, service_id: str, name: str = "") -> FlowEndpoint:
-        """Returns the ``FlowEndpoint`` for a service; ``name`` is the fallback for an unknown service."""
+        """Returns a service as one end of a connection. ``name`` is shown if the service is not in the snapshot."""
         service = self._snapshot.services.get(service_id)
         return FlowEndpoint(
             key=Key(Kind.SERVICE, service_id), name=service.name if service else name or service_id[:12]
@@ -147,7 +147,7 @@ class Owners:
     def owner(self, node_id: str, address: str) -> Owner:
         """Returns the container, service or node that has the IP ``address``, as seen from the node ``node_id``.
 
-        The node matters because local networks, such as ``bridge``, use the same addresses on every node.
+        The node matters because node-local networks, such as ``bridge``, use the same addresses on every node.
         """
         if (node_id, address) not in self._owners:
             self._owners[node_id, address] = self._owner(node_id, address)

@@ -3,9 +3,9 @@
 Sockets are matched by the client's source port. Virtual IPs and the routing mesh preserve that port; only docker-proxy
 changes it.
 
-A short connection may have closed before the sockets are read. Only the side that closed first then still has a socket,
-in ``TIME_WAIT``. If that is the server, the client is known only by the address that the server saw. This may be the
-address of a load balancer or a node instead of the client's own.
+A brief connection may close before the sockets are read. Then only the side that closed first still has a socket, in
+``TIME_WAIT``. If that side is the server, the only clue to the client is the remote address that the server saw. That
+address may belong to a load balancer or a node instead of the client.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ Tables = Mapping[tuple[str, str], ContainerSockets]
 class Pairing:
     """The result of ``pair()``: network connections grouped by client and server.
 
-    Connections whose client or server could not be identified are only counted.
+    Connections with an unidentified client or server are left out of ``flows`` and counted in ``unattributed``.
     """
 
     flows: tuple[Flow, ...] = ()
@@ -105,7 +105,7 @@ class Pairing:
 
 
 class _FlowKey(NamedTuple):
-    """The fields that connections must share to be grouped into one flow (client-to-server traffic)."""
+    """The fields that connections must share to be counted together as one client-to-server traffic flow."""
 
     caller: FlowEndpoint
     """The client. Like the server, ``called``, it has an empty name if it cannot be identified."""
@@ -127,7 +127,10 @@ class _ServerSocket(NamedTuple):
 
 
 def pair(tables: Tables, owners: Owners, after: float = 0.0) -> Pairing:
-    """Matches the client and server sockets of all connections, and groups them by client, server and port."""
+    """Matches the client and server sockets of all connections, and groups them by client, server and port.
+
+    TCP connections first seen after the time ``after`` are also counted as newly opened or accepted.
+    """
     return _PairingBuilder(tables, owners, after).run()
 
 
@@ -181,9 +184,9 @@ class _PairingBuilder:
             self._result.unattributed += 1
 
     def _count_loopback(self, table: ContainerSockets, end: SocketPair, life: Lifetime) -> None:
-        """Counts a loopback connection in the totals, without listing it as a client-server pair.
+        """Adds a loopback TCP connection to the counts of opened and accepted connections.
 
-        The connection is counted once, even if both of its sockets are in ``table``.
+        It is counted once, even if both of its sockets are in ``table``. It is not listed as a client-server pair.
         """
         other = SocketPair(end.protocol, end.remote, end.remote_port, end.local, end.local_port)
         if life.since >= self._after and end.protocol == "tcp" and (end < other or other not in table.ends):
@@ -248,8 +251,8 @@ class _PairingBuilder:
     def _is_forwarded(self, node: Member, group: str, port: int) -> bool:
         """Returns whether the connections from a node to a container's ``port`` are made by docker-proxy.
 
-        Such a connection only relays one that a client made to a published port, so counting both would count it twice.
-        ``group`` is the container's service ID, or the container ID if it has no service.
+        docker-proxy only relays a client's connection to a published port, so its own connection must not be counted as
+        a second one. ``group`` is the container's service ID, or the container ID if it has no service.
         """
         return (node.node_id, group, port) in self._owners.forwarded
 

@@ -36,9 +36,11 @@ async def reports(
 ) -> AsyncIterator[LoadReport]:
     """Polls Docker's stats API for the running containers, and yields their metrics.
 
-    Polls are spaced out so that they cost the engine about ``_CPU_BUDGET`` of one core at most. ``shown`` returns the
-    containers on screen, or ``None`` if all are needed. ``memory`` is the machine's total memory. It is needed because
-    the engine reports it as the limit of a container that has no memory limit.
+    Polls are spaced out to limit the engine's CPU usage to about ``_CPU_BUDGET``, a fraction of one core. ``shown``
+    returns the containers on screen, or ``None`` if all are needed.
+
+    ``memory`` is the machine's total memory. It is used to recognize containers without a memory limit, for which the
+    engine reports that total as the limit.
 
     Raises ``BackendError`` if the connection to the engine is lost.
     """
@@ -95,7 +97,7 @@ async def reports(
 
 
 def counters(stats_json: Any, machine_memory: int) -> ContainerCounters:
-    """Parses a response of the stats API."""
+    """Extracts a container's resource usage counters from a response of Docker's stats API."""
 
     def number(*path: str) -> int:
         return int(nested(stats_json, *path) or 0)

@@ -39,10 +39,7 @@ class LoadHistory:
         """The longer history (``LONG`` samples) of each container passed to ``pin``."""
 
     def pin(self, names: Collection[str]) -> None:
-        """Keeps a longer resource usage history for the containers ``names``.
-
-        These are the containers that are on screen or that the user has marked.
-        """
+        """Keeps a longer resource usage history for the containers ``names``, such as those on screen."""
         for name in names:
             self._pinned[name] = self._pinned.pop(name) if name in self._pinned else self._values(name)
         for name in list(self._pinned)[:-MAX_PINNED]:
@@ -85,7 +82,7 @@ class LoadHistory:
         self._last.pop(node_id, None)
 
     def of(self, name: str) -> Sequence[Load]:
-        """Returns a container's or node's peak load in each interval of ``STEP`` seconds, oldest first."""
+        """Returns a container's or node's peak resource usage in each ``STEP``-second interval, oldest first."""
         stored = self._pinned[name] if name in self._pinned else self._values(name)
         halves = array("H", bytes(4 * len(stored)))
         halves[_UPPER::2] = stored

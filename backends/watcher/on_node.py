@@ -118,7 +118,7 @@ class WatchedContainer:
         return CGROUPS + FILES[what][VERSION - 1] % self.group
 
     def read(self, what: str) -> bytes:
-        """Returns the contents of a file in the container's cgroup."""
+        """Returns the contents of a file in the container's cgroup. ``what`` is a short name, such as ``memory``."""
         file = self.files.get(what)
         try:
             if file is None:
@@ -135,8 +135,8 @@ class WatchedContainer:
     def sample_cpu(self) -> int:
         """Reads the container's total CPU time into ``self.cpu`` and returns it.
 
-        Callers skip a container as idle if this value has not changed. Some kernels count only whole clock ticks, so a
-        busy container could look idle. On those, 0 is returned instead.
+        Callers treat a container as idle if the result has not changed. That is unreliable on kernels that count only
+        whole clock ticks, so on such kernels the result is 0.
 
         Reopens the cgroup files if the container has restarted.
         """
@@ -313,7 +313,10 @@ class Sockets:
         return fields
 
     def _read(self, text: bytes, protocol: str, table: Table) -> "dict[tuple[str, str, str], int]":
-        """Parses a table such as /proc/net/tcp. Returns each connection's state; stores listeners in ``table``."""
+        """Parses ``text``, the contents of a file such as ``/proc/net/tcp``, and returns each connection's state.
+
+        Listening sockets are stored in ``table.listens`` instead.
+        """
         table.listens, states = set(), {}
         for line in text.decode().split("\n")[1:-1]:  # the last line may be cut
             _number, local, remote, code, _rest = line.split(None, 4)
@@ -409,10 +412,10 @@ class Pace:
         return now
 
     def end(self, kind: str, part: bool = False, **fields: object) -> None:
-        """Finishes one round of measurements: writes its report to stdout and schedules the next round.
+        """Writes a report of the latest measurements to stdout, and schedules the next measurement.
 
-        ``kind`` is ``load`` or ``traffic``, and ``fields`` are the report's contents. Set ``part`` if the round is not
-        complete yet and more reports will follow.
+        ``kind`` is ``load`` or ``traffic``, and ``fields`` are the report's contents. Set ``part`` if this report
+        covers only part of a round of measurements, and the rest will follow.
         """
         text = "".join(',"%s":%s' % (name, compact(fields[name])) for name in fields if fields[name])
         now, cpu = time.monotonic(), time.process_time()
@@ -445,7 +448,10 @@ class Program:
         self.input = b""
 
     def run(self) -> None:
-        """Serves requests until stdin is closed or has been silent for ``SILENCE`` seconds."""
+        """Collects and prints metrics, as instructed by dnet-tui on stdin.
+
+        Exits when stdin is closed or has been silent for ``SILENCE`` seconds.
+        """
         hello = {"by": "python", "cgroups": VERSION, "order": sys.byteorder, "hidden": WatchedContainer.hidden}
         write('{"hello":%s}\n' % compact(hello))
         while True:

@@ -24,19 +24,19 @@ _CHOOSE = (
 
 
 def command() -> str:
-    """Returns the command line that starts the watcher, the program that collects a node's metrics.
+    """Returns the shell command that starts dnet-tui's metrics collector on a node.
 
-    The command works in any login shell. The watcher's code is sent separately, on stdin. The command first changes to
-    ``/``, so that relative ``PATH`` entries cannot pick up other users' files.
+    The command works in any login shell. The collector's code is sent separately, on stdin. The command first changes
+    to ``/``, so that relative ``PATH`` entries cannot pick up other users' files.
     """
     return f"""cd /; exec sh -c 'read -r line; eval "$line"' '{TITLE}'"""
 
 
 @functools.cache
 def source() -> bytes:
-    """Returns the source code of the watcher, the script that collects metrics on a node.
+    """Returns the source code of the script that collects metrics on a node.
 
-    It is sent to the node on stdin, before any ``WatchRequest`` lines.
+    The code is sent to the node on stdin, before any requests for metrics.
     """
     folder = files("backends.watcher")
     python = binascii.b2a_base64(zlib.compress(folder.joinpath("on_node.py").read_bytes(), 9), newline=False)

@@ -60,8 +60,8 @@ class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
     def fullest_disk(self) -> tuple[int, int]:
         """(size, free) in bytes of the fuller of two file systems: Docker's and containerd's.
 
-        If only one could be measured, that one is returned if it is nearly full. If it is not, the result is (0, 0),
-        meaning unknown, because the unmeasured one could be full.
+        If only one could be measured, the result is (0, 0), meaning unknown, because the other could be full. The
+        exception is when the measured one is nearly full: then its values are returned.
         """
         disks = [(self.disk, self.disk_free)]
         disks += [(self.image_disk, self.image_disk_free)] if self.image_disk is not None else []

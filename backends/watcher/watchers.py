@@ -134,7 +134,10 @@ class Watchers:
         self._idle_at = self._loop.time() + _KEY_DELAY
 
     def processes_of(self, container_id: str) -> Sequence[tuple[ProcessInfo, float]]:
-        """Returns a container's processes with their CPU use between the last two reports, busiest first."""
+        """Returns a container's processes with their CPU use in percent, busiest first.
+
+        The CPU use is measured between the last two reports from the node's metrics collector.
+        """
         if self._processes is None or any(process.of != container_id[:ID_LENGTH] for process in self._processes):
             return ()
         old, new = self._processes
@@ -315,7 +318,10 @@ class Watchers:
         )
 
     def _info(self, node_id: str) -> EngineInfo | None:
-        """Returns the ``docker info`` data of a node, or else that of the engine that dnet-tui first connected to."""
+        """Returns a node's ``docker info`` data.
+
+        If that is unknown, returns the data of the engine that dnet-tui was started on.
+        """
         snapshot = self._store.snapshot
         return snapshot.engines.get(node_id) or snapshot.engine
 

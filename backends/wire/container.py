@@ -165,7 +165,7 @@ def _created_only(container: _ContainerWire) -> float | None:
 
 
 def containers(data: bytes, node_id: str, now: float) -> list[Container]:
-    """Decodes a node's container list, without dnet-tui's own helper containers.
+    """Decodes a node's container list, without the temporary containers that dnet-tui itself runs.
 
     Ages such as ``Up 2 days`` are converted to timestamps using ``now`` (seconds since the epoch). Raises
     ``BadResponse`` if ``data`` is not a list.

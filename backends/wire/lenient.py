@@ -31,7 +31,7 @@ StrList = list[str] | None
 
 
 class _Unrepairable(Exception):
-    """A value cannot be converted; the caller drops it."""
+    """Raised when a malformed value in an API response cannot be converted to the expected type."""
 
 
 def _malformed(error: Exception) -> BadResponse:

@@ -37,7 +37,7 @@ _NODE_LOCAL = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.NETWORK})
 
 
 def request_of(line: str, api_version: str = "") -> Request | tuple[FlagError, ...]:
-    """Parses a docker command into a change request, or returns its errors."""
+    """Parses a docker command that modifies the cluster. Returns a ``Request``, or the errors in the command."""
     from backends.change.cli.environment import CommandEnvironment
     from backends.change.line import parse_line
 
@@ -113,7 +113,7 @@ def _can_predict(request: Prune, snapshot: Snapshot) -> bool:
 
 
 def format_error(error: FlagError | Diagnostic) -> str:
-    """Formats an error as one sentence, including the suggested correction."""
+    """Formats an error in a docker command as one sentence, including the suggested correction."""
     from backends.change.diagnostic import format_diagnostic
 
     return format_diagnostic(error)
@@ -143,12 +143,12 @@ def _restart(context: ActionContext) -> ChangeLines:
 
 
 def rollback(context: ActionContext) -> ChangeLines:
-    """Builds ``docker service rollback`` commands for the named service, or else for the selected services."""
+    """Builds ``docker service rollback`` for the service that the user typed, or else for each selected row."""
     return _service_lines(context, "rollback", context.arguments, "rollback")
 
 
 def _service_lines(context: ActionContext, verb: str, names: Sequence[str], *command: str) -> ChangeLines:
-    """Builds a ``docker service`` command for the named service, or else for each selected row."""
+    """Builds a ``docker service`` command for the service in ``names``, or else for each selected row."""
     if len(names) > 1:
         raise ValueError(f":{verb} takes one name.")
     rows = () if names else _services(context, verb)
@@ -203,8 +203,8 @@ def removal_lines(keys: Sequence[Key], snapshot: Snapshot) -> tuple[str, ...]:
 def lines_of(snapshot: Snapshot, keys: Iterable[Key], *args: str) -> tuple[str, ...]:
     """Builds the docker commands that run the subcommand ``args``, such as ``stop``, on the objects ``keys``.
 
-    There is one command per node, such as ``docker -H ssh://worker-1 stop web``. For the local node, ``-H`` is left out
-    unless another node has an object of the same name.
+    There is one command per node, such as ``docker -H ssh://worker-1 stop web``. ``-H`` is left out for the node that
+    dnet-tui connected to at startup, unless another node has an object of the same name.
     """
     groups: dict[str, list[str]] = {}
     for key in keys:
@@ -291,8 +291,8 @@ def _service(
 ) -> ActionSpec:
     """Defines a UI action that changes services. It has a shortcut ``key`` and a command at the ``:`` prompt.
 
-    The shortcut acts on the selected rows; the command also accepts a service name. ``prompt``, if given, names the
-    prompt that first asks the user for input.
+    The shortcut acts on the selected rows; the command also accepts a service name. If the action needs input, such as
+    a replica count, ``prompt`` names the input prompt to open first.
     """
     return ActionSpec(
         id=f"service.{name}",

@@ -80,8 +80,8 @@ def _top_preview(context: ActionContext) -> str:
 def _line_builder(verb: str, other: str = "", states: frozenset[str] = frozenset()) -> LineBuilder:
     """Returns a function that builds commands such as ``docker stop`` for the selected containers.
 
-    The subcommand is ``verb``, or ``other`` if none of the containers is in one of ``states``. This lets one key
-    toggle: it runs ``stop`` if any container is running, and ``start`` otherwise.
+    The subcommand is ``verb``. If ``other`` is given, it is used instead when no container is in one of ``states``. So
+    a single key can run ``stop`` if any container is running, and ``start`` otherwise.
     """
 
     def lines(context: ActionContext) -> ChangeLines:

@@ -1,4 +1,4 @@
-"""Custom commands: local programs that are run with the selected row's fields as arguments."""
+"""User-defined commands: programs run on this machine with the selected row's fields as arguments."""
 
 from __future__ import annotations
 

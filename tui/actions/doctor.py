@@ -1,4 +1,4 @@
-"""Actions for the doctor page, which diagnoses network problems: opening it, and the keys used on it."""
+"""Actions that open the swarm network check page (``:doctor``), and the key bindings of that page."""
 
 from __future__ import annotations
 

@@ -38,7 +38,7 @@ class ExecTarget(Struct, frozen=True):
     """
 
     def is_same(self, other: ExecTarget) -> bool:
-        """Returns whether both targets are the same container, rather than merely having the same name."""
+        """Returns whether ``other`` refers to the same container. Having the same name is not enough."""
         return self.key == other.key or (self.task_id != "" and self.task_id == other.task_id)
 
 
@@ -47,11 +47,11 @@ def exec_targets(
 ) -> tuple[ExecTarget, ...] | str:
     """Returns the running containers of the service, task or container ``key``.
 
-    Healthy containers come first, then those on the local node. ``can_connect`` says whether dnet-tui can connect to
-    other nodes on demand.
+    Healthy containers come first, then those on the node that dnet-tui is connected to. ``can_connect`` says whether
+    dnet-tui can connect to other nodes on demand.
 
-    If no container is usable, returns an error message instead. ``needs`` is a phrase for that message: ``a shell
-    needs`` gives ``web is exited; a shell needs a running container``.
+    If no container is usable, returns an error message instead. ``needs`` is a phrase for that message. For example,
+    ``needs="a shell needs"`` gives ``web is exited; a shell needs a running container``.
     """
     name = name_of(snapshot, key)
     match key.kind:
@@ -74,7 +74,10 @@ def exec_targets(
 def skipped_replicas(
     snapshot: Snapshot, key: Key, targets: Sequence[ExecTarget], *, can_connect: bool
 ) -> tuple[str, ...]:
-    """Returns, for each running replica that is not in ``targets``, the reason why it was skipped."""
+    """Returns why each running replica of the service ``key`` is missing from ``targets``.
+
+    ``targets`` are the containers in which a command can be run.
+    """
     if key.kind is not Kind.SERVICE:
         return ()
     related = relations(snapshot)

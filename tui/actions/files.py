@@ -30,10 +30,9 @@ def _container(context: ActionContext, key: Key) -> Key | str:
 
 
 def files_location(context: ActionContext, key: Key) -> Location | str:
-    """Returns the file browser location for a container or volume, or the reason why it cannot be browsed.
+    """Returns where to open the file browser for a container or volume, or why it cannot be browsed.
 
-    For a container, this is its root directory. For a volume, it is the mount point in a container, preferably a
-    running one.
+    A container opens at its root directory. A volume opens at its mount point in a container, preferably a running one.
     """
     if key.kind is not Kind.VOLUME:
         container_key = _container(context, key)

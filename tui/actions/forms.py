@@ -24,7 +24,7 @@ def opens_form(
     """Builds the action that opens the form named ``form``.
 
     ``id`` is ``KIND.new``, ``KIND.edit`` or ``KIND.duplicate``, such as ``service.new``. Editing and duplicating act on
-    the selected row; editing is also available on the describe page.
+    the selected row. Editing also works on the full-screen page that describes one object.
     """
     noun, _, operation = id.partition(".")
     of_row = operation != "new"

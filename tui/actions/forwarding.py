@@ -25,7 +25,10 @@ _PORTS = re.compile(r"(\d{1,5})(?::(\d{1,5}))?", re.ASCII)
 
 
 def parse_ports(text: str) -> tuple[int, int]:
-    """Parses ``PORT[:LOCAL]``; local port 0 means any. Raises ``ValueError`` on bad input."""
+    """Parses ``PORT[:LOCAL]`` into (container port, port on this machine). Raises ``ValueError`` on bad input.
+
+    The second port is 0 if any free port will do.
+    """
     match = _PORTS.fullmatch(text)
     port, local = (int(part or 0) for part in match.groups()) if match else (0, 0)
     if not 0 < port < 65536 or local > 65535:
@@ -34,7 +37,7 @@ def parse_ports(text: str) -> tuple[int, int]:
 
 
 def explicit_ports(text: str, port: str, local: str) -> tuple[int, int]:
-    """Returns (container port, local port) for a port forward.
+    """Returns (container port, port on this machine) for a port forward.
 
     ``text`` is the ``PORT[:LOCAL]`` argument. ``port`` and ``local`` are the values of ``--port`` and ``--local``. An
     empty string means not given. Raises ``ValueError`` if a port is invalid or given twice, or if the container port is
@@ -103,9 +106,9 @@ def _split_options(arguments: Sequence[str]) -> tuple[list[str], dict[str, str]]
 
 
 def _parse_arguments(context: ActionContext) -> _ForwardRequest:
-    """Parses ``NAME PORT[:LOCAL]`` and options; without ``NAME``, uses the selected row.
+    """Parses the arguments of ``:forward``: ``NAME PORT[:LOCAL]`` and options.
 
-    Raises ``ValueError`` on bad input.
+    Without ``NAME``, uses the selected row. Raises ``ValueError`` on bad input.
     """
     names, options = _split_options(context.arguments)
     text = names.pop() if len(names) > ("--port" in options) else ""

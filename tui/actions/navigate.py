@@ -1,4 +1,4 @@
-"""Navigation actions: views, back, history, panes, cursor and marks."""
+"""Navigation actions: switch views or panes, go back or forward, move the cursor, and mark rows."""
 
 from __future__ import annotations
 

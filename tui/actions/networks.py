@@ -99,7 +99,10 @@ def _remove(context: ActionContext) -> None:
 
 
 def _endpoint(context: ActionContext) -> tuple[Key | None, str]:
-    """In a network's endpoint list, returns the network's key and the ID of the selected container or endpoint."""
+    """Returns the network whose endpoints are listed, and the ID of the selected container or endpoint.
+
+    If a task is selected, the ID is that of its container.
+    """
     network = next((key for key in reversed(context.location.scope) if key.kind is Kind.NETWORK), None)
     key = context.target
     if network is None or key is None:

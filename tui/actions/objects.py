@@ -17,7 +17,7 @@ _SHORTEST_ID = 4
 
 
 def all_of(snapshot: Snapshot, kind: Kind) -> Mapping[str, Any]:
-    """Returns all known objects of a kind by ID; empty for the swarm and engine kinds."""
+    """Returns all known objects of a kind, keyed by ID. Empty for ``Kind.SWARM`` and ``Kind.ENGINE``."""
     if kind is Kind.PROJECT:
         return projects(snapshot)
     return MappingProxyType({}) if kind in (Kind.SWARM, Kind.ENGINE) else getattr(snapshot, f"{kind.value}s")

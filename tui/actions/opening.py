@@ -1,7 +1,6 @@
 """Actions that navigate from the selected object to a related one, such as from a service to its tasks.
 
-They lead to the object's children, its owner, or the objects that use it. Another action opens the page that explains
-why the object is failing.
+Also has the action that opens a page explaining why the selected object is failing.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Actions that need no selected row: engine info, network drivers, contexts, themes, API usage and the demo."""
+"""Actions that need no selected row: engine info, network drivers, contexts, themes, API usage, demo mode."""
 
 from __future__ import annotations
 

@@ -16,8 +16,8 @@ def _exists(context: ActionContext) -> Applies:
 def _line_builder(verb: str) -> LineBuilder:
     """Returns a function that builds the commands to stop, restart or remove a Compose project's containers.
 
-    Containers start after their dependencies and stop before them. If ``verb`` is ``stop`` but no container is running,
-    the commands start the containers instead.
+    ``verb`` is ``stop``, ``restart`` or ``remove``. ``stop`` acts as a toggle: if no container is running, the commands
+    start the containers instead. Containers start after their dependencies and stop before them.
     """
 
     def lines(context: ActionContext) -> ChangeLines:

@@ -1,4 +1,4 @@
-"""Registry of all actions."""
+"""Registry of everything that the user can do with a key or a ``:`` command."""
 
 from __future__ import annotations
 

@@ -28,7 +28,8 @@ def connects_on_demand(ui: Ui) -> bool:
 def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Container | str:
     """Returns a running container of the service, task or container ``key``, or else an error message.
 
-    Prefers healthy containers, then those on the local node. Nodes that we have not connected to yet are ignored.
+    Prefers healthy containers, then those on the node that dnet-tui was started on. Nodes that are not connected yet
+    are ignored.
 
     ``needs`` is part of the error message. For example, ``a shell needs`` gives "web.1 is exited; a shell needs a
     running container".
@@ -43,8 +44,8 @@ def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Co
 def node_shell_error(snapshot: Snapshot, key: Key, *, can_connect: bool, local_error: str) -> str:
     """Returns why a login shell cannot be opened on a node; empty if it can.
 
-    The node that dnet-tui was started on is not checked here. The caller checks it and passes the result as
-    ``local_error``.
+    For the node whose engine dnet-tui connected to at startup, this just returns ``local_error``. The caller must check
+    that node itself.
     """
     node = snapshot.nodes.get(key.id)
     if node is None:
@@ -60,9 +61,9 @@ def node_shell_error(snapshot: Snapshot, key: Key, *, can_connect: bool, local_e
 
 
 def _local_shell_error(context: ActionContext) -> str:
-    """Returns why no login shell can be opened on the host of the engine that dnet-tui was started on.
+    """Checks whether a login shell can be opened on the host of the engine that dnet-tui was started on.
 
-    Returns an empty string if one can be opened.
+    Returns the reason if it cannot, and otherwise an empty string.
     """
     cluster, snapshot = context.ui.cluster, context.snapshot
     if cluster.nodes is not None and (cluster.nodes.over_ssh or cluster.nodes.local):
@@ -148,7 +149,10 @@ def _tools(context: ActionContext) -> None:
 
 
 class ExecLine(Struct, frozen=True):
-    """A parsed ``:exec`` line; an empty ``name`` means the row under the cursor."""
+    """A parsed ``:exec`` command.
+
+    ``name`` says where to run it, such as a container or service. If it is empty, the selected table row is used.
+    """
 
     name: str
     request: ExecRequest

@@ -74,7 +74,10 @@ class Ui(Protocol):
         """
 
     def prompt(self, what: str, *keys: Key, label: str = "") -> None:
-        """Opens the dialog named ``what``, such as ``scale``, for the objects ``keys``; ``LookupError`` if unknown."""
+        """Opens the dialog named ``what``, such as ``scale``, for the objects ``keys``.
+
+        Raises ``LookupError`` if there is no such dialog.
+        """
 
     def edit_filter(self) -> None:
         """Focuses the filter of the current list."""

@@ -41,9 +41,10 @@ def _pull(context: ActionContext) -> ChangeLines:
 
 
 def _fetch(context: ActionContext) -> ChangeLines:
-    """Builds ``docker pull`` commands for ``:fetch IMAGE``, one per node that has a container of that repository.
+    """Builds the ``docker pull`` commands for dnet-tui's ``:fetch IMAGE`` command.
 
-    If there is no such node, pulls on all reachable nodes.
+    Pulls on each connected node that has a container of the image, with any tag. If no container uses the image, pulls
+    on all connected nodes.
     """
     from backends.change.cli.image_reference import name_and_tag
 

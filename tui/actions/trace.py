@@ -13,10 +13,10 @@ from tui.locations import Location
 
 
 def _parse_endpoints(context: ActionContext) -> tuple[Key, str]:
-    """Parses the arguments of ``:trace [FROM] TO`` into (key of the source, destination text).
+    """Parses the arguments of ``:trace [FROM] TO``, which tests whether ``FROM`` can connect to ``TO``.
 
-    Without ``FROM``, the source is the selected object. The destination is empty if the user still has to be asked for
-    it. Raises ``ValueError`` on bad input.
+    Returns (key of the source object, text of ``TO``). Without ``FROM``, the source is the selected object. The text is
+    empty if the user has not given a destination yet. Raises ``ValueError`` on bad input.
     """
     *first, to = context.arguments or ("",)
     if len(first) > 1:

@@ -1,4 +1,4 @@
-"""Parses the destination of a network trace, such as ``web``, ``db:5432``, ``dns:53/udp`` or ``worker-1:8080``."""
+"""Parses a connectivity test's destination: ``web``, ``db:5432``, ``dns:53/udp`` or ``worker-1:8080``."""
 
 from __future__ import annotations
 

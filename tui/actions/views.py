@@ -1,6 +1,7 @@
-"""Declares all views and pages: their IDs, the ``:`` commands that open them and the kinds of their rows.
+"""Declares all list views and pages, such as Services and Logs.
 
-Titles, keys and order come from ``tui.frame.tabs``, which the placeholder screen drawn at startup also uses.
+Each has an ID, the ``:`` commands that open it, and the kinds of object in its rows. Titles, keys and order come from
+``tui.frame.tabs``, so that the placeholder screen drawn at startup can use them too.
 """
 
 from __future__ import annotations

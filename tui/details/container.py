@@ -69,9 +69,9 @@ def container_state_line(container: Container, ctx: RenderContext) -> Line:
 def container_detail(
     container: Container, ctx: RenderContext, cells: int, extra: ContainerDetail | None = None, *, full: bool = False
 ) -> Detail:
-    """Builds a container's detail pane, or the longer describe page if ``full`` is set.
+    """Renders a container's information for the detail pane, or for the full-screen view if ``full`` is set.
 
-    ``extra`` is the result of inspecting the container, if available.
+    ``extra`` is the container's ``docker inspect`` data, if available.
     """
     snapshot = ctx.snapshot
     sheet = Sheet(ctx, cells, full=full)

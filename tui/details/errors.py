@@ -32,7 +32,7 @@ class LastLogLines(Struct, frozen=True):
 
 
 def error_text(task: Task) -> str:
-    """Returns the engine's full error text, falling back to the exit code."""
+    """Returns the engine's full error text for a task, or else its non-zero exit code, such as ``exit 1``."""
     if task.error:
         return task.error
     if task.failed and task.message:

@@ -47,9 +47,9 @@ def event_key(event: Event) -> Key | None:
 
 
 def event_object(event: Event) -> str:
-    """Returns the short name of an event's object.
+    """Returns the short name of the object that an event is about.
 
-    The name of a task's container includes four characters of the task ID: ``webapp1.2.k2v9``.
+    In the name of a task's container, the task ID is cut to four characters: ``webapp1.2.k2v9``.
     """
     name = event.name or event.id[:12]
     task = event.attributes.get("com.docker.swarm.task.id", "")

@@ -26,7 +26,7 @@ _WHAT = 45
 
 
 class FindingRow(Value, frozen=True, kw_only=True):
-    """A row of the "Needs attention" list: one detected problem and its position."""
+    """A row of the "Needs attention" list: one detected problem and its position in the list."""
 
     key: Key
     """Unique row key: the key of the finding's object, unless another row already uses that key."""
@@ -54,7 +54,7 @@ def _what(row: FindingRow, ctx: RenderContext) -> Line:
 
 
 def _since(row: FindingRow, ctx: RenderContext) -> Line:
-    """Formats the finding's start as a time of day, a date or a year, depending on its age."""
+    """Formats when a detected problem began, such as ``since 14:32``. Older problems show a date or a year."""
     when = clock(row.finding.since, ctx.now)
     when = when[:5] if when[2:3] == ":" else when[:4] if when[:4].isdigit() else when[:6]
     return ((f"since {when}" if when else "", "muted"),)
@@ -125,9 +125,9 @@ def _detail(row: FindingRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _empty_text(ctx: RenderContext) -> tuple[str, str] | None:
-    """Returns the title and text to show instead of "No problems" when the check is incomplete, otherwise ``None``.
+    """Returns the (title, text) that replace "No problems" if part of the swarm has not been checked.
 
-    It is incomplete while tasks are loading, and on a worker, which cannot see other nodes.
+    That happens while tasks are loading, and on a worker, which cannot see other nodes. Otherwise returns ``None``.
     """
     snapshot = ctx.snapshot
     pending = (snapshot.services[id] for id in services_without_tasks_read(snapshot))

@@ -136,7 +136,7 @@ def sampling_summary(node: NodeLoad) -> str:
 
 
 def replicas_block(sheet: Sheet, key: Key) -> None:
-    """Adds a table comparing a service's busiest replicas, with outliers marked."""
+    """Adds a table of a service's busiest replicas to a detail pane. Unusually high CPU usage is highlighted."""
     from tui.details.container import container_name
 
     ctx = sheet.ctx

@@ -76,7 +76,7 @@ def expected_text(row: NameComparison, ctx: RenderContext) -> str:
 
 
 def detail(row: NameComparison, names: DnsReport, ctx: RenderContext, cells: int) -> Detail:
-    """Builds the detail pane of a DNS name, including any fault and the command that fixes it."""
+    """Builds the detail pane of a DNS name, including any problem found and the command that fixes it."""
     sheet, fault, host = Sheet(ctx, cells), row.fault, row.entry.host
     if names.problem:
         sheet.text((f"{sym('look')} ", "warn"), f"Not queried: {names.problem}", hang=2)
@@ -124,7 +124,8 @@ def _resolver_note(servers: Sequence[str]) -> Span:
 def targets(balanced: Sequence[BackendSet], names: DnsReport, ctx: RenderContext, cells: int) -> Sequence[Line]:
     """Renders a table of the tasks behind a service's DNS name.
 
-    For each task and node, it shows whether the node can reach the task and has it in its IPVS load balancer.
+    There is one row per task. It shows which nodes can reach the task, and which have the task in their IPVS load
+    balancer.
     """
     sheet, view = Sheet(ctx, cells), names.view
     for entry in balanced:

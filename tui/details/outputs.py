@@ -24,9 +24,9 @@ NAMES = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
 @dataclass(frozen=True, slots=True)
 class ComparedLine:
-    """One row in a comparison of command outputs from several replicas or nodes.
+    """One row in a comparison of a command's output on several replicas or nodes.
 
-    ``texts`` has the corresponding line of each output, or ``None`` for an output that lacks the line.
+    ``texts`` has one line from each output, or ``None`` for an output that lacks this line.
     """
 
     texts: tuple[str | None, ...]

@@ -1,4 +1,7 @@
-"""Renders the plan of a change for confirmation: summary, warnings, changed values, moved tasks and command."""
+"""Renders the preview that the user sees before confirming a docker command.
+
+It shows a summary, warnings, the values that change, the tasks that move and the command itself.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +51,7 @@ def plan_rows(plan: Plan, cells: int) -> list[Line]:
 
 
 def _summary(plan: Plan, cells: int) -> list[Line]:
-    """Renders the sentences that summarise a planned change, or the reason why the change is refused."""
+    """Renders a summary of what a docker command will do, or the reason why dnet-tui will not run it."""
     if plan.refusal is not None:
         return hanging_rows((f"{sym('fail')} ", "err"), plan.refusal.message, cells, "strong bold", limit=3)
     # The quorum has a table of its own.
@@ -64,7 +67,7 @@ def _errors(plan: Plan, cells: int) -> list[Line]:
 
 
 def _notes(plan: Plan, cells: int) -> list[Line]:
-    """Renders a plan's informational diagnostics (severity ``NOTE``)."""
+    """Renders the notes about a planned docker command: the messages that are neither errors nor warnings."""
     notes = [format_diagnostic(finding) for finding in plan.findings if finding.severity is Severity.NOTE]
     return [((row, "muted"),) for text in notes for row in wrap(text, cells, limit=2)]
 
@@ -101,7 +104,7 @@ _EFFECTS = {Effect.NONE: ("nothing restarts", "muted"), Effect.MOVES: ("may move
 
 
 def _changes(values: Sequence[ChangedValue], cells: int) -> list[Line]:
-    """Renders a table of the settings that a plan changes: old value, new value and effect on tasks."""
+    """Renders a table of the settings that a docker command changes: old value, new value and effect on tasks."""
     if not values:
         return []
     rows = [_value_row(v, "", (_EFFECTS.get(v.effect, ("restarts", "warn")),), cells) for v in values]
@@ -227,7 +230,7 @@ def _fact(label: str, text: str, cells: int) -> list[Line]:
 
 
 def request_rows(steps: Sequence[ApiCall], cells: int) -> list[Line]:
-    """Lists the Docker API requests of a plan: the GETs already made, then the changes that would be sent.
+    """Renders a docker command's API requests: the GETs already sent, then those that would change something.
 
     Secrets in JSON bodies are redacted.
     """

@@ -19,12 +19,12 @@ def project_state_counts(project: Project, ctx: RenderContext) -> Mapping[str, i
 
 
 def project_state_line(project: Project, ctx: RenderContext) -> Line:
-    """Formats the project's container counts by state: ``✗ 1 failed  ● 2 running``."""
+    """Formats a Compose project's container counts by state: ``✗ 1 failed  ● 2 running``."""
     return tally(project_state_counts(project, ctx))
 
 
 def project_detail(project: Project, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """Builds a Compose project's detail view; ``full`` selects the longer version for the describe page."""
+    """Renders a Compose project for the detail pane, or for the full-screen view if ``full`` is set."""
     sheet = Sheet(ctx, cells, full=full)
     sheet.fact("state", project_state_line(project, ctx))
     sheet.fact("containers", f"{project.running} of {len(project.containers)} running")

@@ -37,7 +37,10 @@ def effect(current: int, desired: int) -> str:
 
 
 def scale_rows(service: Service, desired: int, ctx: RenderContext, cells: int) -> list[Line]:
-    """Renders the preview in the scale dialog: the nodes' capacity for more tasks, or the tasks that may stop."""
+    """Renders the preview in the dialog for scaling a service.
+
+    When scaling up, it shows how many more tasks fit on the nodes. When scaling down, it shows which tasks may stop.
+    """
     current = service.replicas or 0
     if desired < current:
         rows = wrap(_stopping(service, desired, ctx.snapshot), max(20, cells - LABEL), limit=_ROWS)

@@ -38,7 +38,7 @@ _REPLICAS = 12
 
 
 def service_detail(service: Service, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """Builds a service's detail view; ``full`` selects the longer version for the describe page."""
+    """Builds a service's detail view; ``full`` selects the longer version that fills a whole page."""
     h = services_health(ctx.snapshot, ctx.now).get(service.id)
     h = h or service_health(service, None, ctx.snapshot.nodes, ctx.now)
     sheet = Sheet(ctx, cells, full=full)

@@ -22,13 +22,13 @@ _MIN_COLUMN_WIDTH = 5
 
 
 class Sheet:
-    """Builder for the text of a detail pane or describe page: labelled values, titled sections and tables."""
+    """Builds the text that describes an object, as in a detail pane: labelled values, sections and tables."""
 
     def __init__(self, ctx: RenderContext, cells: int, *, full: bool = False, label: int = LABEL) -> None:
-        """Creates an empty sheet of labelled values that is ``cells`` terminal cells wide.
+        """Creates an empty list of labelled values that describe an object. It is ``cells`` terminal cells wide.
 
-        ``label`` is the width of the label column. ``full`` turns off all abbreviation; it is used for the full-screen
-        page that describes an object.
+        ``label`` is the width of the label column. ``full`` turns off all abbreviation, for the full-screen view of the
+        object.
         """
         self.ctx = ctx
         self.cells = max(cells, 20)
@@ -91,9 +91,9 @@ class Sheet:
             self.text((f"{count} more", "muted"))
 
     def environment(self, env: Sequence[str]) -> None:
-        """Adds a row for environment variables, with only the first few names.
+        """Adds a row with the names of the first few environment variables.
 
-        On the full-page description, lists every variable with its value instead. Secret values are redacted.
+        If ``self.full`` is set, lists every variable with its value instead. Secret values are redacted.
         """
         if not self.full:
             self.fact("env", listing([pair.partition("=")[0] for pair in env], max_items=6) if env else "")
@@ -115,7 +115,10 @@ class Sheet:
                 self.text((f"{key}=", "muted"), value, hang=2)
 
     def traffic(self, key: Key) -> None:
-        """Adds an object's inbound and outbound connections, if traffic has been sampled."""
+        """Adds the inbound and outbound network connections of the object ``key`` to the detail pane.
+
+        Adds nothing if no traffic has been measured yet.
+        """
         sample = self.ctx.traffic(key.kind is not Kind.SERVICE)
         if sample is not None:
             from tui.details.traffic import traffic_summary
@@ -132,7 +135,7 @@ class Sheet:
     def _command_head(self) -> None:
         """Adds the heading "Equivalent command", with a hint that the ``c`` key copies the command.
 
-        The describe page omits the hint, because ``c`` copies the whole page there.
+        The hint is omitted on the full-screen page of an object, because ``c`` copies the whole page there.
         """
         key = ((self.ctx.hint("c"), "strong bold"), (" copy", "muted"))
         self.head("Equivalent command", () if self.full else key)

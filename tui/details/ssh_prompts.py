@@ -173,7 +173,7 @@ def unknown_key_rows(question: Question, ctx: RenderContext, cells: int) -> list
 
 
 def _fingerprint(sheet: Sheet, label: str, fingerprint: str, style: str = "strong bold") -> None:
-    """Adds a host key's full fingerprint to ``sheet``. If it is too long, it goes below the label."""
+    """Adds a host key's full fingerprint to ``sheet``: beside ``label`` if it fits, otherwise below it."""
     if len(fingerprint) <= sheet.cells - sheet.label:
         sheet.fact(label, (fingerprint, style))
         return

@@ -1,4 +1,4 @@
-"""The details of volumes, images, configs and secrets, including the services and containers that use them."""
+"""Renders the detail pane of a volume, image, config or secret, with the services and containers using it."""
 
 from __future__ import annotations
 

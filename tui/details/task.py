@@ -1,4 +1,4 @@
-"""Detail view of a task: its state, error and explanation, addresses, and earlier tasks of its slot."""
+"""Detail view of a task: its state, its error with an explanation, its addresses, and its predecessors."""
 
 from __future__ import annotations
 
@@ -47,9 +47,10 @@ def other_tasks_in_slot(task: Task, snapshot: Snapshot) -> tuple[Task, ...]:
 
 
 def note(task: Task, ctx: RenderContext, same_error_as: str = "") -> str:
-    """Returns a note on why a task has not started: the remaining restart delay and its slot's recent failures.
+    """Returns a note on why a task has not started, such as ``attempt 2; the previous one failed``.
 
-    If ``same_error_as`` names another replica, the note says that the failures had the same error as that replica.
+    The note gives the remaining restart delay and the replica's recent failures. Pass another replica's name as
+    ``same_error_as`` to add ``with the same error as NAME``.
     """
     if task.is_over or task.state == "running" or task.error:
         return ""

@@ -1,4 +1,4 @@
-"""Renders the result of a connectivity trace from A to B: the verdict, the fix, and each hop with its evidence."""
+"""Renders the result of a connectivity test: whether it passed, the suggested fix, and each hop's results."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ def _drawing(path: TracedPath, cells: int) -> list[Line]:
 
 
 def _hop(number: int, hop: TraceHop, names: int, cells: int) -> list[Line]:
-    """Renders one hop of a connectivity trace: a single row if its test passed, otherwise all details."""
+    """Renders one hop of a connectivity trace: one row if its test passed, otherwise the full test results."""
     sign, tone = _SIGNS[hop.result]
     status = (f"{hop.result.value:<7}", tone if tone == "err" else "muted")
     head = line(
@@ -98,9 +98,10 @@ def _hop(number: int, hop: TraceHop, names: int, cells: int) -> list[Line]:
 
 
 def _other_paths(sheet: Sheet, report: TraceReport) -> None:
-    """Adds the "Other paths" section, with one row for each further source and target pair that was tested.
+    """Adds the "Other paths" section to the report of a connectivity test.
 
-    Seeing which pairs work helps the user locate a fault.
+    The report focuses on one source and destination. This section has a row for each other pair that was tested. Seeing
+    which pairs work helps the user locate the problem.
     """
     others = report.paths[1:]
     if not others:
@@ -119,7 +120,7 @@ def _other_paths(sheet: Sheet, report: TraceReport) -> None:
 
 
 def _tested(sheet: Sheet, report: TraceReport) -> None:
-    """Adds a row that lists the nodes on which the trace ran its tests, and how each node was accessed."""
+    """Adds a row that lists the nodes on which a connectivity test ran, and how each was accessed."""
     sheet.gap()
     names = sheet.ctx.snapshot.node_name
     probed = [

@@ -84,7 +84,10 @@ class TrafficRow(Value, frozen=True, kw_only=True):
 
     @property
     def names(self) -> tuple[str, str, str]:
-        """The display names of the client, the server, and the peer that this row's actions apply to."""
+        """The display names of the client, the server and ``peer``.
+
+        ``peer`` is the end of the connection that actions on this row, such as opening logs, apply to.
+        """
         return _name(self.flow.caller), _name(self.flow.called), _name(self.peer)
 
 
@@ -284,7 +287,8 @@ _BY_SERVICE: Memo[dict[_PeerPair, list[Flow]]] = Memo()
 def _unused_block(sheet: Sheet, traffic: Traffic) -> None:
     """Adds unused ports, networks and service dependencies to a detail pane.
 
-    A dependency is unused if a service names another in an environment variable but has not been seen contacting it.
+    For example, the dependency of ``web`` on ``db`` is unused if ``web`` has ``DB_HOST=db`` but has not been seen
+    contacting ``db``.
     """
     related = relations(sheet.ctx.snapshot)
     report = unused(traffic, sheet.ctx.snapshot)
@@ -314,7 +318,7 @@ def _unused_block(sheet: Sheet, traffic: Traffic) -> None:
 def _unused_rows(traffic: Traffic, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     """Lists the ports, networks and services that saw no traffic, in at most six rows.
 
-    A service is listed only if an environment variable refers to it, as in ``DB_HOST=db``, but it was never contacted.
+    An uncontacted service is listed only if an environment variable refers to it, as in ``DB_HOST=db``.
     """
     report = unused(traffic, ctx.snapshot)
     rows = [cut_line(_unmet(one), cells) for one in report.dependencies]

@@ -78,7 +78,7 @@ _KNOWN: tuple[tuple[str, str, str], ...] = (
 
 
 def unusual_settings(engine: EngineInfo) -> tuple[UnusualSetting, ...]:
-    """Finds an engine's unusual settings: first the warnings in ``docker info``, then dnet-tui's own findings."""
+    """Finds an engine's unusual settings: first the warnings in ``docker info``, then those dnet-tui detects."""
     settings: list[UnusualSetting] = []
     reported = ""
     for text in engine.warnings:

@@ -51,9 +51,9 @@ class StoredDraft:
         )
 
     def applied_to(self, form: Form) -> dict[str, tuple[str, ...]]:
-        """Returns the field values that restore this draft in ``form``.
+        """Returns the field values that restore this draft (saved, unsent input) in ``form``.
 
-        For a form that creates an object, these are only the fields that the draft changed. For a form that edits an
+        For a form that creates an object, these are only the fields that the user had changed. For a form that edits an
         existing object, the other fields are included too, with their current values.
         """
         fields, values = all_fields(form.spec), dict(form.values) if form.spec.edits else {}
@@ -94,12 +94,12 @@ class Drafts:
     """
 
     def __init__(self, folder: Path | None) -> None:
-        """Stores the drafts of unfinished forms in ``folder``. With ``None``, as in the demo, nothing is stored."""
+        """Stores the drafts of unfinished forms in ``folder``. If ``folder`` is ``None``, nothing is stored."""
         self._folder = folder
         self.problem = ""
 
     def write(self, key: DraftKey, draft: StoredDraft) -> None:
-        """Writes a draft, replacing the previous one."""
+        """Saves a form's unsubmitted input to a file, replacing the draft saved earlier under ``key``."""
         path = self._path(key)
         if path is None:
             return
@@ -118,7 +118,7 @@ class Drafts:
             self.problem = f"{path.parent}: {error.strerror}"
 
     def read(self, key: DraftKey) -> StoredDraft | None:
-        """Loads a form's draft. Returns ``None`` if it is missing or unreadable."""
+        """Loads a form's draft (its saved, unsent input). Returns ``None`` if it is missing or unreadable."""
         path = self._path(key)
         if path is None:
             return None
@@ -127,7 +127,7 @@ class Drafts:
         return None
 
     def drop(self, key: DraftKey) -> None:
-        """Deletes a draft, along with all expired drafts."""
+        """Deletes one form's saved, unsubmitted input. Also deletes the expired input of all other forms."""
         path = self._path(key)
         if path is None:
             return

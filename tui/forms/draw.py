@@ -64,7 +64,10 @@ class _Size:
 
     @property
     def cells(self) -> int:
-        """The width of a field's row in cells: the "changed" symbol, label, value, hint and gaps."""
+        """The width of a form field's row in terminal cells.
+
+        The row consists of a symbol for an edited field, the label, the value, a hint and the gaps between them.
+        """
         return 1 + self.label + 1 + self.value + 2 + self.verdict
 
 
@@ -100,7 +103,7 @@ def field_rows(form: Form, cells: int, *, roomy: bool) -> RenderedFields:
 
 
 def _parts(form: Form, field: Field, active: bool, size: _Size) -> Iterator[list[Line]]:
-    """Yields the lines for each row of a field: the value, followed by any suggestions and error."""
+    """Yields the screen lines for each input row of a form field: its value, then any suggestions and error."""
     texts = form.rows_of(field)
     for number, text in enumerate(texts):
         focused = active and number == form.row
@@ -347,7 +350,10 @@ def foot_row(form: Form) -> Line:
 
 
 def section_rows(form: Form, cells: int) -> list[Line]:
-    """Renders the section list, with each section's count of values, changes or errors, followed by key hints."""
+    """Renders the list of a form's sections, followed by key hints.
+
+    Each section shows how many values, changes or errors it has.
+    """
     rows: list[Line] = [(("  SECTION", "muted"),)]
     for number, group in enumerate(form.groups):
         current = number == form.page
@@ -387,7 +393,7 @@ def _count(form: Form, group: FieldGroup) -> Line:
 
 
 def command_rows(form: Form, cells: int, max_rows: int) -> list[Line]:
-    """Draws the equivalent docker command, truncated to ``max_rows``."""
+    """Draws the docker command that is equivalent to the form's values, truncated to ``max_rows``."""
     text = redacted_text(form.validation.line)
     if not text or (form.spec.edits and not form.touched):
         return [(("no changes" if form.spec.edits else "nothing yet", "faint"),)]

@@ -192,7 +192,7 @@ class FieldGroup:
 
 @lru_cache(maxsize=64)
 def groups_of(spec: FormSpec) -> tuple[FieldGroup, ...]:
-    """Returns the pages of a form: first the essential fields, then one page per non-empty ``Section``."""
+    """Splits a form's fields into pages: first the essential fields, then one page per topic, such as "Ports"."""
     return tuple(_groups(spec))
 
 

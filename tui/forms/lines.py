@@ -13,7 +13,7 @@ def good(text: str) -> Line:
 
 
 def caution(text: str) -> Line:
-    """Returns a warning hint, such as ``▲ tunnel``."""
+    """Returns ``text`` with a warning sign (``▲``) in front, as a hint for a form field."""
     return ((f"{sym('look')} ", "warn"), (text, ""))
 
 

@@ -54,7 +54,7 @@ class MergeRow:
 
     @property
     def conflict(self) -> bool:
-        """True if the user and the concurrent change both changed this setting, to different values."""
+        """True if the user and someone else have both changed this setting, to different values."""
         return self.base != self.theirs and self.base != self.yours and self.theirs != self.yours
 
     @property
@@ -86,10 +86,10 @@ class EditMerge:
         return merged(self.now.values, self.rows, choices)
 
     def line(self, choices: Mapping[int, Side]) -> str:
-        """Returns the docker command that applies the user's edits, merged with someone else's concurrent changes.
+        """Returns the docker command that applies the user's edits, merged with someone else's changes.
 
-        ``choices`` says whose value to keep for each changed setting, by row index. Returns an empty string if there is
-        nothing to change.
+        The other person changed the same object while the form was open. ``choices`` maps the index of each changed
+        setting to the side whose value is kept. Returns an empty string if there is nothing to change.
         """
         values, view = self.values(choices), self.form.view
         if values == dict(self.now.values):
@@ -150,8 +150,8 @@ def merge_rows(base: Values, theirs: Values, yours: Values, lists: Sequence[str]
 def merged(theirs: Values, rows: Sequence[MergeRow], choices: Mapping[int, Side]) -> dict[str, tuple[str, ...]]:
     """Merges the user's form edits into ``theirs``, the values that someone else saved in the meantime.
 
-    Each of ``rows`` is one setting. ``choices`` maps a row's index to the version that the user chose to keep. A
-    conflict without a choice keeps the value from ``theirs``.
+    Each of ``rows`` is one setting that differs. ``choices`` maps a row's index to the version that the user chose to
+    keep. If both people changed a setting and no choice was made, the value from ``theirs`` is kept.
     """
     values = {name: tuple(texts) for name, texts in theirs.items()}
     for number, row in enumerate(rows):
@@ -218,10 +218,10 @@ def _published(values: Values) -> set[int]:
 
 
 def _on_free_port(name: str, yours: Sequence[str], published: set[int]) -> str:
-    """Returns the ``--publish`` value ``yours[0]``, changed to use the next free port.
+    """Returns the ``--publish`` value ``yours[0]``, changed to use the next port that is not in ``published``.
 
-    For example, port 8080 becomes 8081 unless 8081 is in ``published``. Returns an empty string if ``name``, the form
-    field, is not ``publish``. It is also empty if the value does not publish exactly one port.
+    For example, ``8080:80`` becomes ``8081:80``. Returns an empty string unless the form field ``name`` is ``publish``
+    and the value publishes exactly one port.
     """
     if name != "publish" or not yours:
         return ""

@@ -1,6 +1,7 @@
 """The state of a form being filled in: values, cursor, completion and errors.
 
-Only forms created by ``new_form`` do I/O: they read the local environment and files for completion and checks.
+A ``Form`` does no I/O unless it was created by ``new_form``. Such a form reads this machine's environment variables and
+files, for completion and validation.
 """
 
 from __future__ import annotations
@@ -64,7 +65,7 @@ class Suggestions:
 
     @property
     def chosen(self) -> Candidate | None:
-        """The selected candidate, which ``tab`` accepts."""
+        """The selected suggestion, which ``tab`` accepts; ``None`` if none is selected."""
         return self.items[self.at] if 0 <= self.at < len(self.items) else None
 
     def moved(self, by: int) -> Suggestions:
@@ -210,9 +211,10 @@ class Form:
             self._enter(-1)
 
     def reset_field(self) -> None:
-        """Resets the focused field to its original value, or undoes the last ``fill``, such as a pasted command.
+        """Resets the focused field to its original value, or undoes the last replacement of all fields.
 
-        If both are possible, a form that edits an existing object resets the field. Any other form undoes the ``fill``.
+        Pasting a docker command is such a replacement. If both are possible, a form that edits an existing object
+        resets the field. Any other form undoes the replacement.
         """
         field = self.field
         old = (self.saved or self._defaults).get(field.name, ()) if field is not None else ()
@@ -251,7 +253,7 @@ class Form:
         return (self.refused, *findings) if self.refused is not None else findings
 
     def refuse(self, message: str, flag: str, suggestion: str = "") -> None:
-        """Shows the engine's error at the affected field and focuses that field."""
+        """Shows an error from the Docker engine at the form field for ``flag``, and focuses that field."""
         name = field_name(flag, all_fields(self.spec))
         self.refused = Diagnostic(message, name, Severity.ERROR, suggestion)
         if name:
@@ -272,7 +274,10 @@ class Form:
 
     @property
     def groups(self) -> tuple[FieldGroup, ...]:
-        """The form's pages; a single page when only changed fields are shown."""
+        """The form's sections, each shown as one page of fields.
+
+        While only changed fields are shown, there is a single section that has all of them.
+        """
         if self.only_changed:
             fields = tuple(field for field in all_fields(self.spec).values() if self.changed(field.name))
             return (FieldGroup("Only changed", fields),)
@@ -286,7 +291,7 @@ class Form:
 
     @property
     def field(self) -> Field | None:
-        """The field with the cursor; ``None`` on the button."""
+        """The field with the cursor; ``None`` if the cursor is on the submit button."""
         fields = self.group.fields
         return fields[self.at] if self.at < len(fields) else None
 
@@ -298,9 +303,9 @@ class Form:
 
     @property
     def by_rows(self) -> bool:
-        """True if multi-value fields show one value per row.
+        """True if fields with several values show one value per row.
 
-        This is false only on the form's first page, unless the form is showing just the changed fields.
+        They do on every page of the form but the first. They also do when the form shows only the changed fields.
         """
         return self.page > 0 or self.only_changed
 
@@ -387,7 +392,7 @@ class Form:
         self._enter(-1 if by < 0 and rows else 0)
 
     def enter(self) -> None:
-        """Inserts a newline in a multi-line field; otherwise goes to the next row or field."""
+        """Handles the Enter key: moves to the next row or field, or inserts a newline in a multi-line field."""
         if self.field is not None and self.field.input_type is InputType.LINES:
             self.type(self.edit.insert_text("\n"))
         else:
@@ -478,7 +483,7 @@ class Form:
         return ListItem(self.edit.text, 0, len(self.edit.text))
 
     def list_all(self) -> bool:
-        """Opens the suggestions, even if nothing is typed. Returns ``False`` if there are none."""
+        """Opens the current field's suggestions, even if nothing is typed. Returns ``False`` if there are none."""
         if not self.frozen:
             self._open_list(even_empty=True)
         return self.suggestions is not None
@@ -505,7 +510,7 @@ class Form:
         self.suggestions = Suggestions(items, item, 0 if fits and (field.source in _CLOSED or first.more) else -1)
 
     def relist(self) -> None:
-        """Refreshes the suggestions after a cluster change, keeping the selection."""
+        """Refreshes the current field's completions from new cluster data, keeping the selected one selected."""
         field = self.field
         if field is None or self._suggest is None or field.source is Source.FILE:
             return  # files do not depend on the cluster, so skip the disk read
@@ -517,7 +522,7 @@ class Form:
                 self.suggestions = replace(self.suggestions, at=texts.index(chosen.text))
 
     def select(self, step: int) -> None:
-        """Selects another suggestion."""
+        """Moves the selection in the list of suggestions by ``step`` entries."""
         if self.suggestions is not None:
             self.suggestions = self.suggestions.moved(step)
 
@@ -644,7 +649,7 @@ def _candidates(field: Field, typed: str, view: FormView) -> tuple[Candidate, ..
 
 
 def new_form(spec: FormSpec, ctx: RenderContext, engine: Engine, keys: ModeKeys) -> Form:
-    """Creates an empty form that uses the local environment and files for completion and checks."""
+    """Creates an empty form. Its completion and validation use this machine's environment variables and files."""
     snapshot, version = ctx.snapshot, engine.api_version
     is_local = is_local_engine(engine.endpoint, snapshot)
     completion = CompletionContext(snapshot, dict(os.environ), api_version=version, paths=paths, is_local=is_local)

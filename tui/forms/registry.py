@@ -60,8 +60,8 @@ def form(form_id: str) -> FormSpec:
 def sent_as(spec: FormSpec) -> str:
     """Returns the docker subcommand that submitting a form runs, such as ``service update``.
 
-    This is not always ``spec.verb``, the subcommand whose flags define the form's fields. For example, the form that
-    edits a service has the fields of ``service create``, but runs ``service update``.
+    This can differ from ``spec.verb``. For example, the form that edits a service takes its fields from ``service
+    create``, which is its ``spec.verb``, but it runs ``service update``.
     """
     words = next((words for words, form_id in BY_SUBCOMMAND.items() if form_id == spec.id), ())
     verb = verb_named(*words)
@@ -69,7 +69,10 @@ def sent_as(spec: FormSpec) -> str:
 
 
 def form_location(form_id: str, key: Key | None = None, line: str = "") -> Location:
-    """Returns the navigation target that opens a form for the object ``key``, prefilled from the command ``line``."""
+    """Returns the ``Location`` to navigate to in order to open the form ``form_id``.
+
+    ``key`` is the object that the form is about. ``line`` is a docker command that prefills the form.
+    """
     return Location("form", (key,) if key is not None else (), argument=f"{form_id} {line}".strip())
 
 

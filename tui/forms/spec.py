@@ -199,7 +199,7 @@ def _seen_from_node(view: FormView) -> Snapshot:
 
 @dataclass(frozen=True, slots=True)
 class TargetEngine:
-    """Callbacks that identify the Docker engine, possibly on another node, that receives a form's request."""
+    """Callbacks that identify which node's Docker engine receives a form's docker command."""
 
     node: Callable[[FormView], str] = lambda _: ""
     """Returns the engine's node ID; empty for the engine that dnet-tui is connected to."""

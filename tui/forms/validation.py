@@ -23,7 +23,7 @@ _ROUNDS = 6
 
 @dataclass(frozen=True, slots=True)
 class Validation:
-    """Result of validating a form: the request and any errors."""
+    """Result of validating a form: the docker command that it describes, and any errors."""
 
     view: FormView
     """The form's state, including its request, errors and warnings. In each error or warning, ``flag`` is a field name.

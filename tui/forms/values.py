@@ -22,7 +22,7 @@ from tui.forms.spec import FormSpec, Values
 
 @dataclass(frozen=True, slots=True)
 class BuildResult:
-    """The request built from a form's field values, or the errors that prevent building it."""
+    """The docker command built from a form's field values, or the errors that prevent building it."""
 
     request: Request | None
     errors: tuple[FlagError, ...] = ()

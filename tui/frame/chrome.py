@@ -45,7 +45,7 @@ class Chrome:
         self.footer()
 
     def frame(self, frame: Frame) -> None:
-        """Redraws the header and the footer if the cluster changes in ``frame`` may affect them."""
+        """Redraws the header and the footer if the latest cluster update, ``frame``, may affect them."""
         changes = frame.changes
         if changes is None or changes.links or changes.kinds or changes.events:
             self._header(frame.ctx)
@@ -53,7 +53,10 @@ class Chrome:
             self.footer()
 
     def tick(self, ctx: RenderContext) -> bool:
-        """Updates the elapsed and retry times in the header. Returns ``True`` while the engine is not connected."""
+        """Updates the times in the header, such as the countdown to the next connection attempt.
+
+        Returns ``True`` while the engine is not connected.
+        """
         state = states.state_of(ctx.snapshot)
         self._header(ctx)
         return state in (ScreenState.CONNECTING, ScreenState.STALE, ScreenState.UNREACHABLE, ScreenState.DENIED)

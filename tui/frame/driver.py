@@ -38,7 +38,8 @@ _HARMLESS = ("\x1b]", "\x1bP", "\x07", "\x1b[?", "\x1b[>")
 class FrameDriver(HandoverDriver):
     """Terminal driver that writes only the cells that differ from what the terminal already shows.
 
-    It does not enter the alternate screen a second time, which would clear the placeholder screen drawn at startup.
+    At startup, dnet-tui has already drawn a placeholder on the terminal's alternate screen. This driver does not enter
+    the alternate screen again, because that would clear the placeholder.
     """
 
     left = False
@@ -109,8 +110,8 @@ class FrameDriver(HandoverDriver):
     def reveal(self, over_first_paint: bool) -> None:
         """Starts sending the app's screen output to the terminal. Until this call, the output is discarded.
 
-        Set ``over_first_paint`` if the terminal still shows the startup screen. The app then draws over it without
-        erasing it first.
+        Set ``over_first_paint`` if the terminal still shows the placeholder screen that is drawn while the app loads.
+        The app then draws over that screen without erasing it first.
         """
         self.held, self._revealing = False, over_first_paint
 

@@ -200,7 +200,10 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
 
 
 def _partial_failure(ctx: RenderContext, gap: str) -> list[BarItem]:
-    """Returns a header item naming the API requests that fail although the engine is connected; empty if none fail."""
+    """Returns a warning for the header bar if the engine is connected but some API requests fail.
+
+    The warning names those requests. The list is empty if none fail.
+    """
     problem = states.as_clause(ctx.snapshot.link.problem)
     return [BarItem(line((f"{sym('look')} ", "warn"), (problem, "warn"), gap))] if problem else []
 

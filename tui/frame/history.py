@@ -1,4 +1,4 @@
-"""Navigation history: back, forward, and the last location of each view."""
+"""Navigation history: back, forward, and each view's last filter, sort order and cursor position."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ LIMIT = 100
 
 
 class History:
-    """Browser-style history: going to a new location discards the forward entries."""
+    """History of the views that the user has visited, with back and forward navigation as in a browser.
+
+    Opening a new view discards the forward entries.
+    """
 
     def __init__(self, start: Location) -> None:
         self._steps = [start]
@@ -28,12 +31,12 @@ class History:
         return self._steps[self._index]
 
     def amend(self, location: Location) -> None:
-        """Replaces the current location (after a cursor, filter or sort change) without adding an entry."""
+        """Overwrites the current entry of the navigation history, for example after the filter or cursor changed."""
         self._steps[self._index] = location
         self.remember(location)
 
     def go(self, location: Location) -> None:
-        """Adds ``location`` as the current entry and discards the forward entries."""
+        """Adds the page ``location`` to the navigation history. As in a browser, the forward history is discarded."""
         self.last = self.location
         del self._steps[self._index + 1 :]
         self._steps.append(location)
@@ -42,7 +45,7 @@ class History:
         self.remember(location)
 
     def walk(self, step: int) -> Location | None:
-        """Moves back (-1) or forward (+1). Returns ``None`` at either end."""
+        """Moves back (-1) or forward (+1) through the visited pages. Returns ``None`` at either end."""
         index = self._index + step
         if not 0 <= index < len(self._steps):
             return None
@@ -52,16 +55,16 @@ class History:
         return self.location
 
     def last_in_view(self, view: str) -> Location:
-        """Returns the last state of a view's main list, such as ``services``: its sort order, filter and cursor."""
+        """Returns the last sort order, filter and cursor of the top-level list ``view``, such as ``services``."""
         return self._by_view.get(view, Location(view))
 
     def parent(self) -> Location | None:
-        """Returns the location one level up, or ``None`` at the top level.
+        """Returns the place in the UI that is one level up, or ``None`` at the top level.
 
-        From a page such as a log or a form, or from a list without its own tab, this is the previous history entry.
+        From a log, a form or a list that is not in the tab bar, this is the previous history entry.
 
-        From a nested list, such as one service's tasks, it is the latest list in the history that is less deeply
-        nested. If there is none, it is the list that contains the parent object, in this example the services.
+        From a nested list, such as one service's tasks, it is the last visited list that is less deeply nested. If
+        there is none, it is the list that contains the parent object: in this example, the list of services.
         """
         current = self.location
         if current.view in PAGE_IDS or current.argument or (not current.scope and current.view not in _TABS):

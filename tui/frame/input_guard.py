@@ -95,7 +95,8 @@ class InputGuard:
     def accepts(self, event: events.Key | events.Paste) -> bool:
         """Returns whether a key press or paste should be delivered to the focused widget.
 
-        When the focus moves by itself (see ``interrupt``), input is rejected until the user pauses typing.
+        After a call to ``interrupt``, such as when a dialog opens unexpectedly, input is rejected until the user pauses
+        typing.
         """
         now, key = self.clock.event_time(event), getattr(event, "key", "")
         self.count += 1
@@ -152,9 +153,11 @@ class InputGuard:
     def call_if_fresh_press(self, call: Callable[[], None]) -> None:
         """Runs ``call`` unless the last key press came from holding a key down.
 
-        If the key differs from the previous key, ``call`` runs at once. If it is the same key, it is ignored unless
-        ``IDLE_TIME`` seconds have passed between the two presses. Even then, it may be the first auto-repeat. So
-        ``call`` is delayed briefly, and is cancelled if another key press arrives.
+        If the key differs from the previous one, ``call`` runs at once. The same key within ``IDLE_TIME`` seconds is
+        ignored.
+
+        The same key after a longer pause could still be the first auto-repeat. So ``call`` is delayed briefly, and is
+        cancelled if another key press arrives.
         """
         if self._pause == math.inf:
             call()

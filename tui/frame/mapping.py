@@ -54,7 +54,7 @@ def draft_of(name: str, mapping: NodeMapping | None) -> MappingDraft:
 
 
 def problem(draft: MappingDraft, field: str) -> str:
-    """Returns the validation error of a field, or an empty string."""
+    """Returns the validation error for one field of a node's SSH settings, or an empty string."""
     value = draft.value(field)
     if not value:
         return ""
@@ -110,8 +110,9 @@ def entry(draft: MappingDraft) -> dict[str, str | int | bool]:
 
 
 def entry_lines(draft: MappingDraft, *, unchanged: bool = False) -> list[str]:
-    """Returns a node's SSH settings as TOML lines for the configuration file, or an explanatory note if all fields are
-    empty.
+    """Returns a node's SSH settings as TOML lines for the configuration file.
+
+    If all settings are empty, returns a note instead, such as ``no entry``.
     """
     rows = [f'[nodes."{draft.name}"]']
     for key, value in entry(draft).items():

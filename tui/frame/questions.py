@@ -20,7 +20,7 @@ class QuestionQueue:
 
     @property
     def waiting(self) -> tuple[Question, ...]:
-        """Pending questions, oldest first."""
+        """The unanswered SSH login prompts, oldest first."""
         return tuple(self._open)
 
     async def ask(self, question: Question) -> str | None:

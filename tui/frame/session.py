@@ -95,14 +95,14 @@ class SessionFactory(Protocol):
         ...
 
     def context(self, name: str) -> Session:
-        """Creates a session for a Docker context.
+        """Creates a session (a connection to a swarm) for the Docker context ``name``.
 
         Raises ``backends.errors.BackendError`` if the context is unusable.
         """
         ...
 
     def demo(self, reason: str = "") -> Session:
-        """Creates a session on the built-in demo cluster."""
+        """Creates a session on the built-in simulated swarm."""
         ...
 
     def theme(self, name: str) -> ColorMode:

@@ -280,9 +280,9 @@ def _either(names: Sequence[str]) -> str:
 
 
 def demo_reason(session: Session) -> str:
-    """Returns the message that explains why the demo was started instead of connecting to a real engine.
+    """Returns the message that explains why dnet-tui shows a simulated swarm instead of a real one.
 
-    Returns an empty string if this is not the demo, or if the user asked for the demo.
+    Returns an empty string if the swarm is real, or if the user asked for the simulation.
     """
     if not session.demo or not session.reason:
         return ""
@@ -302,6 +302,6 @@ def as_clause(text: str) -> str:
 
 
 def no_engine(endpoint: str, problem: str) -> str:
-    """Returns the ``No engine responded at …`` message, shown when the app falls back to the demo cluster."""
+    """Returns the ``No engine responded at …`` message, shown when the app falls back to a simulated cluster."""
     why = as_clause(problem)
     return f"No engine responded at {endpoint}: {why}." if why else f"No engine responded at {endpoint}."

@@ -18,7 +18,7 @@ _NOTABLE = frozenset({"err", "warn", "chg"})
 class Counts(Struct, frozen=True):
     """Numbers of nodes and services that are failing, degraded or changing, for the header.
 
-    Each item is (state, colour class, count), worst first.
+    Each item is (state, colour name such as ``err`` or ``warn``, count). The worst state comes first.
     """
 
     nodes: tuple[tuple[str, str, int], ...] = ()

@@ -1,4 +1,4 @@
-"""Pure functions that build a list's title line: breadcrumb, filter, row count and sort order."""
+"""Pure functions that build the title line of a table view: breadcrumb, filter, row count and sort order."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ def counts(
 
 
 def findings(shown: int, total: int) -> Line:
-    """Returns the findings count and sort order: ``2 of 3 findings  worst first``."""
+    """Formats the number of problems for a list's title: ``2 of 3 findings  worst first``."""
     number = ("" if shown == total else f"{shown:,} of ") + plural(total, "finding")
     return ((number, ""), ("   worst first", "muted")) if total else ((number, ""),)
 

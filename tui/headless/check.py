@@ -170,7 +170,7 @@ def _is_critical(finding: Finding, snapshot: Snapshot, now: float) -> bool:
 
 
 def _brief(finding: Finding, snapshot: Snapshot, now: float) -> str:
-    """Summarises a finding, such as ``shop_worker 1/4`` or ``worker-5 down (heartbeat failure)``."""
+    """Summarises a cluster problem, such as ``shop_worker 1/4`` or ``worker-5 down (heartbeat failure)``."""
     first, _, rest = finding.message.partition("; ")
     if finding.check in ("replicas", "updates"):
         health = services_health(snapshot, now)[finding.key.id]

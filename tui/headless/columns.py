@@ -81,7 +81,10 @@ def columns(printed: str, wide: bool) -> tuple[list[str], str]:
 
 
 def cells(names: list[str], record: Record, now: float) -> list[Line]:
-    """Returns a record's table cells. An empty cell is ``-``; spaces become ``_`` except in the last column."""
+    """Formats the fields ``names`` of one object as the cells of a printed table row.
+
+    An empty value becomes ``-``. Spaces become ``_``, except in the last column.
+    """
     out: list[Line] = []
     for name in names:
         field = _FIELDS.get(name, name)

@@ -152,7 +152,7 @@ class _TypedCommand:
         return self._names(self._next_placeholder())
 
     def _next_placeholder(self) -> str:
-        """Returns the usage-line placeholder of the next argument, such as ``SERVICE|TASK|CONTAINER``."""
+        """Returns the name that the usage text gives to the next argument, such as ``SERVICE|TASK|CONTAINER``."""
         usage = arguments.usage(self._options.command).partition("\n")[0].partition("[--")[0]
         slots = [word.strip("[]").partition("[")[0] for word in usage.split()[1:]]
         if slots[-1:] == ["..."]:
@@ -190,7 +190,7 @@ class _TypedCommand:
                     yield container_name(obj, snapshot) if kind == "CONTAINER" else obj.name, kind.lower()
 
     def _docker(self, typed: str) -> Iterable[_Completion]:
-        """Completes the docker command given to ``plan`` or ``do``, as the UI's ``:`` command line does."""
+        """Completes the docker command after ``dnet-tui plan`` or ``dnet-tui do``, as the UI's ``:`` prompt does."""
         from backends.change.candidates import CompletionContext
         from backends.change.cli.flags import Source
         from backends.change.completion import complete
@@ -209,9 +209,10 @@ class _TypedCommand:
         return ((one.text, one.detail) for one in result.candidates if not one.creates)
 
     def _snapshot(self, *views: str) -> Snapshot:
-        """Fetches the objects whose names can be completed. ``views`` names their lists, such as ``services``.
+        """Fetches the Docker objects whose names are offered as shell completions.
 
-        Returns an empty snapshot if the engine is remote or too slow.
+        ``views`` says which kinds to fetch, such as ``services``. Returns an empty snapshot if the engine is remote or
+        does not respond within ``_TIMEOUT`` seconds.
         """
         from backends.first_snapshot import first_snapshot
         from backends.model import EMPTY, Kind

@@ -1,4 +1,4 @@
-"""``compose``: writes a compose file from a running stack."""
+"""``dnet-tui compose``: writes a compose file from a running stack."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ from tui.text.clean import clean
 
 
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
-    """Runs ``compose`` and returns the exit code. Raises ``UsageError`` and ``BackendError``."""
+    """Runs ``dnet-tui compose``, which exports a stack as a Compose file, and returns the exit code.
+
+    Raises ``UsageError`` and ``BackendError``.
+    """
     if len(args.positionals) not in (1, 2):
         raise UsageError("compose takes a stack name and an optional output file")
     with ClusterWatch(connection.cluster) as watch:

@@ -1,4 +1,4 @@
-"""``do``: runs a docker command and waits until the cluster reaches the requested state."""
+"""``dnet-tui do``: runs a docker command and waits until the cluster reaches the requested state."""
 
 from __future__ import annotations
 
@@ -38,9 +38,9 @@ _CODES = {
 
 
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
-    """Runs ``dnet-tui do``, which plans, confirms and sends a docker command. Returns the exit code.
+    """Runs ``dnet-tui do``, which previews a docker command, asks for confirmation and runs it.
 
-    Raises ``UsageError`` and ``BackendError``.
+    Returns the exit code. Raises ``UsageError`` and ``BackendError``.
     """
     if print_usage(args):
         return 0
@@ -51,10 +51,13 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 
 
 def journal_of(connection: ConnectedCluster, args: Arguments) -> Journal:
-    """Returns the journal that records changes: a file in the user's state directory, or in memory for the demo."""
+    """Returns the log of the changes made with dnet-tui.
+
+    It is a file in the user's state directory. For the simulated swarm (``--demo``), it is kept in memory.
+    """
 
     async def without_journal(error: OSError) -> bool:
-        """Decides whether to send a change that cannot be recorded in the journal."""
+        """Returns whether to run a docker command even though writing it to the log of changes failed."""
         if args.without_journal:
             plain.print_message(f"{error} This change is not recorded in the journal.")
             return True
@@ -65,7 +68,10 @@ def journal_of(connection: ConnectedCluster, args: Arguments) -> Journal:
 
 
 async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> int:
-    """Asks for confirmation if needed, applies the batch's changes and prints the result. Returns the exit code."""
+    """Runs the docker commands in ``batch``, after confirmation if needed, and prints the result.
+
+    Returns the exit code.
+    """
     changer, prepared = batch.parts[0][0], batch.whole
     plan = prepared.plan
     if prepared.changes:
@@ -120,9 +126,9 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
 
 
 def _confirm(plan: Plan, args: Arguments, production: bool) -> bool:
-    """Asks the user to confirm a change if it needs confirmation, and returns whether to proceed.
+    """Asks the user to confirm a docker command if it needs confirmation, and returns whether to proceed.
 
-    Raises ``UsageError`` if it needs to ask and there is no terminal.
+    Raises ``UsageError`` if confirmation is needed and there is no terminal.
     """
     if plan.fatal or (production and plan.verdict >= ConfirmationLevel.CONFIRM):
         return _confirm_by_name(plan, args)
@@ -169,7 +175,7 @@ def _prompt(question: str, *, exactly: bool = False) -> str:
 
 
 def _note_cancelled(batch: Batch) -> None:
-    """Records the cancelled change in the journal. If the journal cannot be written, prints the error."""
+    """Logs that the user cancelled ``batch``, in dnet-tui's log of changes. If that fails, prints the error."""
     try:
         batch.record_unsent(ChangeStatus.CANCELLED)
     except OSError as error:

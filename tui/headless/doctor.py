@@ -1,4 +1,4 @@
-"""``doctor``: reports network problems across the swarm, most severe first."""
+"""``dnet-tui doctor``: reports network problems across the swarm, most severe first."""
 
 from __future__ import annotations
 

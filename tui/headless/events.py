@@ -1,4 +1,4 @@
-"""``events``: events of all connected nodes in time order, one per line."""
+"""``dnet-tui events``: prints the events of all connected nodes in time order, one per line."""
 
 from __future__ import annotations
 

@@ -26,7 +26,10 @@ _T = TypeVar("_T")
 
 
 async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
-    """Runs the command in all replicas and prints the results. Raises ``UsageError`` and ``BackendError``."""
+    """Runs the user's command in every replica of a service and prints the results. Returns the exit code.
+
+    Raises ``UsageError`` and ``BackendError``.
+    """
     exec_request = replace(build_request(args), stdin=False, tty=False)
     with ClusterWatch(cluster) as watch:
         finder = Finder(cluster, watch, args.timeout)
@@ -93,7 +96,7 @@ async def run_one(
 ) -> ExecResult:
     """Runs a command in one container or task, and returns its result.
 
-    ``blank`` is a result with only the container's name and location set. A copy is returned with the output or error
+    ``blank`` is a result that only identifies the container and its node. A copy is returned with the output or error
     filled in. ``gate`` limits how many commands run at once.
     """
     async with gate:

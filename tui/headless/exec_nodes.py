@@ -1,4 +1,4 @@
-"""``exec --nodes``: runs a command on the swarm's hosts; identical output is shown once."""
+"""``dnet-tui exec --nodes``: runs a command on the swarm's hosts; identical output is shown once."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``top`` and ``stats``: a short sample of the containers' CPU, memory, network and disk usage."""
+"""``dnet-tui top`` and ``dnet-tui stats``: print the containers' CPU, memory, network and disk usage."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Byte I/O on the standard streams that never blocks the event loop or changes the descriptors' flags.
 
-Each descriptor has a daemon thread, so a stuck reader or writer cannot keep the program from exiting, and files, pipes
-and terminals all behave the same.
+Each descriptor is served by its own daemon thread. A stuck read or write therefore cannot keep the program from
+exiting. The same approach works for files, pipes and terminals.
 """
 
 from __future__ import annotations

@@ -93,7 +93,7 @@ async def prepare(connection: ConnectedCluster, args: Arguments, journal: Journa
 
 
 async def _wait_for_target_node(connection: ConnectedCluster, request: Request, limit: float) -> None:
-    """Waits until enough cluster data has loaded to determine which node the request must be sent to."""
+    """Waits until enough cluster data has loaded to tell which node must run the docker command ``request``."""
     verb, cluster = verb_of(request), connection.cluster
     with ClusterWatch(cluster) as watch:
         snapshot = (

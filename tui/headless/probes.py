@@ -1,4 +1,4 @@
-"""Starts the probe, the program that inspects networks on a node, for commands such as ``capture``."""
+"""Starts the network diagnostic script on the nodes, for commands such as ``dnet-tui capture``."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ _HELPER = "--allow-helper starts a helper container there, which is equivalent t
 
 
 async def start_probes(cluster: Cluster, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
-    """Starts the network probe, a script that inspects a node's network namespaces, on each given node.
+    """Starts dnet-tui's diagnostic script, which inspects network namespaces, on each given node.
 
-    Returns whether it could be started, per node. Failures are also printed to stderr.
+    Returns, for each node, whether the script could be started. Failures are also printed to stderr.
     """
     results = await cluster.inside.check_access(node_ids)
     plain.print_skipped(inaccessible_nodes(results, cluster.snapshot), as_json=False)

@@ -1,4 +1,7 @@
-"""Runs a sub-command: opens the cluster, handles signals, and turns errors into a message and an exit code."""
+"""Runs a non-interactive dnet-tui subcommand, such as ``dnet-tui trace``.
+
+Connects to the cluster, handles signals, and turns errors into a message and an exit code.
+"""
 
 from __future__ import annotations
 
@@ -61,7 +64,7 @@ _WITH_FILES = (*_CHANGING, "recover", "plan", "cp", "compose", "capture", "confi
 
 
 def run(options: StartOptions, args: Arguments) -> int:
-    """Runs the sub-command and returns the exit code."""
+    """Runs a dnet-tui subcommand that works without the UI, such as ``ps``, and returns the exit code."""
     _configure_logging(options)
     config, problems = load_user_config()
     for problem in problems if args.command != "config" else ():
@@ -266,7 +269,7 @@ def _mention_unfinished(connection: ConnectedCluster, args: Arguments) -> None:
 
 
 def _makes_changes(args: Arguments) -> bool:
-    """Returns whether a read-only session would refuse the command."""
+    """Returns whether a subcommand may change something, such as ``exec``. Read-only mode rejects these."""
     if args.command == "cp":
         from tui.actions.copy_line import parse_copy
 
@@ -276,10 +279,10 @@ def _makes_changes(args: Arguments) -> bool:
 
 
 def _confirm_without_config(args: Arguments) -> None:
-    """Asks the user to confirm a change if dnet-tui runs in a container without the user's configuration file.
+    """Asks for confirmation before changing the cluster from a container that lacks the user's config file.
 
     Without that file, safeguards such as read-only mode do not apply. If there is no terminal to ask on, ``--yes`` is
-    required. Raises ``UsageError`` if the change is not confirmed.
+    required. Raises ``UsageError`` if the user does not confirm.
     """
     if args.yes:
         plain.print_message(own_container.NO_GUARDS)

@@ -1,4 +1,4 @@
-"""``recover``: lists the changes that were interrupted in this cluster, and finishes, undoes or discards one."""
+"""``dnet-tui recover``: lists interrupted multi-step operations, and finishes, undoes or discards one."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _ACTIONS = ("finish", "undo", "discard")
 
 
 def notice(connection: ConnectedCluster, args: Arguments) -> None:
-    """Warns on stderr about interrupted changes in this cluster."""
+    """Warns on stderr about multi-step changes to this cluster that dnet-tui started but did not finish."""
     records, _ = abandoned(folder_of(do.journal_of(connection, args)))
     for record in records:
         if record.belongs_to(connection.cluster.snapshot):
@@ -31,9 +31,9 @@ def notice(connection: ConnectedCluster, args: Arguments) -> None:
 
 
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
-    """Runs ``dnet-tui recover``, which lists, finishes, undoes or discards interrupted changes.
+    """Runs ``dnet-tui recover``, which handles docker commands that an earlier run left unfinished.
 
-    Returns the exit code. Raises ``UsageError`` or ``BackendError``.
+    It lists, finishes, undoes or discards them. Returns the exit code. Raises ``UsageError`` or ``BackendError``.
     """
     action, *ids = args.positionals or ("",)
     if (args.positionals and action not in _ACTIONS) or len(ids) > 1:

@@ -55,7 +55,10 @@ class ResultGroup:
 
 
 def grouped(results: Sequence[ExecResult]) -> list[ResultGroup]:
-    """Groups identical results, largest group first, then in replica order."""
+    """Groups the replicas on which a command gave identical results, largest group first.
+
+    Groups of equal size keep the order of ``results``.
+    """
     by_key: dict[tuple[object, ...], list[ExecResult]] = {}
     for result in results:
         by_key.setdefault(result.group_key, []).append(result)

@@ -129,8 +129,10 @@ def _pending(snapshot: Snapshot, node: Node, need: RequiredData) -> bool:
 def skipped_nodes(
     snapshot: Snapshot, need: RequiredData, late: frozenset[str] = frozenset(), limit: float = 0.0, *, ssh: bool = True
 ) -> list[SkippedNode]:
-    """Returns the nodes with missing data, sorted by name. ``late`` contains the nodes that did not respond within
-    ``limit`` seconds. ``ssh`` is false if SSH is disabled.
+    """Returns the nodes whose data is missing or may be outdated, each with the reason, sorted by name.
+
+    ``need`` says which data is required. ``late`` has the IDs of the nodes that did not respond within ``limit``
+    seconds. ``ssh`` is false if SSH is disabled.
     """
     skipped: list[SkippedNode] = []
     for node in sorted(_others(snapshot), key=lambda node: (node.name, node.id)):

@@ -142,8 +142,9 @@ class LogBuffer:
         self._trim()
 
     def _record_times(self, lines: Iterable[LogLine], past: bool) -> None:
-        """Records the timestamps by which new lines are sorted. A line without a timestamp sorts after the previous
-        line.
+        """Records the timestamps by which new log lines are sorted.
+
+        A line without a timestamp stays after the line before it.
         """
         times, newest, before = self._times, self._newest, self._newest
         in_order = self._arranged == len(times)

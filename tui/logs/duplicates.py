@@ -18,8 +18,10 @@ def _line_hash(line: LogLine) -> int:
 class SeenLines:
     """Remembers the log lines already received, so that duplicates can be dropped.
 
-    A line is identified by its source, stream, nanosecond timestamp and text. Comparing only timestamps would lose
-    lines when a clock is set back. Memory is limited, so a line older than all remembered ones counts as already seen.
+    A line is identified by its task or container, stream, nanosecond timestamp and text. Comparing only timestamps
+    would lose lines when a clock is set back.
+
+    Only recent lines are remembered. A line that is older than those counts as already seen.
     """
 
     def __init__(self, remembered: int = REMEMBERED) -> None:

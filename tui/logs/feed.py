@@ -79,10 +79,11 @@ class LogFeed:
         name: str = "",
         outages: Outages | None = None,
     ) -> None:
-        """Creates the feed. Several feeds can write to one ``buffer``, to show their logs together.
+        """Prepares to stream the log of the service, task or container ``key`` into ``buffer``.
 
-        Such feeds need different values for ``name``, which prefixes their status notes, as in ``web: …``. They must
-        also share one ``outages`` object, so that an unresponsive node is reported only once.
+        Several instances can share one ``buffer``, to show their logs together. Each then needs its own ``name``, which
+        prefixes its status messages, as in ``web: …``. They must also share ``outages``, so that an unresponsive node
+        is reported only once.
         """
         self._cluster = cluster
         self._key = key
@@ -156,7 +157,10 @@ class LogFeed:
         return self._seen.newest.keys()
 
     def rate(self) -> float:
-        """Returns the log's lines per second over the last two seconds, excluding old lines sent at the start."""
+        """Returns the log's lines per second over the last two seconds.
+
+        Lines written before the log was opened do not count.
+        """
         now = self._clock()
         return sum(count for at, count in self._arrivals if now - at <= WINDOW) / WINDOW
 
@@ -372,7 +376,7 @@ class LogFeed:
         return None
 
     def _writing(self) -> set[str]:
-        """Returns the IDs of the nodes whose tasks have written to this log and have not ended yet."""
+        """Returns the IDs of the nodes with a task that has written to this log and has not ended yet."""
         tasks = self._cluster.snapshot.tasks
         return {tasks[by].node_id for by in self._seen.newest if by in tasks and not tasks[by].is_over}
 
@@ -511,9 +515,9 @@ class LogFeed:
     # Log drivers
 
     async def _explain(self) -> None:
-        """Adds a note to an empty log if its log driver does not support reading.
+        """Explains in the log view that a log is empty because its log driver does not support reading.
 
-        The note is needed because a manager returns no error in this case.
+        The user would not know otherwise, because a manager returns no error in this case.
         """
         self.unreadable = await unreadable(self._cluster, self._key)
         if self.unreadable is not None:

@@ -28,7 +28,7 @@ class LastLinesReader:
     """Fetches the last log lines of tasks in the background, and caches them by task ID."""
 
     def __init__(self, cluster: Cluster, on_loaded: Callable[[Task], None]) -> None:
-        """``on_loaded`` is called with a task once its lines have been fetched."""
+        """``on_loaded`` is called with a swarm task once that task's last log lines have been fetched."""
         self._cluster, self._on_loaded = cluster, on_loaded
         self.by_task: Mapping[str, LastLogLines] = MappingProxyType({})
         """Last log lines by task ID; the mapping is replaced on each update."""

@@ -34,10 +34,10 @@ class Outages:
         self._lost: set[object] = set()
 
     def lost(self, feed: object, why: object) -> None:
-        """Records that ``feed``, a ``LogFeed``, lost its connection.
+        """Records that ``feed``, the reader of one log stream, lost its connection.
 
-        Adds a "connection lost" note to the log. If several feeds are disconnected at the same time, only the first
-        adds the note.
+        Adds a "connection lost" note to the log. If several streams are disconnected at the same time, the note is
+        added only once.
         """
         if not self._lost:
             self._buffer.add_note(f"▲ connection lost: {why}", "warn")
@@ -54,9 +54,9 @@ class Outages:
                 self._buffer.add_note("reconnected")
 
     def mark_unreadable(self, node_id: str, since: float | None) -> None:
-        """Adds a ``logs missing`` note for a node whose log lines cannot be read.
+        """Inserts a ``logs missing`` note into the log view, for a node whose log lines cannot be read.
 
-        This applies when neither the manager nor the node's own engine delivers them. ``since`` is the time of the
+        Call it when neither the manager nor the node's own engine delivers the lines. ``since`` is the time of the
         node's last line.
         """
         if node_id not in self.missing:
@@ -81,10 +81,10 @@ class Outages:
             self._direct.discard(node_id)
 
     def fill_gaps(self, lines: Iterable[LogLine]) -> None:
-        """Updates the log's ``logs missing`` notes when the missing lines arrive after all.
+        """Updates the ``logs missing`` notices in the log view when the missing lines arrive late.
 
-        Each note covers a period in which a node did not respond. If one of ``lines`` is from that node and period, the
-        note is changed to say that the lines were read later.
+        Each notice covers a period in which a node did not respond. If one of ``lines`` is from that node and period,
+        the notice is reworded to say that the lines were read later.
         """
         for gap in tuple(self._closed):
             if any(line.node_id == gap.node_id and gap.since < (line.time or 0.0) < gap.until for line in lines):

@@ -93,7 +93,7 @@ def rows(
     pattern: re.Pattern[str] | None = None,
     current: bool = False,
 ) -> list[Line]:
-    """Renders a log line or note as screen rows, each at most ``columns`` cells wide."""
+    """Renders a log line, or a notice such as ``logs missing``, as rows at most ``columns`` cells wide."""
     if isinstance(entry, LogNote):
         dash = "-" if options.ascii else "╌"
         text = clean(entry.text)

@@ -16,8 +16,6 @@ from tui.text.span import ATTRIBUTES, TOKENS, Span
 
 
 class Depth(StrEnum):
-    """Colour depth."""
-
     TRUE = "truecolor"
     C256 = "256"
     C16 = "16"
@@ -134,7 +132,7 @@ class Palette:
         self._styles: dict[str, Style] = {}
 
     def color(self, token: str) -> Color:
-        """Returns the colour for a theme colour name such as ``accent``, or the terminal's default if it has none."""
+        """Returns the colour for a name such as ``accent``; the terminal's default if the theme leaves it unset."""
         if token not in TOKENS:
             raise KeyError(token)
         side = 0 if self.choice.dark else 1

@@ -79,7 +79,10 @@ class AlarmWatcher:
         self._next = loop.call_later(seconds, self.check)
 
     def check(self) -> None:
-        """Evaluates the alarm rules against the latest changes, and sends notifications for alarms that fire."""
+        """Evaluates the alarm rules against the current cluster state and new events.
+
+        Sends a notification for each alarm that fires.
+        """
         self._next = None
         cluster, now = self._session.cluster, self._session.clock()
         if cluster.snapshot.link.state is not LinkState.LIVE:
@@ -102,8 +105,8 @@ class AlarmWatcher:
     def notify(self, fired: Sequence[Alarm]) -> None:
         """Announces alarms by bell, toast, terminal notification or a user-configured command.
 
-        Each alarm's rule selects which of these channels to use. A test alarm has no rule, so it uses the channels of
-        all rules combined.
+        Each alarm's rule selects which of these to use. An alarm that the user triggers as a test has no rule, so it
+        uses those selected by any rule.
         """
         channels = {rule.id: rule.channels for rule in self.state.rules}
         channels[""] = sum(channels.values(), ())

@@ -47,7 +47,7 @@ class Copy:
     cancelled: bool = False
 
     def row(self, now: float, cells: int) -> Line:
-        """Renders the label and the progress or result as one row."""
+        """Renders the file copy as one row: its source and destination, then its progress or result."""
         if self.outcome:
             name, tone = (
                 ("check", "ok") if self.succeeded else ("ended", "muted") if self.cancelled else ("fail", "err")

@@ -1,4 +1,4 @@
-"""Runs a custom command from the configuration. The app resumes after the command exits and the user presses enter."""
+"""Runs a user-defined command from the config file. The UI resumes when it exits and Enter is pressed."""
 
 from __future__ import annotations
 

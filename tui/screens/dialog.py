@@ -83,7 +83,7 @@ class Dialog:
 
     @property
     def typing(self) -> bool:
-        """Whether letter keys are text input for a field."""
+        """Whether a text field has the focus, so that letter keys type text instead of acting as shortcuts."""
         return self.at < self.fields
 
     @property
@@ -120,7 +120,7 @@ class Dialog:
         return ()
 
     def on_button(self, act: str) -> None:
-        """Handles a button press; ``esc`` arrives as ``cancel``."""
+        """Handles a press of the button ``act``. The Escape key counts as pressing ``cancel``."""
 
     def intercept_key(self, key: str, character: str | None) -> bool:
         """Handles a key before the standard dialog keys, and returns whether it was consumed.
@@ -141,12 +141,15 @@ class Dialog:
         """Handles pasted text."""
 
     def is_relevant(self, ctx: RenderContext) -> bool:
-        """Returns whether the dialog should stay open; ``False`` if, for example, its node has been removed."""
+        """Returns whether the dialog should stay open.
+
+        For example, a dialog about a node returns ``False`` once that node has been removed.
+        """
         return True
 
 
 class DialogWidget(Widget):
-    """Shows one dialog at a time. Keys are routed by the screen, not by Textual's focus."""
+    """Shows one dialog at a time. The main screen passes key presses to it; Textual's focus is not used."""
 
     DEFAULT_CSS = """
     DialogWidget { layer: over; display: none; position: absolute; }

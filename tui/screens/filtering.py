@@ -56,7 +56,7 @@ class FilterInput:
             self._set(self._edit)
 
     def end(self) -> None:
-        """Closes the input and keeps the filter."""
+        """Closes the filter input. The filter that was typed stays applied."""
         if self._edit is not None:
             text, self._edit = self._edit.text, None
             self._remember(text)

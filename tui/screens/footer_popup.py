@@ -30,7 +30,7 @@ class FooterPopup(Widget):
 
     @property
     def is_open(self) -> bool:
-        """Whether the pane is visible and receives keyboard input."""
+        """Whether the popup is visible and receives keyboard input."""
         raise NotImplementedError
 
     def rows(self, cells: int) -> Sequence[tuple[Line, str]]:
@@ -58,7 +58,7 @@ class FooterPopup(Widget):
             self._screen.chrome.footer()
 
     def hide(self) -> None:
-        """Hides the pane and restores the footer."""
+        """Hides this popup and restores the footer."""
         self.display = False
         self._screen.toast.fit()
         self._screen.chrome.footer()

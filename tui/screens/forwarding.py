@@ -9,7 +9,7 @@ from tui.screens.yes_no import YesNo
 
 
 async def forward(screen: ScreenUi, kind: str, id: str, name: str, port: str, local: str, all_users: str) -> None:
-    """Forwards the local port ``local`` to a container's ``port``. Raises ``BackendError``.
+    """Forwards port ``local`` on this machine to a container's ``port``. Raises ``BackendError``.
 
     If the user seems to have typed the two ports in the wrong order, offers to swap them.
     """

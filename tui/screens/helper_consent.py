@@ -1,4 +1,7 @@
-"""Asks for consent before starting helper containers, which have root-equivalent access to their nodes."""
+"""Asks for consent before starting privileged "helper" containers that inspect the nodes' networking.
+
+Such a container has root-equivalent access to its node.
+"""
 
 from __future__ import annotations
 
@@ -31,10 +34,11 @@ async def prepare_node_access(
 ) -> bool:
     """Sets up access to the nodes' network namespaces. Returns whether the caller should go ahead.
 
-    If a node needs a helper container for this, the user is asked for permission, once per run of dnet-tui. ``on_ask``
-    is called just before the question. Some nodes may stay inaccessible even if the result is true.
+    On some nodes, dnet-tui must start a temporary container to get this access. The user is asked for permission once
+    per run of dnet-tui. ``on_ask`` is called just before the question. Some nodes may stay inaccessible even if the
+    result is true.
 
-    Pass ``optional=False`` if the caller cannot work without helper containers. A user who declined earlier is then
+    Pass ``optional=False`` if the caller cannot work without those containers. A user who declined earlier is then
     asked again.
     """
     # The question belongs to the page that is open now, not to the one on which the key that opened it was pressed.
@@ -57,10 +61,9 @@ async def prepare_node_access(
 
 
 async def _sweep(cluster: Cluster, node_id: str) -> None:
-    """Removes leftover helper containers from a node, ignoring errors.
+    """Removes dnet-tui's leftover diagnostic containers from a node, ignoring errors.
 
-    dnet-tui uses these containers to inspect the node. One is left behind if dnet-tui is killed between creating and
-    starting it.
+    Such a container is left behind if dnet-tui is killed between creating and starting it.
     """
     with contextlib.suppress(BackendError):
         await sweep(await cluster.engine_at(node_id))

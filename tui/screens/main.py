@@ -173,7 +173,7 @@ class MainScreen(Screen[None]):
 
     @property
     def readonly(self) -> bool | str:
-        """Whether all changes are refused. A string is the reason for refusing them."""
+        """Whether dnet-tui refuses to change the cluster. A string means that it does, and gives the reason."""
         return self.session.readonly
 
     @property
@@ -182,9 +182,10 @@ class MainScreen(Screen[None]):
         return TABLES
 
     def table_of(self, location: Location) -> TableSpec[Any]:
-        """Returns the table definition (columns and rows) of a list view; the same object for the whole session.
+        """Returns the table definition (columns and rows) of the list that ``location.view`` names.
 
-        Raises ``LookupError`` if the location is not a list.
+        Repeated calls return the same object while the cluster connection lasts. Raises ``LookupError`` if that page is
+        not a list.
         """
         view, session_factory, plain = location.view, self.dnet.session_factory, is_standalone(self.cluster.snapshot)
         if (view == "stacks" and plain) or not (view in ("contexts", "events") or session_factory.columns.get(view)):
@@ -198,7 +199,7 @@ class MainScreen(Screen[None]):
         return self._tables[view]
 
     def use(self, session: Session, start: Location) -> None:
-        """Switches to another cluster connection, opens ``start`` and resets the navigation history."""
+        """Switches to another cluster connection, shows the view ``start`` and resets the navigation history."""
         self.dialog.leave()
         self.prompt_pane.leave()
         self.prompts.discard_deferred()
@@ -235,7 +236,7 @@ class MainScreen(Screen[None]):
         )
 
     def go(self, location: Location, *, replace: bool = False) -> None:
-        """Navigates to ``location``.
+        """Navigates to ``location``: a view, optionally with a parent object, filter, sort order and cursor.
 
         If ``location`` names only a view, such as ``services``, that view's last filter, sort order and cursor are
         restored. With ``replace``, the current history entry is overwritten instead of a new one being added.
@@ -254,10 +255,10 @@ class MainScreen(Screen[None]):
         self.show_location()
 
     def back(self) -> None:
-        """Goes back one step.
+        """Handles the Back key.
 
         Does the first of these that applies: cancel a shell that is connecting, leave the detail pane, clear the
-        filter, show the healthy rows again, unmark the marked rows, or go up to the parent page.
+        filter, turn off the problems-only filter, unmark the marked rows, or go up to the parent page.
         """
         if self.cancel_shell():
             return
@@ -317,7 +318,7 @@ class MainScreen(Screen[None]):
         return self.pages[page_id(self.nav.location)]
 
     def _page_of(self, location: Location) -> Page:
-        """Returns the page for a location, creating it on first use."""
+        """Returns the page widget for the view that ``location`` names, such as ``logs``. Creates it on first use."""
         name = page_id(location)
         page = self.pages.get(name)
         if page is None:
@@ -382,7 +383,7 @@ class MainScreen(Screen[None]):
     # Frames
 
     def frame(self, frame: Frame) -> None:
-        """Updates the page, the bars and any open dialog or prompt with a new cluster state."""
+        """Updates the page, header, footer and any open dialog or prompt with a new cluster state."""
         self.ctx = frame.ctx
         changes = frame.changes
         if changes is None or changes.links:
@@ -408,9 +409,9 @@ class MainScreen(Screen[None]):
         return page.tick(now) or moved if page.ready else moved
 
     def watch_soon(self) -> None:
-        """Schedules an update of which cluster data is kept fresh, to match what the current page needs.
+        """Makes background polling fetch the cluster data that the current page needs, after ``WATCH_DELAY``.
 
-        The update runs after ``WATCH_DELAY``. Another call within that time restarts the delay.
+        Another call within that time restarts the delay.
         """
         if self._watch_timer is not None:
             self._watch_timer.stop()
@@ -633,7 +634,10 @@ class MainScreen(Screen[None]):
     # Messages
 
     def show_message(self, text: str, *, bad: bool = False) -> None:
-        """Shows a result in the tab bar or, if ``bad``, as a toast that stays until a key is pressed."""
+        """Shows a status message in the tab bar.
+
+        If ``bad`` is set, the message is shown in a pop-up instead, which stays until a key is pressed.
+        """
         if bad:
             self.toast.add(text)
         else:
@@ -704,7 +708,7 @@ class MainScreen(Screen[None]):
         self.dialog.open(ReplicaPicker(self, key, choice, request))
 
     def call(self, name: str, *arguments: str) -> None:
-        """Runs an action by name. The screen's own actions take precedence over those of the dialog or page."""
+        """Runs the UI action ``name``. This screen is tried first, then the open dialog, then the current page."""
         own = self._own_acts().get(name)
         if own is not None:
             own(arguments)
@@ -822,7 +826,7 @@ class MainScreen(Screen[None]):
     # Running actions
 
     def context(self, arguments: Sequence[str] = ()) -> ActionContext:
-        """Returns what an action needs in order to run: the cluster state, current location and selected objects."""
+        """Returns what an action needs in order to run: the cluster state, current view and selected objects."""
         return ActionContext(
             ui=self,
             snapshot=self.cluster.snapshot,
@@ -867,7 +871,7 @@ class MainScreen(Screen[None]):
             self._drop_shell_input()
 
     def defer_until_confirmed(self, retry: Callable[[], object]) -> bool:
-        """Asks for confirmation before a change if the user's config file is missing. Returns whether it asked.
+        """If the user's config file is missing, asks before changing the cluster. Returns whether it asked.
 
         The file can be missing when dnet-tui runs in a container. Safeguards set in it, such as ``readonly``, then do
         not apply.
@@ -882,7 +886,7 @@ class MainScreen(Screen[None]):
         return True
 
     def _drop_shell_input(self) -> None:
-        """Discards keys typed ahead for a shell that did not open."""
+        """Discards the keys that the user typed while waiting for a shell, if the shell did not open."""
         if not self.shell_active and not self.dialog.has_keys:
             self.input_guard.interrupt()
 
@@ -934,6 +938,6 @@ class MainScreen(Screen[None]):
         open_prompt(self, what, keys, label)
 
     def leave(self) -> None:
-        """Quits, asking first if a change is in progress or a form is partly filled in."""
+        """Quits, asking first if a docker command is still in progress or a form is partly filled in."""
         if not confirm_quit(self, self._active_changes):
             self.app.exit()

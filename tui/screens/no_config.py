@@ -1,6 +1,7 @@
-"""Warns before the first change if dnet-tui runs in a container without the user's configuration file.
+"""Warns the user if dnet-tui runs in a container that lacks their configuration file.
 
-Safeguards set in that file, such as read-only mode, do not apply then.
+Safeguards set in that file, such as read-only mode, do not apply then. The warning appears before the first command
+that modifies the cluster.
 """
 
 from __future__ import annotations
@@ -15,8 +16,8 @@ from tui.screens.yes_no import YesNo
 async def confirm(screen: ScreenUi, proceed: Callable[[], object]) -> None:
     """Warns that the user's configuration file is not mounted, and asks whether to make changes anyway.
 
-    This happens when dnet-tui runs in a container. The file's read-only and production safeguards then do not apply. If
-    the user confirms, calls ``proceed`` and does not ask again.
+    This happens when dnet-tui runs in a container. Without the file, dnet-tui cannot know which docker contexts the
+    user has marked as read-only or as production. If the user confirms, calls ``proceed`` and does not ask again.
     """
     messages = (own_container.NO_GUARDS, own_container.CONFIG_HINT)
     if await YesNo.ask(screen, "Make changes without safeguards?", messages, "continue"):

@@ -67,7 +67,7 @@ class OwnKeysPage(Page):
         return True
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
-        """Runs the action ``name``. Uses this page's ``action_handlers`` entry, or else the base class."""
+        """Runs the action ``name`` with its handler in ``action_handlers``. Without one, defers to the base class."""
         own = self.action_handlers.get(name)
         if own is None:
             return super().act(name, arguments)

@@ -31,7 +31,10 @@ if TYPE_CHECKING:
 
 
 class Page(Widget):
-    """Base of all pages. Every method runs on the event loop and must not block on the network."""
+    """Base class of the UI's pages, such as the service list or the log viewer.
+
+    Every method runs on the event loop and must not block on the network.
+    """
 
     DEFAULT_CSS = """
     Page { width: 1fr; height: 1fr; }
@@ -74,7 +77,7 @@ class Page(Widget):
 
     @cached_property
     def ui(self) -> ScreenUi:
-        """The main screen, which implements ``Ui`` and provides the session."""
+        """The main screen, through which the page reaches the cluster connection and the rest of the UI."""
         return cast(ScreenUi, self.screen)
 
     def on_mount(self) -> None:
@@ -120,7 +123,7 @@ class Page(Widget):
 
     @property
     def current_location(self) -> Location:
-        """The page's ``Location`` with the current cursor, sort order and filter, saved for navigating back."""
+        """The page's current view state, including cursor, sort order and filter. Navigating back restores it."""
         return self.location
 
     @property
@@ -135,7 +138,7 @@ class Page(Widget):
 
     @property
     def candidates(self) -> Sequence[Key]:
-        """The objects whose rows the user has marked for a bulk action; all visible objects if none is marked."""
+        """The objects whose rows the user has selected for a bulk action, or else all visible objects."""
         return ()
 
     @property
@@ -150,7 +153,10 @@ class Page(Widget):
 
     @property
     def skipped_note(self) -> str:
-        """Message about marked rows that an action will skip; empty if there are none."""
+        """Message saying that a bulk action will skip some of the rows that the user selected; otherwise empty.
+
+        For example, rows are skipped if the filter hides them.
+        """
         return ""
 
     def unmark(self, keys: Collection[Key]) -> None:

@@ -1,6 +1,6 @@
 """Inline prompts: a few rows above the footer for entering one value or answering one question.
 
-Like the ``:`` line, and unlike a dialog, a prompt leaves the list and its cursor in place.
+Unlike a dialog, a prompt leaves the table on screen and its cursor in place.
 """
 
 from __future__ import annotations
@@ -35,9 +35,7 @@ class Prompt:
         return ""
 
     def rows(self, cells: int) -> Sequence[Line]:
-        """Returns the lines below the prompt's title, ``cells`` wide, such as an input field and a preview of its
-        effect.
-        """
+        """Returns the lines below the prompt's title, such as an input field. Each is ``cells`` columns wide."""
         raise NotImplementedError
 
     def keys(self) -> Sequence[tuple[str, str]]:

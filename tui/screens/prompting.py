@@ -74,7 +74,7 @@ class PromptScheduler:
         return self.screen.dialog.active
 
     def expect_login(self, node_id: str) -> None:
-        """Records that the user is connecting to a node, so that its login prompts open at once."""
+        """Notes that the user asked to connect to a node, so that its SSH login prompts open at once."""
         self._requested_nodes[node_id] = asyncio.get_running_loop().time() + REQUEST_WINDOW
         question = self._question_for(node_id)
         if question is not None:
@@ -83,8 +83,7 @@ class PromptScheduler:
     def done(self, node_id: str) -> None:
         """Records that the user is no longer trying to connect to a node.
 
-        During the attempt, the node's SSH prompts opened immediately (see ``expect_login``). From now on they may be
-        queued while the user is busy.
+        The node's SSH prompts then stop opening immediately. They are queued if they would interrupt the user.
         """
         self._requested_nodes.pop(node_id, None)
 
@@ -193,7 +192,10 @@ class PromptScheduler:
         return not screen.page.typing or screen.input_guard.count == origin.number
 
     def on_questions_changed(self) -> None:
-        """Opens the dialog for a new SSH prompt, such as a password request, if the user is waiting to connect."""
+        """Opens the dialog for a new SSH prompt, such as a password request, if the user is expecting it.
+
+        For example, the user may have just asked to connect to that node.
+        """
         new = [question for question in self.waiting if question not in self._seen]
         self._seen = set(self.waiting)
         self.screen.dialog.redraw()
@@ -206,8 +208,7 @@ class PromptScheduler:
     def on_nodes_changed(self) -> None:
         """Opens a waiting SSH login prompt, if it is for a node that the user asked to connect to.
 
-        Called whenever a node's SSH status changes. A prompt does not name its node, so it can be matched to one only
-        after the node's status shows that it is waiting for the prompt.
+        Called whenever a node's SSH status changes, because only that status shows which prompt a node is waiting for.
         """
         if self.screen.dialog.content is None and self._requested_nodes and not self.screen.input_has_focus:
             now = asyncio.get_running_loop().time()

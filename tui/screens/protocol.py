@@ -1,4 +1,4 @@
-"""The main screen's type, for annotations in dialogs, prompts, pages and change flows. Imports nothing at runtime."""
+"""The main screen's interface, for type annotations in other UI modules. Imports nothing at runtime."""
 
 from typing import TYPE_CHECKING, Any, TypeAlias
 

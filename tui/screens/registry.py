@@ -49,12 +49,15 @@ PAGES: dict[str, str] = {
 
 
 def page_id(location: Location) -> str:
-    """Returns the ID of the page that displays ``location``. Ordinary tables all use the page ``list``."""
+    """Returns the ID of the page that displays the view ``location.view``.
+
+    Views that are plain tables all share the page ``list``.
+    """
     return location.view if location.view in PAGES else "list"
 
 
 def make_page(location: Location, table_of: Callable[[Location], TableSpec[Any]]) -> Page:
-    """Creates the page for a location. Raises ``LookupError`` for an unknown view."""
+    """Creates the page that ``location.view`` names, such as ``services``. Raises ``LookupError`` if unknown."""
     if location.view not in PAGES:
         from tui.screens.pages.list import ListPage
 

@@ -117,7 +117,7 @@ async def _run_shell(app: DnetApp, key: Key, request: ExecRequest) -> None:
 
 
 class _Cancelled(Exception):
-    """Raised when the user declines to start the helper container that a debug shell needs."""
+    """Raised when the user declines to start the extra container that a debug shell runs in."""
 
 
 async def _tools(app: DnetApp, node_id: str) -> tuple[str, str]:
@@ -170,7 +170,7 @@ def _exit_notice(code: int | None) -> str:
 
 
 def _where(snapshot: Snapshot, key: Key) -> tuple[str, str]:
-    """Returns a title for the shell's target, such as ``db.1 on worker1``, and the ID of the target's node."""
+    """Returns (title, node ID) for a shell on the object ``key``. An example title is ``db.1 on worker1``."""
     node_id, name = "", name_of(snapshot, key)
     if key.kind is Kind.NODE:
         return name, key.id

@@ -1,6 +1,6 @@
-"""Asks for the source or the target of a connectivity trace, after the user has selected the other one.
+"""Asks for the source or destination of a connectivity test, after the user has selected the other end.
 
-Suggests targets that the source is likely to connect to.
+Suggests destinations that the source is likely to connect to.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ class TraceSuggestion:
 
 
 def suggest_targets(snapshot: Snapshot, key: Key) -> list[TraceSuggestion]:
-    """Returns suggested targets for a network trace that starts at the object ``key``.
+    """Returns suggested destinations for a connectivity trace that starts at the object ``key``.
 
     Services named in the object's environment variables come first, then those on a shared network, then the rest.
     """
@@ -64,9 +64,9 @@ def suggest_targets(snapshot: Snapshot, key: Key) -> list[TraceSuggestion]:
 
 
 def suggest_sources(snapshot: Snapshot) -> list[TraceSuggestion]:
-    """Suggests where a connectivity trace to a published port could start: nodes first, then services.
+    """Suggests clients from which to test a connection to a published port: nodes first, then services.
 
-    A node stands for a client outside the swarm.
+    Testing from a node imitates a client outside the swarm.
     """
     nodes = sorted(one.name for one in snapshot.nodes.values() if one.state == "ready")
     services = sorted(one.name for one in snapshot.services.values())
@@ -98,10 +98,10 @@ class TracePrompt(Prompt):
     has_input = True
 
     def __init__(self, screen: ScreenUi, key: Key | None, port: str = "") -> None:
-        """Pass either ``key`` or ``port``.
+        """Creates the prompt that starts a connectivity trace. Pass either ``key`` or ``port``.
 
-        ``key`` is the source of the network trace; the prompt then asks for the target. ``port`` is the target, a
-        published port such as ``:8080``; the prompt then asks for the source.
+        ``key`` is the object to connect from; the prompt then asks for the destination. ``port`` is a published port to
+        connect to, such as ``:8080``; the prompt then asks for the source.
         """
         self._screen, self._key, self._port = screen, key, port
         self._location = screen.location
@@ -128,7 +128,7 @@ class TracePrompt(Prompt):
 
     @property
     def _chosen(self) -> str:
-        """The source or target of the network trace that pressing Enter would submit.
+        """The source or target of the connectivity test that pressing Enter would submit.
 
         This is normally the typed text. If nothing is typed, or the user has moved down the list of suggestions, it is
         the selected suggestion.
@@ -159,7 +159,7 @@ class TracePrompt(Prompt):
         return out
 
     def _resolve(self) -> Location | str:
-        """Returns the network trace page to open for the source or target that the user entered.
+        """Returns the page that runs a connectivity test with the source or destination that the user entered.
 
         Returns an error message if the input is invalid.
         """
@@ -197,7 +197,7 @@ class TracePrompt(Prompt):
 
 
 def published_port(screen: ScreenUi) -> str:
-    """Returns the selected row of the ports list as a trace target, such as ``:8080`` or ``:53/udp``."""
+    """Returns the published port under the cursor, such as ``:8080`` or ``:53/udp``, for a connectivity test."""
     page = screen.page
     row = page.table.targets[:1] if isinstance(page, ListPage) else ()
     _, port, protocol, *_ = f"{''.join(key.id for key in row)}///".split("/")

@@ -1,1 +1,1 @@
-"""Start-up sequence: draws a placeholder screen, paints the first data without Textual, then starts the app."""
+"""Start-up: draws a placeholder screen, then the first cluster data, and only then starts the Textual app."""

@@ -67,7 +67,7 @@ def render_first_paint(
 def _page(
     spec: TableSpec[Any], location: Location, ctx: RenderContext, shape: Layout, width: int, height: int
 ) -> tuple[dict[str, Area], dict[str, list[_PaneRow]]]:
-    """Lays out and renders the page's panes. Returns two mappings by pane ID: their areas and their rows."""
+    """Renders the panes of the screen shown at startup. Returns their areas and their rows, both by pane ID."""
     table = TableLayout(spec, location)
     delta = table.model.set(ctx)
     rows, cursor = table.model.rows, table.model.cursor

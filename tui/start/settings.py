@@ -27,7 +27,10 @@ def choose_theme(theme: str, config: Settings, options: StartOptions) -> ColorMo
 
 
 def banner_of(spec: EndpointSpec, config: Settings, options: StartOptions) -> Banner:
-    """Returns an engine's name, environment label and read-only state for the header."""
+    """Returns what the header shows about an engine.
+
+    This is its name and URL, whether it is configured as production or staging, and whether the session is read-only.
+    """
     marks = config.marks(spec)
     return Banner(
         marks.label or spec.context, spec.url, marks.mark, config.effective_readonly(options.readonly or marks.readonly)

@@ -51,7 +51,10 @@ class Skeleton:
         self._shown = False
 
     def show(self) -> None:
-        """Switches to the terminal's alternate screen, draws the placeholder screen, and turns off echo."""
+        """Switches to the terminal's alternate screen, and draws a placeholder UI while the app starts.
+
+        Also turns off echo.
+        """
         self._disable_echo()
         environ = dict(os.environ)
         text = frame(self._options, *terminal_size(), environ, read_appearance(environ))

@@ -1,4 +1,4 @@
-"""Start-up before Textual runs: paints the first screen as soon as the engine responds, and buffers typed keys."""
+"""Runs before Textual starts: draws the first screen once the engine responds, and buffers typed keys."""
 
 from __future__ import annotations
 
@@ -39,10 +39,10 @@ _MIN_SIZE = (40, 10)
 
 
 class Startup:
-    """Runs the start of the program, while Textual is still being imported.
+    """Loads the settings and draws the initial screen, before Textual has finished importing.
 
-    It holds the state that the app later takes over: the settings, the screen drawn so far, the cluster data on that
-    screen, and any keys typed in the meantime.
+    It holds the state that the Textual app later takes over: the settings, the screen drawn so far, the cluster data on
+    that screen, and any keys typed in the meantime.
     """
 
     def __init__(self, options: StartOptions, skeleton: Skeleton, requests: FirstRequests | None) -> None:

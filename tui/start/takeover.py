@@ -41,9 +41,9 @@ class Takeover:
         """Queued keys and pastes."""
 
     async def catch_up(self, cluster: Cluster) -> None:
-        """Connects to the cluster, then waits briefly until it has loaded the objects already on screen.
+        """Connects to ``cluster``, then waits briefly until it has loaded the objects that are already on screen.
 
-        Those objects were fetched separately at start-up, to draw a first screen before the app was ready.
+        Those objects were fetched separately at start-up, so that they could be drawn before the app was ready.
         """
         if self.snapshot is not None:
             await cluster.start()
@@ -54,9 +54,9 @@ class Takeover:
         return self.snapshot is None or bool(live.link.problem) or self.snapshot.listed.keys() <= live.listed.keys()
 
     def prepare(self, driver: FrameDriver) -> None:
-        """Passes what was drawn and typed during start-up to the terminal driver.
+        """Hands the terminal over from the start-up screen, which is drawn before Textual loads, to ``driver``.
 
-        Must be called before the driver starts.
+        The driver receives the screen's contents and the keys typed so far. Must be called before the driver starts.
         """
         self._driver = driver
         driver.memory, driver.keyboard = self._startup.memory, self._startup.keyboard

@@ -53,7 +53,7 @@ def _delivery(packet: Packet) -> Span:
 
 
 def format_endpoint(address: str, port: int) -> str:
-    """Formats an address and port: ``web.1:80``."""
+    """Formats an address or name with its port, such as ``web.1:80`` or ``[::1]:80``."""
     if not port:
         return address
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"

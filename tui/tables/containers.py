@@ -99,8 +99,8 @@ def _row(snapshot: Snapshot, location: Location, key: Key) -> ContainerRow | Non
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
     """Returns the keys of the container rows to rebuild after ``changes``, or ``None`` for all rows.
 
-    A row is rebuilt if its container or task changed. A service change affects only renamed containers, because their
-    displayed name comes from the service. All rows are rebuilt if a node's name may have changed.
+    A row is rebuilt if its container or task changed. If a task's container was renamed (``docker rename``), its row is
+    also rebuilt when the service changes. All rows are rebuilt if a node's name may have changed.
     """
     engine = snapshot.engine if snapshot.node_id not in snapshot.nodes else None
     if Kind.NODE in changes.kinds or (engine is not None and engine.key in changes.keys):
@@ -128,9 +128,10 @@ def _name(row: ContainerRow, ctx: RenderContext) -> Line | str:
 
 
 def _searched_names(row: ContainerRow) -> str:
-    """Returns the container names that a text filter searches.
+    """Returns the names by which a text filter can find a container, one per line.
 
-    A full name that ends in the task ID is omitted, because the random ID would cause accidental matches.
+    Swarm's generated name, such as ``web.1.<task ID>``, is left out, because the random ID would cause accidental
+    matches.
     """
     container = row.container
     generated = container.task_id and container.name.endswith(container.task_id)

@@ -18,9 +18,10 @@ _WIDTH = 16
 def with_columns(table: TableSpec[Any], specs: Sequence[str]) -> TableSpec[Any]:
     """Returns a copy of ``table`` with the columns that the user has configured.
 
-    Each of ``specs`` names a column, or a field that filters accept, with an optional width. Examples: ``node``, ``name
-    30``, ``label team 12``. On a narrow screen, the last columns are dropped first. Raises ``ValueError`` if a spec is
-    invalid.
+    Each of ``specs`` names a column or a filter field, optionally followed by a width: ``node`` or ``name 30``. ``label
+    team 12`` shows the Docker label ``team`` in a column of width 12.
+
+    On a narrow screen, the last columns are dropped first. Raises ``ValueError`` if a spec is invalid.
     """
     columns = [_column(table, text) for text in specs]
     last = len(columns)

@@ -1,4 +1,7 @@
-"""The ``:doctor`` table: network faults and their fixes, skipped nodes, passed checks and node-to-node connectivity."""
+"""The table of ``:doctor``, the swarm network check.
+
+It shows the problems found and their fixes, skipped nodes, passed checks and node-to-node connectivity.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ _RESULT_TEXTS = {"lost": "sent but not received", "filtered": "blocked by the ta
 
 
 class DoctorRow(Value, frozen=True, kw_only=True):
-    """A row of the ``:doctor`` table: a network fault, or a summary such as the passed checks."""
+    """A row of the swarm network check (``:doctor``): a problem found, or a summary such as the passed checks."""
 
     key: Key
     position: int
@@ -39,16 +42,15 @@ class DoctorRow(Value, frozen=True, kw_only=True):
 
 
 class DoctorResult(Value, frozen=True, kw_only=True):
-    """The report of the ``:doctor`` network checks, with the history of earlier runs."""
+    """The report of the swarm network checks (``:doctor``), with the history of earlier runs."""
 
     report: DoctorReport
     runs: tuple[Run, ...] = ()
 
     def rows(self) -> Iterable[DoctorRow]:
-        """Yields the table rows: the network faults, worst first, followed by summary rows.
+        """Yields the table rows of a swarm network check: the problems found, worst first, then summary rows.
 
-        The summary rows show which nodes could not be checked, how many checks passed, and the history of earlier
-        ``:doctor`` runs.
+        The summary rows show which nodes could not be checked, how many checks passed, and the history of earlier runs.
         """
         from backends.doctor.examine import is_minor
 
@@ -101,9 +103,10 @@ def _since(row: DoctorRow, result: DoctorResult, ctx: RenderContext) -> Line:
 
 
 def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int) -> Detail:
-    """Renders the detail pane for a row of the network diagnosis (``doctor``).
+    """Renders the detail pane for a row in the report of the swarm network check (``:doctor``).
 
-    For a fault, it shows the evidence and the fix. For any other row, it shows that section of the report.
+    For a problem, it shows what was observed and how to fix it. Other rows show more of the report, such as the list of
+    checks that passed.
     """
     sheet, fault = Sheet(ctx, cells), row.fault
     if fault is not None:
@@ -145,8 +148,9 @@ def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int
 
 
 def matrix(report: DoctorReport, cells: int) -> list[Line]:
-    """Renders the node-to-node connectivity matrix, followed by the failed checks. Each cell summarises all ports
-    between two nodes.
+    """Renders a grid that shows which nodes can reach each other, followed by a list of the failed port tests.
+
+    A cell shows a failure if any tested port between its two nodes failed.
     """
     names = list(report.nodes)
     by_pair: dict[tuple[str, str], dict[str, str]] = {}
@@ -177,7 +181,7 @@ def matrix(report: DoctorReport, cells: int) -> list[Line]:
 
 
 def summary(result: DoctorResult, cells: int) -> list[Line]:
-    """Renders the passed checks and the node-to-node connectivity matrix."""
+    """Renders the swarm network checks that passed, and a matrix of which nodes can reach each other."""
     room = max(24, cells // 3)
     good = [line((f"{sym('check')} ", "ok"), f"{text:<{room - 2}}"[: room - 2]) for text in result.report.passed]
     rows = [line(*good[at : at + 3]) for at in range(0, len(good), 3)]

@@ -201,11 +201,11 @@ def _footer(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line
 def _record(row: EventRow, ctx: RenderContext) -> Record:
     """Returns an event as a JSON object.
 
-    The ``source`` field is ``engine`` for a real Docker event, or ``derived`` for one inferred by polling. ``gap``
-    marks a point where events may be missing. ``stream`` marks a point where the event stream ended or resumed.
+    The ``source`` field is ``engine`` for a real Docker event, or ``derived`` for one inferred by polling. It is
+    ``gap`` where events may be missing, and ``stream`` where the event stream ended or resumed.
 
-    ``time`` uses the local clock, and ``time_nano`` the node's clock. ``clock_ahead`` is the number of seconds by which
-    the node's clock is ahead.
+    ``time`` uses this machine's clock, and ``time_nano`` the node's clock. ``clock_ahead`` is the number of seconds by
+    which the node's clock is ahead.
     """
     event, snapshot = row.event, ctx.snapshot
     return {

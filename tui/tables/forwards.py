@@ -1,4 +1,4 @@
-"""The port forwards table: local address, target and traffic."""
+"""The table of port forwards, with each one's local address, destination container and traffic."""
 
 from __future__ import annotations
 

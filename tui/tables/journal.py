@@ -1,4 +1,4 @@
-"""The journal table: changes made with dnet-tui, newest first, with context, docker command and outcome."""
+"""The table of changes made with dnet-tui, newest first, with their Docker context, command and result."""
 
 from __future__ import annotations
 
@@ -40,12 +40,12 @@ _TIME = 12
 
 
 def journal_key(entry: JournalEntry) -> Key:
-    """Returns a synthetic row key; a journal entry is not a swarm object."""
+    """Returns a made-up table row key for an entry in the log of changes, which is not a Docker object."""
     return Key(Kind.ENGINE, f"journal/{entry.id}")
 
 
 def outcome_line(entry: JournalEntry) -> Line:
-    """Formats an entry's outcome, such as ``✓ done``."""
+    """Formats the result of a command in the log of changes, such as ``✓ done``."""
     symbol, tone, label = _OUTCOMES.get(entry.outcome, ("unknown", "warn", entry.outcome))
     return line((f"{sym(symbol)} ", tone), ("partial" if entry.partial else label, tone))
 
@@ -57,7 +57,10 @@ def _took(entry: JournalEntry) -> str:
 
 
 def _detail(entry: JournalEntry, ctx: RenderContext, cells: int) -> Detail:
-    """Renders the detail pane for a logged change: its outcome, plan, API requests and undo command."""
+    """Renders the detail pane for an entry in the log of changes.
+
+    It shows the command's result, the preview that the user saw, the API requests and the undo command.
+    """
     sent = entry.outcome not in ("cancelled", "dry run")
     sheet = Sheet(ctx, cells)
     sheet.fact("outcome", outcome_line(entry), f"   {_took(entry)}" if _took(entry) else "")
@@ -110,9 +113,9 @@ def _footer(where: str) -> Callable[[RenderContext, Location, int], Sequence[Lin
 
 
 def journal_table(entries: Callable[[], Iterable[JournalEntry]], where: str) -> TableSpec[JournalEntry]:
-    """Builds the table that lists the journal, the local history of changes.
+    """Builds the table that shows the history of docker commands run through dnet-tui on this machine.
 
-    ``entries`` returns the journal's entries in any order. ``where`` tells the user where the journal is stored.
+    ``entries`` returns the history's entries in any order. ``where`` tells the user where the history is stored.
     """
 
     def rows(_: Snapshot, __: Location) -> Iterable[JournalEntry]:

@@ -36,8 +36,8 @@ def load_columns(
 ) -> tuple[Column[R], ...]:
     """Returns the table columns for CPU, memory, network and disk usage, in that order.
 
-    ``ids`` are their column IDs. The first ``shown`` columns are visible whenever they fit. The others appear only in
-    the table's wide mode, or when the table is sorted by one of these four columns.
+    ``ids`` are their column IDs. The first ``shown`` columns are visible whenever they fit. The others appear only when
+    the table's extra columns are turned on, or when it is sorted by one of these four columns.
     """
 
     def column(at: int) -> Column[R]:

@@ -1,6 +1,6 @@
 """A table's rows as plain data: filtered, grouped and sorted.
 
-The cursor and the rows that the user has marked are stored as object keys, so they survive reordering.
+The cursor and the rows selected for a bulk action are stored as object keys, so they survive reordering.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class Delta(Struct):
 
 
 class TableModel(Generic[R]):
-    """Holds a table's rows, filter, sort order and cursor, and which rows the user has marked.
+    """Holds a table's rows, filter, sort order and cursor, and the rows marked for a bulk action.
 
     An update with ``hold=True`` does not move existing rows, so the table stays still while the user works in it. New
     rows are still inserted in sort order. :meth:`settle` sorts all rows again.
@@ -141,7 +141,11 @@ class TableModel(Generic[R]):
         return self.predicate is None or self.predicate(row, ctx)
 
     def _arrange(self, hold: bool = False) -> bool:
-        """Sorts all rows; returns whether the order changed."""
+        """Filters and sorts the rows. Returns whether the order changed.
+
+        With ``hold``, rows that are already shown keep their order, even if the values that they are sorted by have
+        changed.
+        """
         ctx = self.ctx
         if ctx is None:
             return False
@@ -217,9 +221,9 @@ class TableModel(Generic[R]):
         return moved
 
     def settle(self) -> bool:
-        """Sorts and filters the rows again if that is overdue. Returns whether any row moved.
+        """Sorts and filters the rows again if they may be out of order. Returns whether any row moved.
 
-        It becomes overdue when new metrics arrive. It also does after ``update(hold=True)``, which updates rows without
+        Rows may be out of order after new metrics arrive, or after ``update(hold=True)``, which updates rows without
         moving them.
         """
         if self.settled:
@@ -360,7 +364,7 @@ class TableModel(Generic[R]):
     # Marks
 
     def mark(self) -> None:
-        """Marks or unmarks the row under the cursor."""
+        """Toggles whether the row under the cursor is marked for an action on several rows."""
         self.marks_lost = False
         if self.cursor is None:
             return
@@ -370,9 +374,9 @@ class TableModel(Generic[R]):
             self.marks[self.cursor] = None
 
     def mark_range(self) -> None:
-        """Selects a range of rows for a bulk action, from the row that was marked last to the cursor.
+        """Selects rows for a bulk action, from the most recently selected row to the cursor.
 
-        If no row is marked yet, marks only the cursor's row.
+        If no row is selected yet, selects only the cursor's row.
         """
         end = self.index(self.cursor)
         if end < 0:
@@ -384,13 +388,14 @@ class TableModel(Generic[R]):
 
     @property
     def hidden_marks(self) -> int:
-        """The number of marked rows that the filter hides."""
+        """The number of rows that the user has marked for a bulk action but that the filter hides."""
         return sum(key not in self._rank_of for key in self.marks)
 
     def targets(self) -> tuple[Key, ...]:
-        """Returns the keys of the rows that an action applies to: the visible marked rows, or else the selected row.
+        """Returns the keys of the rows that an action, such as remove, applies to.
 
-        Empty if rows were marked but none is visible.
+        These are the visible rows that the user has marked for a bulk action. If no rows are marked, it is the row
+        under the cursor. The result is empty if the marked rows are all hidden or have disappeared.
         """
         if not self.marks:
             return () if self.cursor is None or self.marks_lost else (self.cursor,)

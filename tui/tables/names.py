@@ -1,4 +1,4 @@
-"""The table of DNS names: the addresses that a container resolves, next to those the swarm assigned."""
+"""Table that compares the addresses that a container gets from DNS with those that the swarm assigned."""
 
 from __future__ import annotations
 

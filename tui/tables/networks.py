@@ -1,4 +1,4 @@
-"""The networks table: swarm networks first, then local ones."""
+"""The networks table: swarm-scoped networks first, then those that exist on one node only."""
 
 from __future__ import annotations
 
@@ -146,7 +146,7 @@ def _vni(network: Network) -> str:
 
 
 def _record(n: Network, ctx: RenderContext) -> Record:
-    """Returns a network as JSON. ``node`` is empty for swarm-scoped networks."""
+    """Returns a network's fields for JSON output. The ``node`` field is empty for swarm-scoped networks."""
     local = n.node_id or not ctx.snapshot.in_swarm
     return {
         "id": n.id,

@@ -1,4 +1,4 @@
-"""The list of published ports, with conflicts."""
+"""The table of published ports, which also shows when two services or containers claim the same port."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""All tables, by view name."""
+"""The definitions of all tables, by the name of the page that shows them, such as ``services``."""
 
 from __future__ import annotations
 
@@ -49,10 +49,10 @@ def table_of(
     columns: Mapping[str, Sequence[str]] | None = None,
     plain: bool = False,
 ) -> TableSpec[Any]:
-    """Returns the definition of the table shown at ``location``. Raises ``LookupError`` if no table is shown there.
+    """Returns the definition of the table for the view in ``location``, such as ``services``.
 
-    ``log`` supplies the rows of the Events table. ``columns`` maps view names to the user's custom columns. ``plain``
-    is true for an engine that is not in a swarm.
+    Raises ``LookupError`` if that view has no table. ``log`` supplies the rows of the Events table. ``columns`` maps
+    view names to the user's custom columns. ``plain`` is true for an engine that is not in a swarm.
     """
     if location.view == "stacks" and plain:
         from tui.tables.projects import PROJECTS

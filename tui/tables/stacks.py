@@ -17,9 +17,9 @@ _DEPLOY_TOOLS = (("com.docker.stack.image", "docker stack deploy"), ("com.docker
 
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
-    """Returns the keys of the stack rows to rebuild after ``changes``, or ``None`` for all rows.
+    """Returns the keys of the rows in the stack list to rebuild after ``changes``; ``None`` means all.
 
-    These are the changed stacks, and the stacks of changed services and tasks.
+    A stack's row is rebuilt if the stack, one of its services or one of its tasks has changed.
     """
     keys: set[Key] = set()
     for key in changes.keys:

@@ -96,8 +96,8 @@ def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
 def _current_task(mates: Sequence[Task]) -> Task | None:
     """Returns the task to show for a replica slot, given all of that slot's tasks (``mates``).
 
-    Returns ``None`` if the slot is no longer in use, for example after scaling down. This is the case if Swarm wants
-    all its tasks shut down or removed, and the newest neither failed nor completed.
+    Returns ``None`` if the slot is no longer in use, for example after scaling down. In an unused slot, every task has
+    the desired state ``shutdown`` or ``remove``, and the newest task has neither failed nor completed.
     """
     desired = [t for t in mates if t.desired_state not in ("shutdown", "remove")]
     newest = max([t for t in desired if not t.is_over] or desired or mates, key=lambda t: t.created or 0.0)
@@ -181,7 +181,7 @@ def _error_cell(row: TaskRow, ctx: RenderContext) -> Line:
 
 
 def _under(row: TaskRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Returns the lines below a row: why the task is not running, and its full error."""
+    """Returns the lines shown below a task's table row: why the task is not running, and its full error."""
     task_note = "" if row.past else note(row.task, ctx, row.same_error_as)
     rows: list[Line] = [((part, "muted"),) for part in wrap(task_note, cells)]
     if row.error and not row.same_error_as and not (row.past and width(row.error) <= MAX_INLINE_ERROR):

@@ -80,7 +80,10 @@ def _memory_gauge(row: ContainerRow, ctx: RenderContext) -> Line:
 
 
 def _record(row: ContainerRow, ctx: RenderContext) -> Record:
-    """Returns a container's load as JSON: CPU in percent of one core, other metrics in bytes or bytes per second."""
+    """Returns a container's resource usage for JSON output.
+
+    CPU is in percent of one core. The other metrics are in bytes or bytes per second.
+    """
     load = load_of(ctx.snapshot, row.key)
     assert load is not None
     return {
@@ -101,9 +104,8 @@ def _record(row: ContainerRow, ctx: RenderContext) -> Record:
 def _nodes(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]:
     """Renders the lines below the ``:top`` table that summarize each node's resource usage.
 
-    Nodes without metrics come first. Next is a line that says how much load collecting the metrics causes. Then come
-    the other nodes, with their CPU, memory and free disk space. Among these, nodes that are low on resources come
-    first.
+    Nodes without metrics are listed first, followed by the load that dnet-tui's own metrics collection causes. Then
+    each remaining node is shown with its CPU, memory and free disk space, starting with those low on resources.
     """
     snapshot = ctx.snapshot
     unread = [*unconnected_rows(ctx, location, Kind.CONTAINER, cells)]

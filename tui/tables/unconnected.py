@@ -38,10 +38,10 @@ def stale_style(node_id: str, ctx: RenderContext) -> str:
 
 
 def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: int) -> Sequence[Line]:
-    """Returns the notes below a table that say which nodes are not connected, and so are missing from it.
+    """Returns the notes below a table that name the nodes that dnet-tui is not connected to.
 
-    Each note gives the reason and a key to press. Nodes whose SSH login is waiting for user input come first. The rest
-    are sorted by severity.
+    The table lacks the objects of those nodes. Each note gives the reason and a key to press. Nodes whose SSH login is
+    waiting for user input come first. The rest are sorted by severity.
     """
     snapshot = ctx.snapshot
     rows: list[tuple[int, str, tuple[Line, Line]]] = []

@@ -22,9 +22,9 @@ _WAITING_AT, _ATTRIBUTES_AT, _ARRIVED_AT = 76, 88, 120
 
 
 def tcp_progress(connection: str) -> tuple[int, int]:
-    """Returns the acknowledged and the queued bytes of a connection given in ``SSH_CONNECTION`` format.
+    """Returns (bytes acknowledged by the peer, bytes still in the send queue) for a TCP connection.
 
-    Returns zeros if the kernel does not report them.
+    ``connection`` has the format of ``$SSH_CONNECTION``. Returns zeros if the kernel does not report these numbers.
     """
     try:
         peer, peer_port, own, own_port = connection.split()
@@ -62,7 +62,7 @@ class Backlog:
     """
 
     def __init__(self, progress: Callable[[], tuple[int, int]]) -> None:
-        """``progress`` returns the TCP connection's (acknowledged, queued) byte counts; see ``tcp_progress``."""
+        """``progress`` returns the SSH connection's (acknowledged, queued) TCP byte counts; see ``tcp_progress``."""
         self._progress = progress
         self._undelivered = 0
         """Bytes that may still be in flight."""
@@ -76,7 +76,7 @@ class Backlog:
         self._undelivered += size
 
     def is_long(self) -> bool:
-        """Returns whether so much output is undelivered that the next frame should be delayed."""
+        """Returns whether the next screen update should wait, because much output has yet to reach the SSH client."""
         if self._undelivered > MAX_BYTES:
             arrived, waiting = self._progress()
             self._end = self._end or arrived + waiting

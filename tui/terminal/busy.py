@@ -21,7 +21,7 @@ class BusyIndicator:
         self._pending = True
 
     def show_if_due(self, width: int) -> bool:
-        """Shows the indicator if the app is still handling a key press. Returns whether it is shown."""
+        """Shows ``working...`` if the app is still handling a key press. Returns whether that label is shown."""
         with self._lock:
             if self._pending and not self._shown:
                 self._shown = True

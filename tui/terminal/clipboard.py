@@ -23,7 +23,10 @@ def wrapped(text: str, environ: Mapping[str, str]) -> str:
 
 
 def passthrough(code: str, environ: Mapping[str, str]) -> str:
-    """Wraps an escape sequence so that tmux or GNU screen forwards it; empty if not running inside either."""
+    """Wraps an escape sequence so that tmux or GNU screen forwards it to the terminal.
+
+    Returns an empty string if dnet-tui is not running inside tmux or screen.
+    """
     term = environ.get("TERM", "")
     if environ.get("TMUX") or term.startswith("tmux"):
         # Forwarded by tmux before 3.3, and with ``allow-passthrough on``.

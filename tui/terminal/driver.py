@@ -147,8 +147,9 @@ class HandoverDriver(LinuxDriver):
     def resume_application_mode(self) -> None:
         """Takes back control of the terminal after the app was suspended, and repaints everything.
 
-        After SIGSTOP, the app never gave up the terminal, so this only repaints. If the app is resumed in the
-        background, as with ``bg``, it stops again until it is in the foreground.
+        If the app is resumed in the background, as with ``bg``, it stops again until it is in the foreground.
+
+        SIGSTOP suspends the app without releasing the terminal. In that case this only repaints.
         """
         if self._handed_over:
             self._wait_for_foreground()
@@ -216,7 +217,7 @@ class HandoverDriver(LinuxDriver):
             self._loop.call_soon_threadsafe(self._shut_down, 128 + signal.SIGHUP)
 
     def _shut_down(self, code: int) -> None:
-        """Exits the app, first waiting for any partly applied multi-step change to finish."""
+        """Exits the app. If an operation has sent only some of its API requests, first waits for it to finish."""
         from backends.change.run.shutdown import finish_changes, unfinished_titles
 
         if self._finishing is not None:

@@ -182,7 +182,10 @@ class _Handover:
             asyncio.get_running_loop().remove_reader(self._source)
 
     async def _input(self) -> bool:
-        """Forwards typed input to the session. Returns ``True`` on the detach key or if the terminal closes."""
+        """Forwards typed input to the running shell or command.
+
+        Returns ``True`` when the user presses the detach key (``ctrl+]``) or the terminal closes.
+        """
         loop = asyncio.get_running_loop()
         while data := await self._typed.get():
             self._last = data[-1:]

@@ -63,8 +63,8 @@ class ScreenMemory:
     def add_frame(self, frame: str, height: int = 0) -> None:
         """Queues one frame of Textual's terminal output until :meth:`changes` is called.
 
-        Queued text from earlier frames is dropped if this frame covers it. ``height`` is the screen height. It is
-        needed to recognize a frame that redraws the whole screen.
+        Queued text that the new frame overwrites is dropped. ``height`` is the screen height, used to recognize a frame
+        that redraws the whole screen.
         """
         fields = _MOVE.split(frame)
         moves = zip(fields[1::3], fields[2::3], fields[3::3], strict=True)
@@ -111,7 +111,10 @@ class ScreenMemory:
         return sent + self._cursor
 
     def _joined(self, pieces: Pieces) -> Cells | None:
-        """Combines (column, text) ``pieces`` into a row of cells. Returns ``None`` if any text has an unknown width."""
+        """Combines (column, text) ``pieces`` into a row of terminal cells.
+
+        Returns ``None`` if it is not known how many cells one of the texts occupies.
+        """
         cells = Cells()
         for x, text in pieces:
             if (new := self._styles.cells(text)) is None:

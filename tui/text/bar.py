@@ -21,7 +21,7 @@ class BarItem(Struct, frozen=True):
 
 
 class PlacedItem(Struct, frozen=True):
-    """A bar item with its position in the row."""
+    """A piece of text in the header, tab bar or footer, with its x position and width."""
 
     item: BarItem
     x: int

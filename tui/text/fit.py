@@ -208,7 +208,8 @@ def _slice(spans: Iterable[Span], start: int, end: int) -> Line:
 def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
     """Wraps ``text`` and returns the (start, end) character offsets of each row.
 
-    The first row is at most ``first`` cells wide, and the others at most ``cells``. ``text`` must already be sanitized.
+    The first row is at most ``first`` cells wide, and the others at most ``cells``. ``text`` must contain no control
+    characters.
     """
     out: list[tuple[int, int]] = []
     start, room = 0, max(first, 1)

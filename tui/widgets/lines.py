@@ -72,7 +72,7 @@ class LinesView(Scrolled, can_focus=True):
 
     @property
     def current(self) -> int:
-        """The 1-based number of the current match, or 0 if there is none."""
+        """The 1-based number of the current search match, or 0 if there is none."""
         return self._current + 1
 
     @property

@@ -155,7 +155,7 @@ class LogView(Scrolled, can_focus=True):
 
     @property
     def current(self) -> int:
-        """The 1-based number of the current match, or 0 if there is none."""
+        """The 1-based number of the current search match, or 0 if there is none."""
         hits = self.buffer.hits
         at = bisect_left(hits, self._hit) if self._hit is not None else len(hits)
         return at + 1 if at < len(hits) and hits[at] == self._hit else 0

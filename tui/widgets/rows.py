@@ -84,9 +84,10 @@ def place_columns(
     ``wide`` adds the columns that are normally hidden. If space is short, these are dropped first. Other columns are
     then dropped by ``Column.drop_order``. As a last resort, the remaining columns shrink.
 
-    ``first`` is the ID of the column that the table is sorted by. The columns in its ``Column.group`` are dropped last.
+    ``first`` is the ID of the sort column. Columns with the same ``Column.group``, such as all resource metrics, are
+    dropped last.
 
-    ``content`` gives the measured widths of the cell texts. If it is passed, columns that hold names take over the
+    ``content`` gives the measured widths of the cell texts. If it is passed, columns of object names grow into the
     space that other columns do not use. If the names still do not fit, optional columns that are mostly empty are
     dropped.
     """
@@ -134,8 +135,8 @@ def place_columns(
 def _stretch(columns: Sequence[Column[Any]], sizes: list[int], spare: int) -> list[int]:
     """Adds ``spare`` cells in total to the column widths ``sizes``. A negative ``spare`` narrows the columns.
 
-    The column that fills the remaining space (``Column.width == 0``) is adjusted first. The rest of the difference is
-    spread over columns such as name and image. None of these grows to more than twice its width.
+    The flexible column (``Column.width == 0``), if there is one, is adjusted first. Any cells left over are spread over
+    text columns such as name and image, which can at most double in width.
     """
     rest = [index for index, column in enumerate(columns) if column.width == 0]
     soft = [index for index, column in enumerate(columns) if column.truncate != "r" and column.width]
@@ -219,7 +220,7 @@ class RenderedRow(Struct, frozen=True, dict=True):
 
     @cached_property
     def plain_line(self) -> Line:
-        """The row's first screen line, drawn as if the row were not under the cursor, marked or recently changed."""
+        """The row's first screen line, without the highlights for the cursor, multi-selection or recent changes."""
         return first_line(self, (" ", ""), (" ", ""), "", "", frozenset())
 
 
@@ -290,8 +291,8 @@ def render(
 ) -> RenderedRow:
     """Renders a table row for the visible columns in ``slots``.
 
-    If only metrics such as CPU usage have changed, pass the row's previous rendering as ``measured``. Its other cells
-    are then reused.
+    If only metrics such as CPU usage have changed, pass the row's previous rendering as ``measured``. Only the metric
+    cells are then rendered again.
     """
     style = spec.style(row, ctx) if spec.style is not None else ""
     out: list[Line] = []
@@ -344,7 +345,9 @@ def changed_cells(old: RenderedRow, new: RenderedRow) -> frozenset[int]:
 
 
 def first_line(block: RenderedRow, bar: Span, mark: Span, name: str, highlight: str, changed: frozenset[int]) -> Line:
-    """Returns the first screen line of a table row: the cursor ``bar``, the ``mark`` symbol, then the cells.
+    """Returns the first screen line of a table row: ``bar``, ``mark``, then the cells.
+
+    ``bar`` shows whether the cursor is on the row. ``mark`` shows whether the row is selected for a bulk action.
 
     ``name``, if set, is the style for the first cell. ``changed`` holds the indices of the cells to emphasize with
     ``highlight``, a text attribute such as ``bold``.

@@ -35,7 +35,7 @@ class Scroll:
         return range(at, at + size)
 
     def drag(self, row: int, lines: int) -> None:
-        """Scrolls to the part of the list that corresponds to a row of the scroll bar."""
+        """Scrolls to match a drag of the scroll bar to its row ``row``. ``lines`` is the length of the list."""
         if self.height > 1:
             self.top = round((lines - self.height) * min(max(row, 0), self.height - 1) / (self.height - 1))
         self.clamp(lines)

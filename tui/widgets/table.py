@@ -1,4 +1,4 @@
-"""The table widget: virtualised rows on Textual's line API, repainted only where something changed."""
+"""The table widget. It renders only the visible rows, and repaints only the rows that changed."""
 
 from __future__ import annotations
 
@@ -105,10 +105,10 @@ class ResourceTable(Scrolled, can_focus=True):
     # Rows
 
     def show(self, spec: TableSpec[Any], location: Location, ctx: RenderContext) -> None:
-        """Switches to the table defined by ``spec``.
+        """Switches to the table defined by ``spec``, clearing the filter text and any rows marked by the user.
 
-        ``location`` supplies the sort order, the cursor, and whether to show only rows with problems. The filter is
-        cleared, and all rows are unmarked.
+        ``location`` holds the view state to restore: the sort order, the cursor, and whether to show only rows with
+        problems.
         """
         old = self._table
         self._set_layout(TableLayout(spec, location))
@@ -127,7 +127,7 @@ class ResourceTable(Scrolled, can_focus=True):
             self._settle()
 
     def tick(self, now: float) -> None:
-        """Redraws visible rows whose ages changed. Call once a second."""
+        """Redraws the visible rows in which an age, such as ``3 min``, has changed. Call once a second."""
         if self._table.tick(now):
             self._sync()
 
@@ -186,7 +186,10 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def wide(self) -> bool:
-        """Whether the table's extra (wide) columns are shown; by default, if the terminal has at least 200 columns."""
+        """Whether the table's optional extra columns are shown.
+
+        By default they are shown if the terminal is at least 200 characters wide.
+        """
         return self.app.size.width >= WIDE if self._wide is None else self._wide
 
     @wide.setter
@@ -270,20 +273,22 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def marks(self) -> frozenset[Key]:
-        """Keys of the marked rows, including those hidden by the filter."""
+        """Keys of the rows that the user selected for a bulk action, including those hidden by the filter."""
         return frozenset(self._table.model.marks)
 
     @property
     def hidden_marks(self) -> int:
-        """The number of marked rows that the filter hides."""
+        """The number of rows that the user has marked for a bulk action but that the filter hides."""
         return self._table.model.hidden_marks
 
     @property
     def targets(self) -> tuple[Key, ...]:
-        """Keys of the objects that an action applies to: the visible marked rows, or else the row under the cursor.
+        """Keys of the objects that an action, such as remove, applies to.
+
+        These are the visible rows that the user has marked for a bulk action, or else the row under the cursor.
 
         The row under the cursor does not count if its object no longer exists. It also does not count just after the
-        table itself has moved the cursor, because the user probably meant the previous row.
+        cursor has moved automatically, because the user probably meant the previous row.
         """
         if not self.marks and self._clock() - self._jumped < JUMP_GUARD:
             return ()
@@ -371,12 +376,12 @@ class ResourceTable(Scrolled, can_focus=True):
         self.post_message(self.Sorted(column, is_reversed))
 
     def mark(self) -> None:
-        """Toggles the mark of the row under the cursor and moves down."""
+        """Marks or unmarks the row under the cursor for a bulk action, then moves the cursor down."""
         self._table.model.mark()
         self.move("down")
 
     def mark_range(self) -> None:
-        """Marks all rows from the last mark to the cursor."""
+        """Selects a range of rows for a bulk action, from the row that was last selected to the cursor."""
         self._table.model.mark_range()
         self._sync()
 
@@ -391,7 +396,11 @@ class ResourceTable(Scrolled, can_focus=True):
         self._sync()
 
     def on_click(self, event: events.Click) -> None:
-        """Moves the cursor to a row (ctrl also marks it, a double click opens it), or sorts by a column title."""
+        """Handles a click on a row or a column title.
+
+        A click on a row moves the cursor there. A ctrl-click also marks the row, and a double click opens it. A click
+        on a column title sorts by that column.
+        """
         key = self._table.row_at(event.y)
         if event.y == 0 and self._table.model.order:
             slot = next((one for one in self.column_layout if one.x <= event.x < one.x + one.width + 1), None)
@@ -537,7 +546,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self._sync()
 
     def on_mount(self) -> None:
-        """Reports the cursor and row count changes that happened before Textual mounted the table."""
+        """Posts Textual messages for any cursor move or row count change made before the table was mounted."""
         self._sync()
 
     def watch_has_focus(self, has_focus: bool) -> None:

@@ -73,7 +73,10 @@ def check_api_version(
 
 
 def _versions(options: OptionSet, table: FlagTable, api_version: str) -> Iterator[Diagnostic]:
-    """Checks for flags that the CLI sends even though the engine is too old to support them."""
+    """Reports flags that need a newer API version than the engine has.
+
+    This includes flags that the docker CLI sends unchecked, and that an older engine silently ignores.
+    """
     for name in options:
         for since in (table[name].since, table[name].real_since):
             yield from check_api_version(f"--{name}", since, api_version, name)

@@ -1,4 +1,4 @@
-"""A command's local inputs: environment variables, files, standard input and registry credentials."""
+"""Inputs that a docker command takes from this machine: environment, files, stdin and registry credentials."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def _proxies() -> Mapping[str, str]:
 
 @dataclass(frozen=True, slots=True)
 class CommandEnvironment:
-    """The local inputs of a docker command: environment variables, files, stdin and registry credentials.
+    """What a docker command takes from this machine: environment, files, stdin and registry credentials.
 
     Tests can replace each of them.
     """

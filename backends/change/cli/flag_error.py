@@ -49,7 +49,10 @@ class FlagError:
 
 
 class BadValue(ValueError):
-    """A value that cannot be parsed, with the docker CLI's message. Caught within this package."""
+    """A flag value cannot be parsed. The error message is the one that the docker CLI would print.
+
+    This exception is caught within this package.
+    """
 
     part = ""
     """The offending substring; empty means the whole value."""

@@ -13,8 +13,9 @@ from backends.change.verbs import AnyVerb, verb_named
 
 
 def locate_in_line(errors: Iterable[FlagError], text: str) -> tuple[FlagError, ...]:
-    """Returns the errors, each with the offsets of its flag or argument in the command line ``text``. Errors that
-    already have a position are unchanged.
+    """Returns ``errors``, each with the position of its flag or argument in the command line ``text``.
+
+    Errors that already have a position are unchanged.
     """
     words = line_words(text)
     return tuple(errors) if isinstance(words, FlagError) else _locate_all(errors, words)

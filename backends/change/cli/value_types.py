@@ -107,8 +107,9 @@ def _matching(pattern: str, message: str) -> Callable[[str], str]:
 
 
 def _ip(value: str) -> str:
-    """Validates an IP address and normalizes it like Go: IPv4-mapped addresses become IPv4, and IPv6 zone IDs are
-    rejected.
+    """Validates an IP address and normalizes it as Go does.
+
+    IPv4-mapped addresses become IPv4. IPv6 zone IDs are rejected.
     """
     try:
         address = ipaddress.ip_address("%" if "%" in value else value.strip())

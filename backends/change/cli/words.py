@@ -366,7 +366,7 @@ class _Splitter:
     def _tilde(self) -> tuple[str, int] | None:
         """Expands a ``~`` at the current position. Returns (home directory, position at which to continue).
 
-        Returns ``None`` if there is no ``~`` here that starts a local path.
+        Returns ``None`` unless the ``~`` starts a path on this machine, as in ``~/data`` or ``source=~/data``.
         """
         if not _TILDE.match(self._text, self._at):
             return None
@@ -420,8 +420,9 @@ class _Splitter:
         return line.strip() in (word.text for word in self.commands[-1][3:])
 
     def _next_line(self) -> None:
-        """Ends the current command at a line break and advances to the next command, skipping any pasted output in
-        between.
+        """Ends the current command at a line break and moves on to the next command.
+
+        If a terminal session was pasted, the command output between the two is skipped.
         """
         self._end_command()
         text, in_output = self._text, self._prompted

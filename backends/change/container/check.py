@@ -1,4 +1,4 @@
-"""Preflight checks for ``docker container``."""
+"""Validates ``docker container`` commands before they are sent to the engine."""
 
 from __future__ import annotations
 

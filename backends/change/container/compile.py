@@ -44,9 +44,9 @@ def path_of(name: str) -> str:
 def action_compiler(
     action: str, timeout: float | None = None
 ) -> Callable[[MultiTargetRequest, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns a function that records the API calls for a command such as ``docker stop``.
+    """Returns a function that plans a command such as ``docker stop``.
 
-    That function records one ``POST /containers/NAME/ACTION`` per container.
+    That function queues one ``POST /containers/NAME/ACTION`` per container in a ``Recorder``, without sending it.
     """
 
     async def compile(request: MultiTargetRequest, recorder: Recorder, env: CommandEnvironment) -> None:
@@ -73,7 +73,7 @@ stop, restart, wait = (
 
 
 async def remove(request: ContainerRemove, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``docker rm``."""
+    """Plans ``docker rm``: queues its API requests in ``recorder`` without sending them."""
     flags = {"force": "force", "link": "link", "volumes": "v"}
     params = {short: "1" for name, short in flags.items() if request.options.flag(name)}
     for name in request.names:
@@ -81,14 +81,14 @@ async def remove(request: ContainerRemove, recorder: Recorder, env: CommandEnvir
 
 
 async def rename(request: ContainerRename, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API call for ``docker rename``."""
+    """Plans ``docker rename``: queues its API request in ``recorder`` without sending it."""
     recorder.write("POST", f"{path_of(request.name)}/rename{query(name=request.new_name)}")
 
 
 async def update(request: ContainerUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``docker update``.
+    """Plans ``docker update``: queues its API requests in ``recorder`` without sending them.
 
-    Also records each container's current limits, so that the change can be previewed and undone.
+    Also saves each container's current limits, so that the update can be previewed and undone.
     """
     if not request.options.items:
         raise refuse("you must provide one or more flags when using this command", "", "such as --memory 512m")

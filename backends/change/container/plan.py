@@ -39,14 +39,16 @@ def containers(names: Sequence[str], snapshot: Snapshot) -> list[Container]:
 
 
 def title(verb: str, names: Sequence[str], snapshot: Snapshot) -> str:
-    """Returns a plan title such as ``Stop web on worker-1``."""
+    """Returns a title for a container command, such as ``Stop web on worker-1``."""
     return f"{verb} {listing(names)}{on_node(snapshot)}"
 
 
 def _task_notes(targets: Sequence[Container], effect: str, snapshot: Snapshot) -> Iterator[str]:
-    """Yields a note for each service that has tasks among the containers ``targets``.
+    """Yields a note for each service that owns some of the containers in ``targets``.
 
-    An example is ``web.1 is a task of web: the swarm starts a replacement.`` ``effect`` is the text after the colon.
+    Example: ``web.1 is a task of web: the swarm starts a replacement.``
+
+    ``effect`` is the text after the colon.
     """
     for service in sorted({container.service_name for container in targets if container.service_name}):
         names = [container.name for container in targets if container.service_name == service]

@@ -276,10 +276,10 @@ def _endpoint(attachment: Spec) -> Spec:
 
 
 async def create(request: ContainerCreate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``docker create``.
+    """Plans ``docker create``: queues its API requests in ``recorder`` without sending them.
 
-    If the node lacks the image, it is pulled first (the docker CLI pulls only after creation fails). Before API 1.44, a
-    container can be created with only one network, so the others are connected afterwards.
+    If the node lacks the image, a pull is queued first. (The docker CLI pulls only after creation fails.) Before API
+    1.44, a container can be created with only one network, so the others are connected afterwards.
     """
     options = request.options
     pull, platform = options.text("pull", "missing"), options.text("platform").lower()

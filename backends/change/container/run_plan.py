@@ -42,9 +42,9 @@ def _summary(
 
 
 def undo(request: ContainerCreate, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Returns the ``docker rm`` command that removes the new container and its anonymous volumes.
+    """Returns the command that undoes ``docker run`` or ``create``: ``docker rm --force --volumes NAME``.
 
-    Without ``--name``, the container's name is not known yet, so the result has only a note for the user.
+    Without ``--name``, the container's name is not known yet. The result then has only a note for the user.
     """
     name = request.options.text("name")
     if not name:

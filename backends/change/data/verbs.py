@@ -82,7 +82,7 @@ class ConfigCreate(DataCreate):
 
 
 class DataRemove(MultiTargetRequest):
-    """Base class for requests that remove secrets or configs."""
+    """Base class for the commands ``docker secret rm`` and ``docker config rm``."""
 
     noun: ClassVar[str] = ""
     """``secret`` or ``config``."""

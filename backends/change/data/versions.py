@@ -44,8 +44,9 @@ def references(spec: Spec, noun: str, name: str) -> list[dict[str, Any]]:
 
 
 def rotation_update(service: str, old_references: list[dict[str, Any]], noun: str, old: str, new: str) -> ServiceUpdate:
-    """Returns the ``service update`` request that replaces the config or secret ``old`` with ``new``, keeping each
-    mount's path, owner and mode.
+    """Returns the ``service update`` command that replaces the config or secret ``old`` with ``new``.
+
+    Each mount keeps its path, owner and mode.
     """
     part = CONFIGS if noun == "config" else SECRETS
     added = [part.show({**reference, part.name: new}) for reference in old_references]

@@ -39,9 +39,7 @@ from backends.state.wording import listing, plural, size
 
 
 def on_node(snapshot: Snapshot) -> str:
-    """Returns a suffix for plan titles that names the target node, such as `` on worker-1``; empty unless the swarm has
-    several nodes.
-    """
+    """Returns `` on NODE``, to append to a command's title. Empty unless the swarm has several nodes."""
     return f" on {snapshot.node_name(snapshot.node_id)}" if len(snapshot.nodes) > 1 else ""
 
 

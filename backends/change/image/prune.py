@@ -154,8 +154,8 @@ async def fetch_inputs(
     """Fetches the data needed to plan ``docker image prune``, and returns the updated request and snapshot.
 
     With the containerd image store, ``--filter until=…`` applies to the time at which each tag was pulled or created.
-    So the engine is asked which tags are old enough. An image with a newer tag must not be pruned. To exclude it, its
-    creation time is set to ``None`` in the snapshot.
+    So the engine is asked which tags are old enough. An image with a newer tag gets ``created=None`` in the returned
+    snapshot, which excludes it from the prune.
     """
     request, snapshot = await pruning.fetch_inputs(request, snapshot, lookup, env)
     if not needs_engine(request, snapshot):

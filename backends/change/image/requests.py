@@ -103,7 +103,10 @@ class ImagePrune(Prune):
 
 
 async def pull(request: ImagePull, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API call for ``docker image pull``, with the registry credentials."""
+    """Plans ``docker image pull``: queues its API request in ``recorder`` without sending it.
+
+    The request includes the registry credentials.
+    """
     if problem := reference_error(request.name):
         raise refuse(problem, "NAME", "such as nginx:1.28")
     name, tag = name_and_tag(request.name)

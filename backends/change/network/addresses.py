@@ -112,7 +112,8 @@ def free_addresses(network: Network, snapshot: Snapshot, version: int, count: in
 def far_address(network: Network, snapshot: Snapshot) -> str:
     """Returns a free IPv4 address that the engine is unlikely to allocate soon.
 
-    The address is about 80% of the way through the first allocation range; the engine allocates from the start.
+    The engine allocates from the start of the network's address range, so this picks an address about 80% of the way
+    through. Returns an empty string if none is found there.
     """
     held = holders_of_addresses(network, snapshot)
     for subnet, pool in _pools(network, 4):

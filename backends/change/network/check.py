@@ -268,8 +268,10 @@ def _options(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
 
 
 def _config_only(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
-    """Rejects flags that conflict with ``--config-only`` or ``--config-from``, and warns if ``--config-from`` is needed
-    but missing.
+    """Validates the use of ``--config-only`` and ``--config-from`` in ``docker network create``.
+
+    Rejects flags that conflict with either one. Warns if a swarm-scoped bridge, macvlan or ipvlan network lacks
+    ``--config-from``.
     """
     options = request.options
     if options.flag("config-only"):

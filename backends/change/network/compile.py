@@ -123,12 +123,15 @@ def _within(inner: str, subnet: str) -> bool:
 
 
 async def create(request: NetworkCreate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API call for ``docker network create``."""
+    """Plans ``docker network create``: queues its API request in ``recorder`` without sending it."""
     recorder.write("POST", "/networks/create", new_network(request, recorder.api_version))
 
 
 async def connect(request: NetworkConnect, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API call for ``docker network connect``. Like the CLI, sends all endpoint fields, even empty ones."""
+    """Plans ``docker network connect``: queues its API request in ``recorder`` without sending it.
+
+    As with the docker CLI, the request includes all endpoint fields, even empty ones.
+    """
     options = request.options
     addresses: Spec = {}
     assign(addresses, "IPv4Address", options.text("ip"))
@@ -146,8 +149,9 @@ async def connect(request: NetworkConnect, recorder: Recorder, env: CommandEnvir
 
 
 def new_endpoint(**fields: Any) -> Spec:
-    """Returns an Engine API ``EndpointSettings`` object with ``fields`` set and all other fields empty, as the docker
-    CLI sends it.
+    """Returns an Engine API ``EndpointSettings`` object with ``fields`` set.
+
+    All other fields are present but empty, as in the docker CLI's requests.
     """
     return {
         **dict.fromkeys(("IPAMConfig", "Links", "Aliases", "DriverOpts")),
@@ -197,15 +201,16 @@ def driver_options(texts: Sequence[str]) -> dict[str, str]:
 
 
 async def disconnect(request: NetworkDisconnect, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API call for ``docker network disconnect``."""
+    """Plans ``docker network disconnect``: queues its API request in ``recorder`` without sending it."""
     body: Spec = {"Container": request.container, "Force": request.options.flag("force")}
     _membership(request, recorder, "disconnect", body)
 
 
 async def remove(request: NetworkRemove, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``docker network rm``.
+    """Plans ``docker network rm``: queues its API requests in ``recorder`` without sending them.
 
-    Like the docker CLI, it inspects each network first. The CLI does that to warn before removing the ingress network.
+    Each network is inspected first, to match the docker CLI. The CLI does that to warn before removing the ingress
+    network.
     """
     for name in request.names:
         path = f"/networks/{name_segment('network', name)}"

@@ -24,10 +24,10 @@ def publishers(snapshot: Snapshot) -> tuple[Service, ...]:
 
 
 def replace_ingress(request: Request, snapshot: Snapshot) -> Request:
-    """Expands the ``network create`` in ``request`` into a sequence that unpublishes all ingress ports, replaces the
-    ingress network and publishes the ports again.
+    """Expands the ``network create`` in ``request`` into the commands that replace the ingress network.
 
-    If there is no ingress network yet, ``request`` is returned unchanged.
+    They unpublish all ingress ports, replace the network, and publish the ports again. If there is no ingress network
+    yet, ``request`` is returned unchanged.
     """
     old, services = ingress_of(snapshot), publishers(snapshot)
     if old is None or not isinstance(request, NetworkCreate):
@@ -78,7 +78,8 @@ def replace_ingress(request: Request, snapshot: Snapshot) -> Request:
 def _targets(service: Service) -> list[str]:
     """Returns the ``--publish-rm`` values, such as ``80/tcp``, that unpublish a service's ingress ports.
 
-    Each value names a target port, so Docker also removes any host-mode port with that target port.
+    Each value names the port inside the container. So if that port is also published in host mode, Docker removes that
+    mapping too.
     """
     return list(dict.fromkeys(f"{port.target}/{port.protocol}" for port in service.ports if port.mode == "ingress"))
 

@@ -74,9 +74,9 @@ def referring_services(container: Container, network: Network, snapshot: Snapsho
 
 
 def describe_lost_peers(container: Container, network: Network, snapshot: Snapshot) -> str:
-    """Describes which peers can and cannot reach a running container after it leaves a network.
+    """Describes which of its peers can still reach a running container after it leaves ``network``.
 
-    The engine does not list open connections, so the message only gives a general warning that they will break.
+    The message also warns that open connections will break. It cannot name them, because the engine does not list them.
     """
     index = relations(snapshot)
     rest = [n for n in snapshot.networks.values() if n.id != network.id and index.attachment(container, n) is not None]

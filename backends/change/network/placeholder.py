@@ -21,10 +21,11 @@ _OPTIONS = OptionSet.of(NetworkCreate.flags, {"config-only": ["true"], "opt": [f
 
 
 def with_placeholder(change: AtomicSequence, manager: EngineInfo | None) -> AtomicSequence:
-    """Adds a step to ``change`` that creates a placeholder config-only network on the manager.
+    """Adds a command that creates a placeholder config-only network on the manager.
 
-    Since Docker 28.1 (API 1.49), ``network create --config-from NAME`` fails unless the network NAME also exists on the
-    manager. No step is added if the manager runs an older version, or if ``change`` already creates NAME there.
+    ``change`` is a sequence of commands that ends with ``network create --config-from NAME``. Since Docker 28.1 (API
+    1.49), that fails unless the network NAME also exists on the manager. Nothing is added if the manager runs an older
+    version, or if ``change`` already creates NAME there.
     """
     *configurations, network = change.parts
     if (

@@ -51,8 +51,9 @@ def create(request: NetworkCreate, snapshot: Snapshot, compiled: Compiled | None
 
 
 def after_create(request: NetworkCreate, snapshot: Snapshot) -> Snapshot:
-    """Returns the snapshot as it would be after ``network create``, so that later commands in a sequence can be checked
-    against it.
+    """Returns the snapshot as it would be after ``docker network create``.
+
+    When several commands are entered together, the later ones are checked against this snapshot.
     """
     options = request.options
     driver, scope = options.text("driver", "bridge"), options.text("scope", "local")
@@ -168,10 +169,10 @@ def _used(users: Users) -> str:
 
 
 def pruned(request: NetworkPrune, snapshot: Snapshot) -> tuple[Network, ...]:
-    """Returns the networks that a prune removes.
+    """Returns the networks that ``docker network prune`` removes.
 
-    These are the user-defined networks of this node or the swarm that match the filters and that no service or
-    container (even a stopped one) uses.
+    It considers the user-defined networks of the swarm and of the connected engine. Of these, it removes those that
+    match the filters and are unused. A stopped container still counts as using its networks.
     """
     unused = (n for n in user_defined_networks(snapshot, _own(snapshot)) if reason_to_keep(n, snapshot) is None)
     return tuple(sorted(filter(matcher(request, snapshot), unused), key=lambda network: network.name))

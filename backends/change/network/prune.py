@@ -167,9 +167,10 @@ def _unused_row(network: Network, snapshot: Snapshot, now: float) -> UnusedNetwo
 def _summary_rows(
     swarm: Sequence[Network], filtered_out: Sequence[Network], snapshot: Snapshot, node_ids: Collection[str]
 ) -> list[KeptNetwork]:
-    """Returns the summary rows of the prune preview for networks that are kept.
+    """Returns the rows that summarise which networks ``docker network prune`` will keep.
 
-    There is one row per group: swarm networks in use, networks excluded by filters, and built-in networks.
+    There is one row for the swarm networks in use, and one for the networks excluded by filters. The built-in networks,
+    such as ``bridge`` and ``ingress``, follow.
     """
     rows = []
     if swarm:

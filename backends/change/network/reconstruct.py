@@ -9,8 +9,9 @@ from backends.model import Network
 
 
 def recreate_request(network: Network) -> NetworkCreate:
-    """Returns the ``network create`` request that recreates a network with the same name, driver, subnets, options and
-    labels. The new network gets a different ID and VXLAN ID.
+    """Returns the ``docker network create`` command that recreates ``network``.
+
+    The new network has the same name, driver, subnets, options and labels. It gets a different ID and VXLAN ID.
     """
     flag_values: dict[str, list[str]] = {
         "driver": [network.driver] if network.driver and not network.config_only else [],

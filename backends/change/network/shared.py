@@ -76,7 +76,7 @@ def shared_network(
     allocations: Sequence[NodeAllocation],
     machines: Sequence[NodeRoutes],
 ) -> AtomicSequence:
-    """Returns the requests that create a swarm-scoped macvlan or ipvlan network.
+    """Returns the docker commands that create a swarm-scoped macvlan or ipvlan network.
 
     They first create a config-only network on each node, and then the swarm network. ``request`` provides the name and
     the options common to all nodes.

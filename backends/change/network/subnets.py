@@ -76,7 +76,7 @@ def used_subnets(snapshot: Snapshot, routes: Iterable[SubnetRoute] = ()) -> tupl
 def _routed(routes: Iterable[SubnetRoute], snapshot: Snapshot) -> list[UsedSubnet]:
     """Returns the subnets in the nodes' routing tables, one entry per subnet and interface.
 
-    Omits default routes, and routes that Docker created for its own local networks.
+    Omits default routes, and the routes of a node's own Docker networks, such as ``bridge``.
     """
     own = {(n.node_id, text) for n in snapshot.networks.values() if not n.is_swarm for text in n.subnets}
     groups: dict[tuple[str, str], list[SubnetRoute]] = {}

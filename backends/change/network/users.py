@@ -58,8 +58,10 @@ class NetworkUser:
 
 
 def network_users(network: Network, snapshot: Snapshot) -> tuple[NetworkUser, ...]:
-    """Returns the network's users: services sorted by name, each followed by its tasks, then containers, stale
-    endpoints and load balancers.
+    """Returns everything that uses a network.
+
+    Services come first, sorted by name, each followed by its tasks. Then come containers, stale endpoints and load
+    balancers.
     """
     return (*_services(network, snapshot), *_containers(network, snapshot), *_rest(network, snapshot))
 

@@ -1,4 +1,4 @@
-"""Compiles ``docker node`` requests into the API calls that the CLI makes."""
+"""Builds the API requests for ``docker node`` commands as the docker CLI would, without sending them."""
 
 from __future__ import annotations
 
@@ -34,8 +34,9 @@ async def update(request: NodeUpdate, recorder: Recorder, env: CommandEnvironmen
 
 
 def set_role(role: str) -> Callable[[MultiTargetRequest, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns the function that records the API calls for ``node promote`` (role ``manager``) or ``node demote``
-    (``worker``).
+    """Returns the function that queues the API requests for ``node promote`` or ``node demote``.
+
+    ``role`` is ``manager`` to promote, or ``worker`` to demote.
     """
 
     def edit(spec: Spec, name: str) -> bool:
@@ -47,10 +48,10 @@ def set_role(role: str) -> Callable[[MultiTargetRequest, Recorder, CommandEnviro
 
 
 async def _edit_nodes(names: Iterable[str], edit: Callable[[Spec, str], bool], recorder: Recorder) -> None:
-    """Records an API call that updates each named node, without sending it.
+    """Queues an API request in ``recorder`` that updates each named node, without sending it.
 
     ``edit(spec, name)`` modifies a copy of the node's spec. For ``node promote`` and ``node demote``, it returns false
-    if the node already has the requested role. A warning is then recorded instead of the call.
+    if the node already has the requested role. A warning is then added instead of the request.
     """
     for name in names:
         node = await recorder.get(f"/nodes/{name_segment('node', name)}")

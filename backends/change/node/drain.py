@@ -190,9 +190,9 @@ def drain(nodes: Sequence[Node], snapshot: Snapshot) -> Drain:
 
 
 def _full_networks(moving: Sequence[DisplacedTasks], index: Relations) -> tuple[str, ...]:
-    """Returns the overlay networks that would run out of addresses.
+    """Returns the overlay networks that would run out of IP addresses when a drain moves the tasks ``moving``.
 
-    A replacement task is allocated its address before the old task's address is released.
+    Each moved task briefly needs two addresses: its replacement gets one before the old one is released.
     """
     needed: dict[str, int] = {}
     for moved in moving:

@@ -195,7 +195,8 @@ def undo_role(inverse: type[NodePromote | NodeDemote], compiled: Compiled) -> Un
 def after_update(request: NodeUpdate, snapshot: Snapshot) -> Snapshot:
     """Returns the snapshot as it will be after ``docker node update`` drains or pauses a node.
 
-    Later commands are checked against this snapshot. Any other update leaves the snapshot unchanged.
+    Any other update leaves the snapshot unchanged. When several commands are entered together, the later ones are
+    checked against the result.
     """
     value, node = request.options.text("availability").lower(), find_node(snapshot, request.name)
     if node is None or value not in ("drain", "pause"):

@@ -73,7 +73,7 @@ def is_reachable(node: Node) -> bool:
 
 
 def demoting(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
-    """Returns the effect of demoting managers, which then no longer count towards the quorum."""
+    """Predicts how demoting the managers among ``nodes`` affects the swarm's quorum."""
     going = [node for node in nodes if is_manager(node)]
     before = votes(snapshot)
     after = ManagerCounts(before.managers - len(going), before.reachable - sum(map(is_reachable, going)))

@@ -1,1 +1,1 @@
-"""Predicts what each API call in a plan will create, stop or remove, and derives the plan's risk level from that."""
+"""Predicts what a docker command's API requests will create, stop or remove, and rates how risky that is."""

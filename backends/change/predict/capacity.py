@@ -1,4 +1,4 @@
-"""Predicts whether Swarm will find a node for the new tasks that a change starts.
+"""Predicts whether Swarm will find a node for the new tasks that a docker command starts.
 
 Considers resource reservations, host ports and ``--replicas-max-per-node``. Does no I/O.
 """
@@ -26,8 +26,8 @@ _RESOURCES = (
 def _without(task_ids: Collection[str], snapshot: Snapshot) -> Snapshot:
     """Returns the snapshot with the given tasks removed, for simulating the scheduler after they stop.
 
-    The result is marked as having the complete task list, even if only some tasks were fetched. That is safe here,
-    because the fetched tasks include all that reserve resources.
+    The result claims to have the swarm's complete task list, even if only some tasks were fetched. That is safe here,
+    because every task that reserves resources has been fetched.
     """
     tasks = {id: task for id, task in snapshot.tasks.items() if id not in task_ids}
     return replace(snapshot, tasks=tasks, listed={Kind.TASK: 0.0, **snapshot.listed})
@@ -66,9 +66,10 @@ def competitors(ended: Collection[str], snapshot: Snapshot) -> Iterator[tuple[Se
 
 
 def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot: Snapshot) -> list[PredictedEffect]:
-    """Adjusts the predicted effects of a service update if some new tasks would not fit on any node.
+    """Corrects the prediction of a service update, ``effects``, for new tasks that would fit on no node.
 
-    Such a task stays pending. With ``start-first``, it stalls the update. ``service`` must already have the new spec.
+    Such a task stays pending. With ``start-first``, it also stalls the update. ``service`` must already have the new
+    spec.
     """
     start_first = any(map(_starts_first, effects))
     # With stop-first, nothing is lost where a pending task follows a pending one.
@@ -121,9 +122,9 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
 
 
 def may_stay_pending(effects: Iterable[PredictedEffect], reason: str) -> Iterator[PredictedEffect]:
-    """Yields a warning for each task in ``effects`` whose replacement may stay pending.
+    """Yields a warning for each task that will be replaced or moved, saying that its successor may not start.
 
-    Used when the nodes cannot fit all replacement tasks, and it is unknown which ones will not fit. Tasks updated with
+    Used when the nodes cannot fit all new tasks, and it is unknown which ones will stay pending. Tasks updated with
     ``start-first`` are skipped, because they keep running. Each warning is an ``EVICT`` effect with ``certain=False``.
     """
     for effect in effects:
@@ -136,7 +137,10 @@ def _starts_first(effect: PredictedEffect) -> bool:
 
 
 def _makes_room(old: Task, service: Service, snapshot: Snapshot) -> bool:
-    """Returns whether stopping ``old`` leaves room on its node for a task with the new spec."""
+    """Returns whether stopping the task ``old`` frees enough resources on its node for its replacement.
+
+    ``service`` has the updated spec that the replacement will use.
+    """
     node, wants = snapshot.nodes.get(old.node_id), service.resources
     has = old.resources or snapshot.services.get(old.service_id, service).resources
     generic = all(generic_of(kind)(has) >= count for kind, count in wants.reserve_generic)
@@ -147,10 +151,10 @@ def _makes_room(old: Task, service: Service, snapshot: Snapshot) -> bool:
 def contended(
     effects: Sequence[PredictedEffect], services: Mapping[str, Service], snapshot: Snapshot
 ) -> Iterator[PredictedEffect]:
-    """Yields warnings about new tasks that may stay pending because they compete for the same capacity.
+    """Yields warnings about new tasks that may stay pending because they compete for room on the same nodes.
 
     For example, draining a node moves the tasks of two services, but there is only enough memory for one of them.
-    ``services`` (keyed by name) and the snapshot's nodes must describe the state after the change.
+    ``services`` (keyed by name) and the snapshot's nodes must describe the state after the planned command has run.
     """
     new: dict[str, list[PredictedEffect]] = {}
     for effect in effects:

@@ -16,7 +16,7 @@ from backends.model.container import TASK_LABEL
 
 
 async def created(name: str, body: Spec, inspector: Inspector) -> list[PredictedEffect]:
-    """Returns the effects of creating a container, including the volumes that the engine creates for it."""
+    """Predicts what ``docker create`` will create: the container, and any new volumes for it."""
     node, host = inspector.snapshot.node_name(inspector.snapshot.node_id), as_object(body.get("HostConfig"))
     mounts = mounts_of(host)
     effects = [PredictedEffect(Action.CREATE, "container", name, node=node)]

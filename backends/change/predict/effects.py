@@ -11,7 +11,7 @@ from backends.model import RolloutConfig
 
 
 class RiskLevel(IntEnum):
-    """Risk level of a change, which decides how it is confirmed."""
+    """How risky a docker command is. The level decides how the user must confirm the command."""
 
     NONE = 0
     """The change only adds something, or does not affect running tasks."""
@@ -22,7 +22,7 @@ class RiskLevel(IntEnum):
 
 
 class Action(StrEnum):
-    """What happens to an object. The values are part of ``plan --json``."""
+    """What a docker command is predicted to do to an object. The values appear in ``dnet-tui plan --json``."""
 
     CREATE = "create"
     CHANGE = "change"
@@ -132,15 +132,15 @@ class PredictedEffect:
 
     @property
     def starts_task(self) -> bool:
-        """Whether this effect may start a new task."""
+        """Whether this predicted effect of a docker command may start a new task."""
         return self.kind == "task" and self.action in (Action.START, Action.REPLACE, Action.MOVE, Action.RENEW)
 
     def as_missing(self) -> PredictedEffect:
-        """Returns a copy of this effect, noting that the object to be removed does not exist in the first place."""
+        """Returns a copy of this predicted removal, with a note that the object to remove does not exist."""
         return replace(self, missing=True, certain=False, note="it does not exist")
 
     def as_json(self) -> dict[str, Json]:
-        """Returns the effect in the format of ``plan --json``."""
+        """Returns this predicted effect of a docker command in the format of ``dnet-tui plan --json``."""
         return {
             "action": self.action.value,
             "kind": self.kind,

@@ -46,8 +46,8 @@ async def _missed_data(
 ) -> list[PredictedEffect]:
     """Warns if a service's new tasks may start on a node that lacks the data of one of their named volumes.
 
-    ``in_use`` names the volumes that the service already mounts; these are skipped. The nodes are asked for their
-    volumes only if there is a volume left to check.
+    The volumes in ``in_use``, which the service already mounts, are not checked. If that leaves none, no node is
+    queried.
     """
     eligible = {node.id for node in eligible_nodes(service, snapshot)}
     # Even if the mount requests a network share: an existing local volume of that name keeps its settings.

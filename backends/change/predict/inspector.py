@@ -1,4 +1,7 @@
-"""Fetches the data that is needed to predict a change's effects but is not in the snapshot."""
+"""Queries the engines for data that is needed to predict what a docker command will do.
+
+This is data that the snapshot of the cluster lacks, such as the volumes that an image declares.
+"""
 
 from __future__ import annotations
 
@@ -21,9 +24,9 @@ NODE_TIMEOUT = 5.0
 
 
 class Inspector:
-    """Runs the read-only API queries needed to predict a change's effects, and caches the responses.
+    """Runs the read-only API queries needed to predict what a docker command will do, and caches them.
 
-    It can query both the engine that will receive the change and the engines of other nodes.
+    It can query both the engine that will receive the command and the engines of other nodes.
     """
 
     def __init__(
@@ -40,9 +43,9 @@ class Inspector:
         self._timed_out: set[str] = set()
 
     async def read_other_tasks(self) -> None:
-        """Adds to ``self.snapshot`` the tasks that the planned change could affect indirectly.
+        """Adds to ``self.snapshot`` the tasks that the planned docker command could affect indirectly.
 
-        For example, another service's pending task may start when the change frees memory.
+        For example, removing one service frees memory, so a pending task of another service may start.
         """
         if self._other_tasks is not None:
             self.snapshot = await self._other_tasks(self.snapshot)

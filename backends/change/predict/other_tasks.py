@@ -1,14 +1,14 @@
-"""Predicts the side effects of a change on tasks that it does not target. Does no I/O.
+"""Predicts how a docker command affects tasks other than those it is meant for. Does no I/O.
 
-Pending tasks may start, because the change frees reservations or host ports.
+Pending tasks may start, because the command frees reserved CPU, memory or host ports.
 
 Running tasks may be rejected. Whenever a node object is updated, swarmkit checks that node's tasks again
 (``manager/orchestrator/constraintenforcer``). It rejects tasks that violate their constraints or exceed the node's
 resources.
 
-This check can reject a task that the scheduler accepted, because it counts more reservations. It includes those of
-pending global tasks and, before Docker 29.6, of completed jobs. It adds them up in order of task ID, so a pending task
-with a lower ID can displace a running one.
+This check can reject a task that the scheduler accepted, because the check counts more reservations. It also counts
+pending global tasks and, before Docker 29.6, completed jobs. Reservations are added up in order of task ID, so a
+pending task with a lower ID can displace a running one.
 """
 
 from __future__ import annotations
@@ -37,7 +37,8 @@ _MAX_NEW_CLAIMS = 1000
 class _Claim:
     """The CPU and memory that one task reserves on a node.
 
-    Follows swarmkit's constraint enforcer, which stops tasks that no longer fit on their node.
+    Used to predict which tasks Swarm will stop because they no longer fit on their node (swarmkit's constraint
+    enforcer).
     """
 
     service: Service
@@ -66,11 +67,13 @@ class _Claim:
 
 
 def affected_services(snapshot: Snapshot) -> list[str]:
-    """Returns the IDs of the services whose tasks must be fetched before any change can be predicted.
+    """Returns the IDs of the services whose tasks a docker command on another object could affect.
 
-    A change to another object can affect these tasks indirectly. Services that reserve resources or host ports are
-    included, because they compete for room on the nodes. Jobs and services with an unfinished update are included,
-    because their tasks may have an older spec.
+    For example, a pending task may start when the command frees memory. The tasks of these services are fetched before
+    predicting what a command will do.
+
+    Services that reserve resources or host ports are included, because they compete for room on the nodes. So are jobs
+    and services with an unfinished update, because their tasks may have an older spec.
     """
     ids = {
         service.id
@@ -93,12 +96,13 @@ def affected(
     *,
     several_writes: bool,
 ) -> list[PredictedEffect]:
-    """Predicts a change's side effects on tasks that it does not change directly.
+    """Predicts a docker command's side effects on tasks that it does not change directly.
 
     For example, stopping one task may free enough memory for a pending task to start.
 
-    ``effects`` are the change's direct effects. ``written`` has the IDs of the nodes that the change may update.
-    ``services`` is keyed by name. Both ``services`` and the nodes in ``snapshot`` must show the state after the change.
+    ``effects`` are the command's direct effects. ``written`` has the IDs of the nodes that the command may update.
+    ``services`` is keyed by name. Both ``services`` and the nodes in ``snapshot`` must show the state after the
+    command.
     """
 
     def effects_on(node_ids: Set[str]) -> list[PredictedEffect]:
@@ -132,11 +136,11 @@ def affected(
 def unsettled(
     effect: PredictedEffect, crowded: Sequence[Node], services: Mapping[str, Service]
 ) -> Iterator[PredictedEffect]:
-    """Yields ``effect``, plus a warning if it replaces a task and the new task may stay pending.
+    """Yields the predicted ``effect``, plus a warning if it replaces a task and the new task may stay pending.
 
-    ``crowded`` are the nodes on which tasks reserve more resources than the node has. The swarm rejects and reschedules
-    tasks on such nodes, so their free resources cannot be predicted. The warning is added if the new task could be
-    placed on one of them.
+    ``crowded`` are the nodes whose tasks reserve more CPU or memory than the node has. Swarm rejects and reschedules
+    tasks on such nodes, so the free resources there cannot be predicted. The warning is added if the new task could be
+    placed on such a node.
     """
     service = services.get(effect.owner) if effect.kind == "task" and effect.certain else None
     if service is not None and _reserves(service.resources):
@@ -195,7 +199,7 @@ def _claims(node: Node, services: Mapping[str, Service], snapshot: Snapshot) -> 
 def _new_claims(
     effects: Sequence[PredictedEffect], services: Mapping[str, Service], snapshot: Snapshot
 ) -> dict[str, list[_Claim]]:
-    """Returns the resources, such as CPU and memory, that a change's new tasks will reserve, by node ID.
+    """Returns the CPU and memory that the tasks started by a docker command will reserve, by node ID.
 
     Assumes that the scheduler spreads replicas evenly.
     """
@@ -236,9 +240,9 @@ def _excess(claims: Sequence[_Claim], node: Node) -> list[_Claim]:
 
 
 def _admitted(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields effects for the pending tasks that may start because ``effects`` stops other tasks.
+    """Predicts which pending tasks may start because a docker command stops other tasks and frees resources.
 
-    The stopped tasks free the resources that the pending ones are waiting for.
+    ``effects`` are the command's predicted effects.
     """
     ended = {effect.id for effect in effects if effect.kind == "task" and effect.action in _ENDING}
     for service, pending, _ in competitors(ended, snapshot):
@@ -246,10 +250,10 @@ def _admitted(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterato
 
 
 def _resumed(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[PredictedEffect]:
-    """Predicts the further effects of stalled rolling updates that ``effects`` may allow to continue.
+    """Predicts what stalled rolling updates will do if a docker command lets them continue.
 
-    An update stalls while its new task is pending. It continues if that task can start, for example because another
-    task freed memory on a node.
+    ``effects`` are the command's predicted effects. An update stalls while its new task is pending. It continues once
+    that task can start, for example because another task freed memory on a node.
     """
     starting = {e.owner for e in effects if (e.action, e.kind) == (Action.START, "task") and not e.certain}
     seen = {effect.id for effect in effects}
@@ -260,8 +264,8 @@ def _resumed(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[Pre
 def _jobs_reconciled(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[PredictedEffect]:
     """Predicts the extra tasks that Swarm may start or stop for global jobs as a side effect of ``effects``.
 
-    Whenever a task of a global job ends, Swarm re-evaluates which nodes should run the job. Jobs that the change
-    updates directly are skipped.
+    Whenever a task of a global job ends, Swarm re-evaluates which nodes should run the job. A job is skipped if
+    ``effects`` already includes a change to the job's service.
     """
     of_tasks = [effect for effect in effects if effect.kind == "task" and effect.action is not Action.REMOVE]
     names = {effect.owner for effect in of_tasks if effect.id} - {e.name for e in effects if e.kind == "service"}

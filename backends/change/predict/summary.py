@@ -1,4 +1,4 @@
-"""Turns the predicted effects of a change into summaries and warnings for the user."""
+"""Turns the predicted effects of a docker command, such as tasks that stop, into summaries and warnings."""
 
 from __future__ import annotations
 
@@ -18,8 +18,9 @@ _TASK_VERBS = {
 
 
 def task_counts(effects: Iterable[PredictedEffect], service: str = "") -> Counter[Action]:
-    """Counts the tasks that are certain to be affected, by action. A non-empty ``service`` limits the count to that
-    service.
+    """Counts the tasks that a command is certain to affect, by action, such as start or stop.
+
+    If ``service`` is given, only that service's tasks are counted.
     """
     counts = Counter[Action]()
     for effect in effects:
@@ -55,14 +56,17 @@ def mounted_at(volume: PredictedEffect) -> str:
 
 
 def when_deleted(volume: PredictedEffect) -> str:
-    """Returns ``deleted``, ``may be deleted`` or ``left unused, deleted later`` for a volume that a change removes."""
+    """Describes whether and when a docker command will delete ``volume``.
+
+    The result is ``deleted``, ``may be deleted`` or ``left unused, deleted later``.
+    """
     if volume.delayed:
         return "left unused, deleted later"
     return "deleted" if volume.certain else "may be deleted"
 
 
 def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Iterator[str]:
-    """Yields warnings about a change's predicted effects, such as lost data or tasks that stay pending.
+    """Yields warnings about what a docker command is predicted to cause, such as lost data or pending tasks.
 
     ``moves=False`` omits the warnings about tasks that move to other nodes. Use it if those tasks are already shown in
     a table.

@@ -27,7 +27,7 @@ def node_after(node: Node, spec: Spec) -> Node:
 
 
 def node_updated(before: Node, after: Node) -> Iterator[PredictedEffect]:
-    """Yields the effects of changing a node's role, availability or labels."""
+    """Yields the predicted effects of changing a node's role, availability or labels."""
     specs = [{"Role": node.role, "Availability": node.availability, "Labels": node.labels} for node in (before, after)]
     if fields := changed_fields(as_object(specs[0]), as_object(specs[1])):
         yield PredictedEffect(Action.CHANGE, "node", before.name, before.id, fields=fields)
@@ -50,7 +50,7 @@ def quorum_risks(nodes: list[Node], snapshot: Snapshot) -> Iterator[PredictedEff
 def node_removed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """Predicts the effects of ``docker node rm``.
 
-    Removing a worker that is down does not count as a permanent loss: only its entry in the node list is deleted.
+    Removing a worker that is down is marked as recoverable, because only its entry in the node list is deleted.
     """
     idle = node.state == "down" and not is_manager(node)
     yield PredictedEffect(Action.REMOVE, "node", node.name, node.id, recoverable=idle)
@@ -83,7 +83,7 @@ def left(task_containers: list[Spec], snapshot: Snapshot) -> Iterator[PredictedE
 
 
 def initialized(body: Spec, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the effects of ``swarm init``."""
+    """Predicts what ``docker swarm init`` will create or change."""
     if not body.get("ForceNewCluster"):
         yield PredictedEffect(Action.CREATE, "swarm")
         yield PredictedEffect(Action.CREATE, "network", "ingress")
@@ -98,8 +98,8 @@ def initialized(body: Spec, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 def joined(snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """Yields the predicted effects of ``docker swarm join`` on this engine.
 
-    The swarm's services are unknown before joining. One uncertain effect therefore stands for all tasks that may start
-    on the new node.
+    The swarm's services are unknown before joining. So instead of one effect per task, it yields a single "tasks may
+    start".
     """
     name = snapshot.node_name(snapshot.node_id)
     yield PredictedEffect(Action.JOIN, "swarm", node=name)
@@ -108,7 +108,7 @@ def joined(snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def updated(before: Spec, after: Spec, params: Mapping[str, str]) -> Iterator[PredictedEffect]:
-    """Yields the effects of ``POST /swarm/update``."""
+    """Yields the predicted effects of ``POST /swarm/update``: changed settings, rotated tokens or keys."""
     fields = changed_fields(before, after)
     rotated = [name for param, name in _ROTATED.items() if params.get(param) == "true"]
     if {"CAConfig.ForceRotate", "CAConfig.SigningCACert"} & {*fields}:

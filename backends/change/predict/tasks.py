@@ -40,18 +40,19 @@ class SpecUpdate:
 
     @property
     def ports_changed(self) -> bool:
-        """Whether the service's published ports (``EndpointSpec``) differ between ``previous`` and ``before``.
+        """Whether the service's last update changed its published ports (``EndpointSpec``).
 
-        This describes the service's last update, not the one being predicted.
+        This compares the service's ``PreviousSpec`` with its current spec. It says nothing about the upcoming update.
         """
         return bool(self.previous) and self.previous.get("EndpointSpec") != self.before.get("EndpointSpec")
 
     def is_dirty(self, task: Task, node_matches: bool) -> bool | None:
         """Returns whether this update would replace a task, following swarmkit's ``IsTaskDirty``.
 
-        ``node_matches`` says whether the task's node meets the new constraints. Returns ``None`` if the answer is
-        unknown. That happens if the task is older than ``PreviousSpec``, because its published ports cannot then be
-        compared.
+        ``node_matches`` says whether the task's node meets the new constraints.
+
+        Returns ``None`` if the answer depends on the task's published ports and these are unknown. They are unknown if
+        the task was created from a spec older than the service's ``PreviousSpec``.
         """
         current, desired = (as_object(spec.get("TaskTemplate")) for spec in (self.before, self.after))
         template = self.templates.get(task.id, current)
@@ -91,9 +92,10 @@ class _ReplicaSlot:
 
 
 def volumes_in_use(service: Service, effects: Sequence[PredictedEffect], snapshot: Snapshot) -> set[str]:
-    """Returns the volume names and host paths that a service still mounts after ``effects``.
+    """Returns the volume names and host paths that a service will still mount after a docker command.
 
-    Empty if ``effects`` leave the service with no task on any node.
+    ``effects`` are the command's predicted consequences. The result is empty if the service will have no task on any
+    node.
     """
     placed = any(task.node_id for task in _remaining(service, _stopped_ids(effects), snapshot))
     return {mount.source for mount in service.mounts if placed}
@@ -108,9 +110,10 @@ def _remaining(service: Service, stopped: Collection[str], snapshot: Snapshot) -
 
 
 def stopped_services(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts which services a change leaves with no tasks, although it does not remove them or scale to 0.
+    """Yields a predicted ``STOP`` for each service that a docker command would leave with no tasks.
 
-    ``effects`` is what the change is already predicted to do. Yields one ``STOP`` effect for each such service.
+    Services that the command removes or scales to 0 do not count. ``effects`` is what the command is already predicted
+    to do.
     """
     stopped = _stopped_ids(effects)
     names = {effect.owner for effect in effects if (effect.action, effect.kind) == (Action.STOP, "task")}
@@ -175,7 +178,7 @@ def _history_limit(service: Service, snapshot: Snapshot) -> int:
 
 
 def _reaped(slot: _ReplicaSlot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields effects for the past tasks that are dropped from a slot's history when a new task is added."""
+    """Predicts which old tasks Swarm may delete from a replica's task history when it adds a new task."""
     limit = _history_limit(slot.service, snapshot)
     past = [task for task in slot.tasks if not _is_active(task)]
     # A pending global task may be renewed several times, and a slot with two active tasks is reaped late.
@@ -217,10 +220,10 @@ def _replaced(
 
 
 def data_of_pending(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts which local data a service's pending replicas may lose access to.
+    """Predicts which volumes and bind mounts a service's pending replicas may leave behind.
 
-    A pending replica may be scheduled on a different node than the one it last ran on. Its local volumes and bind
-    mounts stay on the old node. Yields one effect for each of them.
+    A pending replica may be scheduled on a different node than the one it last ran on. Data on the old node's disk does
+    not move with it. Yields one prediction for each such mount.
     """
     for slot in _slots(service, snapshot) if service.mounts and not service.is_job else ():
         last = next((task for task in reversed(slot.tasks) if task.container_id), None)
@@ -286,8 +289,8 @@ def _rolled(
 ) -> Iterator[PredictedEffect]:
     """Yields the predicted effects of a rolling update on one replica slot.
 
-    ``service`` has the new spec, and ``holder`` is the task that occupies the slot. The slot can have two tasks after
-    an unfinished ``start-first`` update. If one of them already matches the new spec, that one is kept.
+    ``service`` has the new spec, and ``holder`` is the slot's current task. A slot can have two tasks after an
+    unfinished ``start-first`` update. If one of them already matches the new spec, that one is kept.
     """
     tasks = [task for task in slot.tasks if _is_active(task)] or [holder]
     fits = {task.id: matches(service, snapshot.nodes.get(task.node_id)) for task in tasks}
@@ -308,9 +311,9 @@ def _rolled(
 
 
 def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the effects of a service update on its tasks.
+    """Predicts what a service update does to the service's tasks.
 
-    An update can have effects even if the spec is unchanged: it resumes a paused update, and it reruns a job.
+    Tasks can be affected even if the spec is unchanged, because the request resumes a paused update or reruns a job.
     """
     slots = _slots(old, snapshot)
 
@@ -445,8 +448,8 @@ def node_changed(
 
     ``node`` is the node after the change. A paused node keeps its tasks even if it no longer meets their constraints.
 
-    Changing a node can also make Swarm replace an outdated task of a global service there. To predict that, pass those
-    services' specs in ``current``, by service ID. ``possibly_outdated`` finds the services.
+    When a node changes, Swarm may also replace a global service's task there if the task has an outdated spec. To
+    predict that, find such services with ``possibly_outdated``, and pass their specs in ``current``, by service ID.
     """
     before, after = snapshot.nodes[node.id], replace(snapshot, nodes={**snapshot.nodes, node.id: node})
     for service in snapshot.services.values():
@@ -479,7 +482,7 @@ def node_changed(
 def _reconciled(
     slot: _ReplicaSlot, spec: SpecUpdate | None, snapshot: Snapshot, *, resumed: bool
 ) -> Iterator[PredictedEffect]:
-    """Yields the effects of Swarm replacing a global service's outdated task on one node.
+    """Predicts what happens when Swarm replaces a global service's outdated task on one node.
 
     Swarm replaces such a task whenever the node is updated, even if the service's update is paused.
     """
@@ -493,7 +496,7 @@ def _reconciled(
 
 
 def update_resumed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the effects of a stalled service update that resumes.
+    """Predicts which tasks stop and start when a stalled service update resumes.
 
     The update was waiting for a pending task, and continues once that task starts.
     """
@@ -586,7 +589,7 @@ def forgotten(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def container_ended(task_id: str, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the swarm's reaction when a task's container is stopped or removed manually."""
+    """Predicts what the swarm does when a task's container is stopped or removed by hand, such as replace it."""
     task = snapshot.tasks.get(task_id)
     service = snapshot.services.get(task.service_id) if task is not None else None
     if task is None or service is None or not _is_active(task):

@@ -70,8 +70,8 @@ async def of_new_tasks(service: Service, inspector: Inspector) -> list[Predicted
 async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector) -> list[list[PredictedEffect]]:
     """Predicts which anonymous volumes are deleted together with containers.
 
-    ``effects`` are the predicted effects of a change, such as a container's removal. The result has one list of volume
-    deletions for each effect, in the same order. A list may be empty.
+    ``effects`` are the predicted effects of a docker command, such as a container's removal. The result has one list of
+    volume deletions for each effect, in the same order. A list may be empty.
     """
     snapshot = inspector.snapshot
     effects = await _with_containers(effects, inspector)
@@ -116,7 +116,7 @@ async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector)
 
 
 async def _with_containers(effects: Sequence[PredictedEffect], inspector: Inspector) -> list[PredictedEffect]:
-    """Fills in missing container IDs in the predicted ``effects`` on tasks, by asking each task's node.
+    """Fills in missing container IDs in ``effects``, the predicted changes to tasks, by asking their nodes.
 
     A task reports its container ID only once it has started, but its container and volumes can exist before that. This
     happens if the task is in the state ``ready``, or was stopped before it started.
@@ -165,7 +165,7 @@ def _volume_names(container: Spec) -> list[str]:
 async def _is_anonymous(mount: Spec, effect: PredictedEffect, inspector: Inspector) -> bool | None:
     """Returns whether a mount is an anonymous volume; ``None`` if unknown.
 
-    A random 64-digit name does not prove it, because a user can mount an existing volume by that name.
+    A generated name (64 hex digits) is no proof, because a user can mount an existing volume by that name.
     """
     if (service := _service(effect, inspector)) is not None:
         return not any((own.source, own.target) == (mount["Name"], mount.get("Destination")) for own in service.mounts)
@@ -222,8 +222,9 @@ def _deleted(cause: PredictedEffect, name: str, path: str) -> PredictedEffect:
 async def _has_none(effect: PredictedEffect, inspector: Inspector) -> bool:
     """Returns whether a task is known to have no anonymous volumes, without querying its node.
 
-    Looks at the service's mounts, and at the ``VOLUME`` paths of the image on the connected engine. Returns ``False``
-    unless the task's image is pinned by digest, because the same tag may be a different image on the task's node.
+    Looks at the service's mounts and the image's ``VOLUME`` paths. The image is inspected on the engine that receives
+    the command, not on the task's node. A tag could mean different images on the two, so the result is ``False`` unless
+    the image is pinned by digest.
     """
     return "@" in inspector.snapshot.tasks[effect.id].image and not await _derived(effect, inspector)
 

@@ -1,4 +1,4 @@
-"""Predicts what a change will do from the API calls that it will send.
+"""Predicts what a docker command will do to the cluster, from the API calls that it will send.
 
 Two commands that send the same calls therefore get the same prediction.
 """
@@ -64,7 +64,7 @@ async def predicted(compiled: Compiled, inspector: Inspector) -> Compiled:
 
 
 class _Predictor:
-    """Simulates the API calls of one plan, in order, to predict their effects."""
+    """Predicts what a docker command would do, by simulating its API calls in order."""
 
     def __init__(self, compiled: Compiled, inspector: Inspector) -> None:
         self._inspector, self._snapshot = inspector, inspector.snapshot
@@ -87,14 +87,15 @@ class _Predictor:
         return [[] if step.reads else await self._effects(step) for step in self._steps]
 
     def reaches_tasks(self, steps: list[list[PredictedEffect]]) -> bool:
-        """Returns whether the change could indirectly affect the tasks of other services.
+        """Returns whether the command could indirectly affect the tasks of other services.
 
-        It could if it updates a node, or if any effect in ``steps`` involves a task.
+        It could if it updates a node, or if it directly affects any task. ``steps`` holds the predicted effects of each
+        of its API requests.
         """
         return bool(self._written_nodes) or any(effect.kind == "task" for effects in steps for effect in effects)
 
     def nodes_with_volumes(self, steps: list[list[PredictedEffect]]) -> set[str]:
-        """Returns the IDs of the nodes where the change replaces a task that mounts a named volume.
+        """Returns the IDs of the nodes on which a task with a named volume is predicted to be replaced.
 
         The volume's data stays behind if the new task starts on another node.
         """
@@ -145,10 +146,10 @@ class _Predictor:
         return effects
 
     async def with_other_tasks(self, steps: list[list[PredictedEffect]]) -> list[list[PredictedEffect]]:
-        """Adds a change's indirect effects on tasks, such as a pending task of another service that can now start.
+        """Adds a docker command's indirect effects on tasks, such as a pending task that can now start.
 
-        ``steps`` holds the predicted effects of each API call. The indirect effects are attributed to the last call
-        that modifies something.
+        ``steps`` holds the predicted effects of each of the command's API calls. The indirect effects are added to
+        those of the last call that modifies something.
         """
         services, snapshot = self._services, self._snapshot
         writes = [index for index, step in enumerate(self._steps) if not step.reads]
@@ -250,11 +251,10 @@ class _Predictor:
         return effects
 
     def _attach(self, networks: Iterable[str]) -> None:
-        """Records that a container on this engine's node joins or leaves ``networks``.
+        """Records that a container joins or leaves ``networks``, which can affect the tasks on its node.
 
-        If a network is swarm-scoped, Swarm may update the node object. Any such update makes Swarm check the node's
-        tasks again, and it may reject some. The node is therefore added to ``_written_nodes``, the nodes that the
-        change updates.
+        If one of the networks is swarm-scoped, Swarm may update the node object. Swarm then checks the node's tasks
+        again, and may reject some. So the node is added to ``_written_nodes``, the nodes that the command updates.
         """
         resolved = (find_network(self._snapshot, name) for name in networks)
         if any(network is not None and network.is_swarm for network in resolved):

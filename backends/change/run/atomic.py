@@ -1,4 +1,4 @@
-"""Applies all-or-nothing changes: if one part fails, the earlier parts are undone."""
+"""Runs several docker commands as all-or-nothing: if one fails, the earlier ones are undone."""
 
 from __future__ import annotations
 
@@ -34,17 +34,17 @@ _REMOVAL_TIMEOUT, _POLL_INTERVAL = 15.0, 0.25
 
 @dataclass(frozen=True, slots=True)
 class AtomicBatch(Batch):
-    """The plan for an ``AtomicSequence``: several commands that are all undone if one of them fails."""
+    """A sequence of docker commands that is ready to send. If one fails, those already applied are undone."""
 
     changer: Changer
     """Plans and sends those commands of the sequence that cannot be planned until the earlier ones have been applied.
     """
 
     async def execute(self, on_progress: ProgressCallback, on_accepted: AcceptedCallback) -> ChangeResult:
-        """Applies all commands of the batch. If one fails, those already applied are undone.
+        """Applies all docker commands of the batch. If one fails, those already applied are undone.
 
-        The result reports any that could not be undone. Raises the same exceptions as ``Changer.apply``, but only if
-        nothing has been sent yet.
+        The result names the commands that could not be undone. Until the first request is sent, errors are raised as in
+        ``Changer.apply``. Later errors are reported in the result.
         """
         request = self.whole.plan.request
         assert isinstance(request, AtomicSequence)
@@ -173,7 +173,7 @@ class AtomicBatch(Batch):
 async def prepare_atomic(
     changer: Changer, request: AtomicSequence, *, expected: Collection[Key]
 ) -> AtomicBatch | tuple[FlagError, ...]:
-    """Plans the commands of ``request`` as one all-or-nothing change, without applying them.
+    """Plans the docker commands in ``request`` so that either all or none take effect. Changes nothing yet.
 
     Raises the same exceptions as ``prepare_all``.
     """
@@ -231,7 +231,7 @@ async def apply_concurrently(
 
 
 def _what(prepared: Prepared) -> str:
-    """Returns a label such as ``network lan-conf on worker1``."""
+    """Returns a label for the object that a docker command changes, such as ``network lan-conf on worker1``."""
     node = prepared.snapshot.node_name(prepared.entry.node) if prepared.entry.node else ""
     return f"{target_label(prepared.plan.request)}{f' on {node}' if node else ''}"
 
@@ -241,10 +241,10 @@ def refused(request: Request, message: str) -> ChangeResult:
 
 
 def _paused(prepared: Prepared, result: ChangeResult, now: Snapshot) -> bool:
-    """Returns whether the change ``prepared`` has stopped all the tasks that its service had before.
+    """Returns whether the command ``prepared`` has stopped all the tasks that its service had before.
 
-    It does not matter whether any new tasks are running, because the service may have been broken already. Tasks on
-    nodes that are down are ignored.
+    New tasks need not be running, because the service may have been broken already. Tasks on nodes that are down are
+    ignored.
     """
     if result.status is ChangeStatus.DONE or result.outcome.state is not OutcomeState.DONE:
         return result.ok

@@ -1,4 +1,4 @@
-"""Batches of changes: planned together, confirmed once and applied in sequence, with a result for each."""
+"""Runs several docker commands as a batch: the user confirms once, and they are sent one after another."""
 
 from __future__ import annotations
 
@@ -30,9 +30,9 @@ ORDER = "Applied one by one; after a failure the rest are skipped."
 
 @dataclass(frozen=True, slots=True)
 class Batch:
-    """Several planned docker commands that the user confirms together and that are applied in order.
+    """Several docker commands that the user confirms together and that are then run in order.
 
-    Each command is paired with the ``Changer`` that sends it to the right node's engine.
+    In ``parts``, each command is paired with a ``Changer``, the object that sends it to the right node's engine.
     """
 
     parts: tuple[tuple[Changer, Prepared], ...]
@@ -42,9 +42,9 @@ class Batch:
     async def apply(
         self, on_progress: ProgressCallback, *, on_accepted: AcceptedCallback | None = None
     ) -> tuple[ChangeResult, ...]:
-        """Applies the changes until one fails, and returns the results of those that were started.
+        """Runs the docker commands in order until one fails. Returns the results of those that were started.
 
-        If the connection drops before the engine responds, checks after reconnecting whether the change was applied.
+        If the connection drops before the engine responds, checks after reconnecting whether the command took effect.
         Raises the same exceptions as ``Changer.apply``.
         """
         first = self.parts[0][0]
@@ -53,7 +53,7 @@ class Batch:
             return await self._apply(self.tracked(operation), on_progress, on_accepted)
 
     def tracked(self, operation: Operation) -> list[tuple[Changer, Prepared]]:
-        """Returns a copy of ``self.parts`` in which each command saves its progress to ``operation``.
+        """Returns a copy of the batch's docker commands, set up to save their progress in ``operation``.
 
         The saved progress lets an interrupted batch be finished or undone later.
         """
@@ -77,14 +77,14 @@ class Batch:
         return tuple(results)
 
     def record_unsent(self, ending: ChangeStatus) -> None:
-        """Records in the change log (the journal) that these changes were not sent. Raises ``OSError``."""
+        """Logs that these docker commands were not sent, in dnet-tui's log of changes. Raises ``OSError``."""
         for changer, prepared in self.parts:
             changer.record_unsent(prepared, ending)
 
     def summarize(self, results: Sequence[ChangeResult]) -> str:
-        """Returns one message with the results of all commands in the batch.
+        """Returns one message with the results of all docker commands in the batch.
 
-        If a failure stopped the batch early, the message also names the objects that were not changed.
+        If a failure stopped the batch early, the message also names the objects of the skipped commands.
         """
         skipped = [name for _, prepared in self.parts[len(results) :] for name in prepared.plan.request.subjects]
         texts = [end.text if not end.ok else end.message for end in results]
@@ -123,16 +123,16 @@ def with_step_prefix(on_progress: ProgressCallback, number: int, count: int) -> 
 async def prepare_all(
     changer: Changer, requests: Sequence[Request], *, expected: Collection[Key], in_order: bool = False
 ) -> Batch | tuple[FlagError, ...]:
-    """Plans several docker commands as one batch, without changing anything.
+    """Builds the API requests and previews for several docker commands, without changing anything.
 
     If a command is invalid, returns that command's errors instead. Raises ``BackendError`` if the engine cannot be
     queried.
 
-    ``expected`` holds the objects that the user selected. If one was since replaced by another object of the same name,
-    that is an error.
+    ``expected`` holds the objects that the user selected. It is an error if one has since been recreated under the same
+    name.
 
-    Each command is planned as if all the others had been applied. With ``in_order``, it is planned as if only the
-    earlier ones had been applied.
+    Each command's preview assumes that all the other commands have run. With ``in_order``, it assumes only the earlier
+    ones.
     """
     parts: list[tuple[Changer, Prepared]] = []
     seen: Snapshot | None = None
@@ -161,10 +161,10 @@ async def prepare_all(
 
 
 async def _with_joint_effects(whole: Prepared, parts: Sequence[Prepared], changer: Changer) -> Prepared:
-    """Returns ``whole``, the merged plan of several commands, plus the effects of combining those commands.
+    """Returns ``whole`` with the predicted effects that arise only when several docker commands are combined.
 
-    Planning each command alone misses these effects. For example, the new tasks of two services may each fit on the
-    nodes, but not both together.
+    For example, the new tasks of two services may each fit on the nodes, but not both together. ``parts`` are the
+    commands, each planned on its own. ``whole`` is the result of merging them.
     """
     compiled = whole.compiled
     writes = tuple(step for step in compiled.writes if step.parsed.collection in ("services", "nodes"))
@@ -190,7 +190,7 @@ async def _with_joint_effects(whole: Prepared, parts: Sequence[Prepared], change
 
 
 def merge_plans(parts: Sequence[Prepared]) -> Prepared:
-    """Merges the plans of several changes into one, for display and confirmation."""
+    """Merges several planned docker commands into one, so that the user can review and confirm them together."""
     first, plans = parts[0], [part.plan for part in parts]
     request = RequestSequence(parts=tuple(plan.request for plan in plans))
     compiled = Compiled(
@@ -241,7 +241,10 @@ def _drains(drains: Sequence[Drain]) -> Drain:
 
 
 def _node_names(parts: Sequence[Prepared]) -> str:
-    """Returns the names of the nodes where ``parts`` change local objects, such as containers, as one string."""
+    """Returns the names of the nodes on which the docker commands ``parts`` run, joined into one string.
+
+    Only commands on a single node's objects, such as containers, count.
+    """
     local = [part for part in parts if verb_of(part.plan.request).is_node_local(part.plan.request, part.snapshot)]
     return listing([*dict.fromkeys(part.snapshot.node_name(part.snapshot.node_id) for part in local)])
 

@@ -1,7 +1,8 @@
-"""Ensures that a change affects only the objects that the user selected, by sending IDs instead of names.
+"""Ensures that a docker command affects only the objects that the user selected, by sending their IDs.
 
-Otherwise it could hit an object that was recreated under the same name in the meantime. The commands shown to the user
-keep the names. Volumes and image tags can be removed only by name, so they are inspected again just before removal.
+A name could belong to an object that was recreated in the meantime. The commands shown to the user keep the names.
+
+Volumes and image tags can be removed only by name, so they are inspected again just before removal.
 """
 
 from __future__ import annotations
@@ -58,9 +59,9 @@ def keys_of(bound: Bound) -> tuple[Key, ...]:
 def stale_target_message(request: Request, snapshot: Snapshot, expected: Collection[Key]) -> str:
     """Returns an error message if an object that the user selected has since been removed or recreated.
 
-    ``expected`` holds the keys of the selected objects. Each name in ``request`` must still refer to one of them. Names
-    of other kinds are not checked: if only containers were selected, a network name is ignored. Returns an empty string
-    if all is well.
+    Returns an empty string otherwise. ``expected`` holds the keys of the selected objects. Each name in the docker
+    command ``request`` must still refer to one of them. Only the selected kinds are checked: if the user selected
+    containers, a network name is ignored.
     """
     bound = bind(request, snapshot)
     for target in named_objects(request):
@@ -71,23 +72,27 @@ def stale_target_message(request: Request, snapshot: Snapshot, expected: Collect
 
 
 def removed_message(name: str, *, recreated: bool = False) -> str:
-    """Returns the message for a removed object. ``recreated`` means that another object now has its name."""
+    """Returns the error message for a command that was not sent because its object was removed meanwhile.
+
+    ``recreated`` means that another object now has the same name.
+    """
     return f"{name} was removed{' and recreated' if recreated else ''} in the meantime; nothing was sent."
 
 
 class BoundEngine:
-    """Engine client wrapper that makes a change act on exactly the objects that it was planned for.
+    """Engine client wrapper that replaces object names in API calls with IDs.
 
-    In each API call, it replaces object names with the IDs that those objects had at planning time.
+    The IDs are those from when the docker command was previewed. So the command cannot affect an object that was later
+    recreated under the same name.
     """
 
     def __init__(
         self, engine: Lookup, bound: Bound, now: Callable[[], Snapshot], planned: Snapshot | None = None
     ) -> None:
-        """Wraps ``engine`` so that requests use the object IDs in ``bound`` instead of names.
+        """Wraps ``engine`` so that API requests use the object IDs in ``bound`` instead of names.
 
-        ``now`` returns the current snapshot, which is used to detect an object that was recreated under the same name.
-        ``planned`` is the snapshot from when the change was planned.
+        ``planned`` is the cluster snapshot from when the docker command was prepared. ``now`` returns the current
+        snapshot. It is used to detect an object that has since been recreated under the same name.
         """
         self._engine, self._bound, self._now = engine, bound, now
         self._identities = Identities(engine, planned) if planned is not None else None

@@ -1,7 +1,7 @@
 """Carries out a change to the cluster, such as ``docker service update``, from start to finish.
 
-It plans the change, records it in the journal, sends the API requests and waits for the result. The UI, the ``:``
-command line and ``dnet-tui do`` all use this code.
+It predicts the effects, writes an entry to the log of changes, sends the API requests and waits for the result. The UI,
+the ``:`` command line and ``dnet-tui do`` all use this code.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ waited for.
 
 @dataclass(frozen=True, slots=True)
 class Prepared:
-    """A planned change whose API calls have been built, ready to be sent."""
+    """A docker command whose preview and API calls have been built, ready to be sent."""
 
     plan: Plan
     snapshot: Snapshot
@@ -83,19 +83,19 @@ class Prepared:
 
     @property
     def compiled(self) -> Compiled:
-        """The API calls that carry out the change."""
+        """The API requests that carry out the docker command."""
         assert self.plan.compiled is not None
         return self.plan.compiled
 
     @property
     def changes(self) -> bool:
-        """True if applying the plan would send any API call that changes something."""
+        """True if the planned docker command would send any API call that changes something."""
         return bool(self.compiled.writes)
 
 
 @dataclass(frozen=True, slots=True)
 class Changer:
-    """Applies changes to one cluster."""
+    """Plans docker commands that change one cluster, sends them, and logs them in ``journal``."""
 
     cluster: Cluster
     journal: Journal
@@ -122,14 +122,16 @@ class Changer:
 
     @property
     def engine(self) -> Engine:
-        """The engine that changes are sent to."""
+        """The Docker engine to which commands are sent: ``node_engine`` if set, else the one connected at startup."""
         return self.node_engine or self.cluster.engine
 
     async def for_request(self, request: Request, recent_snapshot: Snapshot | None = None) -> Changer:
-        """Returns a ``Changer`` for the node on which ``request`` must run, connecting to that node if necessary.
+        """Returns a ``Changer`` that sends docker commands to the node on which ``request`` must run.
 
-        The node is ``request.node`` if set. Otherwise it is the node that has the named objects, such as the container
-        in ``docker stop web``. Raises ``BadCommand`` if the node is unknown or ambiguous, and ``BackendError``.
+        That node is ``request.node`` if set. Otherwise it is the node that has the named objects, such as the container
+        in ``docker stop web``. Connects to the node if necessary.
+
+        Raises ``BadCommand`` if the node is unknown or ambiguous, and ``BackendError`` for other failures.
         """
         verb, snapshot = verb_of(request), self.cluster.snapshot
         node_id = ""
@@ -170,7 +172,10 @@ class Changer:
             raise ReadOnly(self.readonly)
 
     async def fetch_snapshot(self, request: Request) -> Snapshot:
-        """Returns a snapshot with fresh data for the objects that a request depends on. Raises ``BackendError``."""
+        """Returns a snapshot with fresh data for the objects that the docker command ``request`` depends on.
+
+        Raises ``BackendError``.
+        """
         if self.everywhere:
             snapshot = self.recent_snapshot or (await survey(self.cluster)).snapshot
             snapshot = await self._with_aliases(request, await self._seen_from_node(snapshot))
@@ -180,10 +185,10 @@ class Changer:
         return await _with_history_limit(snapshot, self.engine) if changes_tasks else snapshot
 
     async def _relist(self, request: Request) -> Snapshot:
-        """Fetches the objects that ``request`` needs again, and returns the updated snapshot.
+        """Fetches fresh copies of the objects that the docker command ``request`` needs, and returns the snapshot.
 
-        Only a manager can list swarm objects, but the engine's cached role may be out of date, for example after a
-        promotion. Reading the role from ``/info`` is slow. So it is read only if the engine seems not to be a manager.
+        Only a manager can list swarm objects. If the engine seems not to be one, its role is first read again from
+        ``/info``, since it may have been promoted. Otherwise that slow request is skipped.
         """
         snapshot = await self._seen_from_node(self.cluster.snapshot)
         if snapshot.engine is None or not (snapshot.is_manager or verb_of(request).needs_target_node_only):
@@ -213,10 +218,10 @@ class Changer:
         )
 
     async def _seen_from_node(self, snapshot: Snapshot) -> Snapshot:
-        """Returns the snapshot as if it came from the engine that will receive the change (``self.node_id``).
+        """Returns the cluster snapshot as seen from ``self.node_id``, the node that will run the docker command.
 
-        The result has that engine's ``/info``, such as its API version and image store. For a manager, ``/info`` is
-        always fetched again, because the node may have been demoted since.
+        The result has that node's ``docker info``, which includes its API version and image store. For a manager,
+        ``docker info`` is always fetched again, because the node may have been demoted.
         """
         info = snapshot.engines.get(self.node_id)
         if self.node_engine is not None and (info is None or info.swarm.control_available):
@@ -238,9 +243,10 @@ class Changer:
         return await _with_history_limit(await _with_tasks_of(ids, snapshot, manager), manager)
 
     async def _with_other_tasks(self, snapshot: Snapshot) -> Snapshot:
-        """Returns ``snapshot`` with the tasks that a change could affect indirectly, fetched from the manager.
+        """Returns ``snapshot`` plus the tasks that a docker command could affect indirectly.
 
-        For example, a pending task may start when the change frees memory. See ``affected_services``.
+        For example, a pending task of another service may start when the command frees memory. The tasks are fetched
+        from the manager, for the services that ``affected_services`` selects.
         """
         own, manager = self.cluster.snapshot, self.cluster.engine
         if not own.is_manager or own.manager_problem:
@@ -256,7 +262,7 @@ class Changer:
         return await _with_history_limit(await _with_tasks_of(ids, snapshot, manager), manager) if ids else snapshot
 
     async def _with_tasks(self, request: Request, snapshot: Snapshot, at: float) -> Snapshot:
-        """Returns the snapshot plus the current tasks of the services that a request changes."""
+        """Returns ``snapshot`` plus the current tasks of the services that the docker command ``request`` changes."""
         if Kind.TASK not in verb_of(request).needs or not snapshot.is_manager:
             return snapshot
         names = set(request.subjects)
@@ -272,7 +278,7 @@ class Changer:
         return fold(snapshot, [_listing(Kind.TASK, tasks, at, snapshot, frozenset(ids))]).snapshot
 
     async def _with_aliases(self, request: Request, snapshot: Snapshot) -> Snapshot:
-        """Returns ``snapshot`` with the network aliases added for the container that ``request`` names.
+        """Returns ``snapshot`` plus the network aliases of the container named in the docker command ``request``.
 
         The container must be inspected for this, because ``GET /containers/json`` omits aliases.
         """
@@ -346,7 +352,7 @@ class Changer:
         return self._prepared(await plan_of(compiled, self.inspector(snapshot)), snapshot)
 
     def inspector(self, snapshot: Snapshot) -> Inspector:
-        """Creates the ``Inspector`` that queries the engines to predict the effects of one change."""
+        """Creates an ``Inspector``, which fetches the engine data needed to predict what a docker command will do."""
         return Inspector(snapshot, self.engine, self.cluster.engine_at, self._with_other_tasks)
 
     def _prepared(self, planned: Plan, snapshot: Snapshot) -> Prepared:
@@ -370,7 +376,10 @@ class Changer:
         return Prepared(planned, snapshot, entry, bound)
 
     def operation(self, title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> Operation:
-        """Creates the record of a multi-step change, so that it can be finished or undone if this process is killed."""
+        """Creates an ``Operation``, which tracks the progress of a sequence of docker commands in a file.
+
+        If this process is killed, the file lets dnet-tui finish or undo the sequence later.
+        """
         swarm, engine = cluster_ids(self.cluster.snapshot)
         record = replace(record_of(title, parts, restores), time=self.now(), swarm=swarm, engine=engine)
         return Operation(record, folder_of(self.journal))
@@ -378,7 +387,7 @@ class Changer:
     async def submit(
         self, prepared: Prepared, *, override: bool = False, on_progress: ProgressCallback = lambda _: None
     ) -> Outcome:
-        """Sends a planned change to the engine, without waiting for it to converge.
+        """Sends a prepared docker command to the engine, without waiting for it to take full effect.
 
         Objects are addressed by ID, in case their names have been reused. ``on_progress`` receives the progress of
         image pulls.
@@ -419,13 +428,14 @@ class Changer:
 
     @property
     def environment(self) -> CommandEnvironment:
-        """The local inputs for planning a docker command, such as environment variables and files."""
+        """The inputs that a docker command takes from this machine, such as environment variables and files."""
         state = str(self.journal.path.parent) if self.journal.path is not None else ""
         return CommandEnvironment(api_version=self.engine.api_version, state=state)
 
     def goals(self, prepared: Prepared, outcome: Outcome) -> tuple[Goal, ...]:
-        """Returns the target states to wait for once the engine has accepted the change, such as a converged service or
-        a drained node.
+        """Returns what to wait for after the engine has accepted a docker command.
+
+        Examples are a service converging or a node being drained.
         """
         return watches(outcome, prepared.compiled, prepared.snapshot) if is_watched(prepared.plan.request) else ()
 
@@ -438,12 +448,13 @@ class Changer:
         *,
         wait_forever: bool = False,
     ) -> ChangeResult:
-        """Waits until a sent change has taken full effect or failed, and records the result in the change log.
+        """Waits until a docker command that was sent has taken full effect or failed.
 
-        With ``wait_forever``, keeps waiting even if the engine stops responding.
+        Records the result in the log of changes. With ``wait_forever``, keeps waiting even if the engine stops
+        responding.
 
-        Progress is read from the cluster snapshot, so the caller must keep the relevant data up to date.
-        ``interest_for(goals)`` says which data that is.
+        Progress is read from the cluster snapshot, so the caller must keep fetching the data that
+        ``interest_for(goals)`` names.
         """
         statuses: tuple[Convergence, ...] = ()
         last_text = ""
@@ -478,7 +489,7 @@ class Changer:
         wait_forever: bool = False,
         on_accepted: AcceptedCallback | None = None,
     ) -> ChangeResult:
-        """Sends a planned change to the engine, and waits until it has taken full effect or failed.
+        """Sends a docker command's queued API requests, and waits until they have taken full effect or failed.
 
         Raises the same exceptions as ``submit``.
         """
@@ -496,9 +507,9 @@ class Changer:
         *,
         on_accepted: AcceptedCallback | None = None,
     ) -> ChangeResult | None:
-        """Checks again whether a change was applied, after an earlier attempt to send it had no clear result.
+        """Checks again whether a docker command took effect, after sending it gave no clear result.
 
-        First waits until the engine is reachable and has quorum. Changes nothing. Returns ``None`` if the outcome is
+        First waits until the engine is reachable and has quorum. Changes nothing. Returns ``None`` if the result is
         still unknown.
         """
         await self.wait_until_available()
@@ -531,7 +542,7 @@ class Changer:
             unsubscribe()
 
     def record_unsent(self, prepared: Prepared, ending: ChangeStatus) -> None:
-        """Adds a change that was not sent to the journal, the local log of changes. Raises ``OSError``.
+        """Logs a docker command that was not sent, in dnet-tui's log of cluster changes. Raises ``OSError``.
 
         ``ending`` says why it was not sent: the user cancelled it, or it was a dry run.
         """

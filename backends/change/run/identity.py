@@ -82,8 +82,8 @@ def planned_identity(snapshot: Snapshot, collection: str, name: str) -> str:
 def inspected_identity(collection: str, inspected: Json) -> str:
     """Returns a value that identifies a volume or image, given its inspect response.
 
-    For an image, this is its ID. A volume has no ID, so a hash of its creation time and settings is used. Comparing the
-    value with ``planned_identity`` shows whether a name still refers to the same object.
+    For an image, this is its ID. A volume has no ID, so a hash of its creation time and settings is used. The caller
+    can thus tell whether the object was replaced by another of the same name after the command was planned.
     """
     body = as_object(inspected)
     if collection != "volumes" or not body:
@@ -98,10 +98,10 @@ def _own_volume(snapshot: Snapshot, name: str) -> Volume | None:
 
 
 class Identities:
-    """Sends the ``DELETE`` requests of one change, and guards against deleting the wrong volume or image.
+    """Sends a docker command's ``DELETE`` requests, taking care not to delete the wrong volume or image.
 
-    These are deleted by name, and the name may refer to a different object than when the user confirmed the change. So
-    each one is inspected again first.
+    Volumes and images are deleted by name. Since the user confirmed the command, the name may have passed to a
+    different object. So each one is inspected again first.
     """
 
     def __init__(self, engine: Lookup, planned: Snapshot) -> None:

@@ -1,9 +1,10 @@
-"""The journal: an append-only file that records every change as its docker command.
+"""The journal: an append-only log of the changes made with dnet-tui, each as its docker command.
 
-Only the file's owner can access it. Each change is written twice: before it is sent, and again with its outcome. It is
-therefore recorded even if the process dies.
+Each command is logged twice: before it is sent, and again with its result. So it is on record even if the process dies.
+Only the file's owner can access the file.
 
-A full file is renamed to ``journal-1.jsonl``, ``journal-2.jsonl`` and so on; the highest number is the newest.
+When the file reaches its size limit, it is renamed to ``journal-1.jsonl``, ``journal-2.jsonl`` and so on. The highest
+number is the newest.
 """
 
 from __future__ import annotations
@@ -113,8 +114,9 @@ class JournalEntry:
         return tuple(Key(Kind(kind), id) for kind, _, id in pairs if kind in _KINDS)
 
     def belongs_to(self, snapshot: Snapshot) -> bool | None:
-        """Whether the change was made in the snapshot's swarm or standalone engine; ``None`` if the entry does not
-        record where it was made.
+        """Returns whether this logged change was made in the swarm or standalone engine that ``snapshot`` shows.
+
+        Returns ``None`` if the entry does not say where it was made.
         """
         swarm, engine = cluster_ids(snapshot)
         if self.swarm and swarm:
@@ -166,11 +168,11 @@ class Journal:
 
     @property
     def path(self) -> Path | None:
-        """Path of the journal file; ``None`` for an in-memory journal."""
+        """Path of the file that holds this log of changes; ``None`` if the log is kept only in memory."""
         return self._path
 
     def append(self, entry: JournalEntry) -> None:
-        """Appends an entry and syncs it to disk.
+        """Appends an entry to the log of changes, and syncs the file to disk.
 
         On failure, raises ``JournalWriteError`` and leaves no partial entry.
         """
@@ -188,9 +190,9 @@ class Journal:
             raise JournalWriteError(error.errno, error.strerror, str(self._path)) from error
 
     async def record_start(self, entry: JournalEntry) -> None:
-        """Appends the entry for a change that is about to be sent.
+        """Appends ``entry`` to the log of changes, just before its docker command is sent.
 
-        Raises ``OSError`` if the journal cannot be written, unless the user chooses to send the change anyway.
+        Raises ``OSError`` if the log cannot be written, unless the user chooses to send the command anyway.
         """
         try:
             self.append(entry)
@@ -199,8 +201,9 @@ class Journal:
                 raise
 
     def _rotate(self) -> None:
-        """Renames the journal to the next numbered file, such as ``journal-2.jsonl``, once it has reached
-        ``_MAX_SIZE``.
+        """Renames the log of changes to the next numbered file, such as ``journal-2.jsonl``, if it is full.
+
+        The size limit is ``_MAX_SIZE``.
         """
         assert self._path is not None
         with contextlib.suppress(FileNotFoundError):
@@ -209,14 +212,18 @@ class Journal:
                 self._path.rename(self._path.with_name(f"{self._path.stem}-{newest + 1}{self._path.suffix}"))
 
     def _rotated_files(self) -> list[tuple[int, Path]]:
-        """Returns the rotated files with their numbers, newest first."""
+        """Returns (number, path) for each rotated file of the log of changes, newest first."""
         assert self._path is not None
         paths = self._path.parent.glob(f"{self._path.stem}-*{self._path.suffix}")
         numbers = ((path.stem.removeprefix(f"{self._path.stem}-"), path) for path in paths)
         return sorted(((int(text), path) for text, path in numbers if text.isdecimal()), reverse=True)
 
     def tail(self, count: int = 500) -> tuple[JournalEntry, ...]:
-        """Returns the most recent changes with their final outcome, oldest first. Skips lines that cannot be parsed."""
+        """Returns the last ``count`` entries of the log of cluster changes, oldest first.
+
+        If a change was logged more than once, only its latest entry is returned. Lines that cannot be parsed are
+        skipped.
+        """
         entries: dict[str | int, JournalEntry] = {}
         for number, entry in enumerate(self._read()):
             if entry is not None:
@@ -238,9 +245,9 @@ class Journal:
 
 @contextlib.contextmanager
 def _write_lock(lock: Path) -> Iterator[bool]:
-    """Locks the journal for writing; yields ``False`` if locking is unavailable or times out.
+    """Locks the log of changes for writing; yields ``False`` if locking is unavailable or times out.
 
-    Journal lines stay intact even without the lock, because each is a single append.
+    The log's lines stay intact even without the lock, because each is written in a single append.
     """
     try:
         descriptor = os.open(lock, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)

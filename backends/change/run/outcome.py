@@ -1,4 +1,4 @@
-"""Outcome of sending a change."""
+"""The result of sending a docker command's API calls to the engine."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from backends.errors import BackendError
 
 
 class OutcomeState(StrEnum):
-    """State of a change after it was sent."""
+    """Result of sending a docker command's API requests to the engine."""
 
     DONE = "done"
     """The engine accepted the change; convergence is watched separately."""
@@ -30,7 +30,7 @@ class OutcomeState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """The result of sending a change to the engine: accepted, rejected or unknown, with a message.
+    """The result of sending a docker command to the engine: accepted, rejected or unknown, with a message.
 
     Forms display it, the log of changes records it, and the command-line exit code is derived from it.
     """

@@ -15,9 +15,9 @@ from backends.state.wording import listing
 
 
 class OverwriteCheck:
-    """Detects when a later update overwrites the values that our change wrote to a service or node.
+    """Detects when a later update overwrites the values that the user's command set on a service or node.
 
-    It inspects each changed object again whenever the object's version increases.
+    It inspects each of those services and nodes again whenever its version increases.
     """
 
     def __init__(self, compiled: Compiled, outcome: Outcome, engine: Lookup, snapshot: Callable[[], Snapshot]) -> None:
@@ -34,10 +34,10 @@ class OverwriteCheck:
         self._versions = {target.id: target.version for target in self._targets}
 
     async def message(self, *, final: bool) -> str:
-        """Returns a warning if a later change has overwritten settings that our update made; otherwise empty.
+        """Returns a warning if a later update has overwritten settings that dnet-tui just changed; otherwise empty.
 
-        To save requests, a service or node is inspected only if its version has increased. Pass ``final`` to inspect it
-        regardless.
+        To save API requests, a service or node is inspected only if its version has increased. Pass ``final`` to
+        inspect it regardless.
         """
         snapshot = self._snapshot()
         for target in self._targets:

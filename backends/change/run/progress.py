@@ -1,4 +1,4 @@
-"""Sends image pulls and summarizes their streamed per-layer progress."""
+"""Pulls images, and summarizes the per-layer progress that the engine reports."""
 
 from __future__ import annotations
 

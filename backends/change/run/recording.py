@@ -29,10 +29,10 @@ if TYPE_CHECKING:
 
 
 def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> ChangeRecord:
-    """Returns the record from which a multi-step change can be finished or undone after an interruption.
+    """Returns the data to save so that an interrupted sequence of docker commands can be finished or undone.
 
-    ``parts`` are the docker commands about to be sent. The first few may make a temporary change, such as unpublishing
-    a port. ``restores[n]`` is the command that reverts ``parts[n]`` at the end, such as by publishing that port again.
+    ``parts`` are the commands about to be sent. The first few may make a temporary change, such as unpublishing a port.
+    ``restores[n]`` is the command that reverts ``parts[n]`` at the end, such as by publishing that port again.
     """
     steps: list[Step] = []
     for number, prepared in enumerate(parts):
@@ -76,10 +76,10 @@ def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:
 
 
 def step_of(write: ApiCall, prepared: Prepared) -> Step:
-    """Converts an API request to a ``Step``, the record used to finish or undo an interrupted change.
+    """Describes an API request as a ``Step``, which is saved so that an interrupted operation can be recovered.
 
-    Fills in only what is done to which object, such as ``update`` of service ``web``. The fields for the docker
-    commands that apply and undo the step are left empty.
+    Fills in only what is done to which object, such as ``update`` of service ``web``. The docker commands that would
+    apply or undo the request are left empty.
     """
     path = write.parsed
     collection, name, action, params = path.collection, path.name, path.action, path.params
@@ -126,7 +126,7 @@ class WriteRecorder:
         return [at for at in positions if (steps[at].action, steps[at].target) == (new.action, new.target)]
 
     def sending(self, number: int, write: ApiCall, target: SpecChange | None) -> None:
-        """Records that an API request is about to be sent, so that the change can be recovered after a crash.
+        """Notes on disk that an API request is about to be sent, so that dnet-tui can recover after a crash.
 
         Also stores two hashes: of the object's current spec, and of the spec that the request will produce. After a
         crash, they show whether the request was applied.
@@ -147,9 +147,9 @@ class WriteRecorder:
         self._operation.update(changed)
 
     def accepted(self, write: ApiCall, response: Json) -> None:
-        """Notes in the crash recovery record that an API request succeeded.
+        """Notes that an API request succeeded, in the data used to finish or undo an interrupted docker command.
 
-        If the request created an object, the object's new ID is saved in each step of the record that refers to it.
+        If the request created an object, the new ID is added to every saved step that refers to that object.
         """
         path, steps = write.parsed, self._operation.record.steps
         state = StepState.PENDING if self._tracker.undoes else StepState.DONE
@@ -164,7 +164,7 @@ class WriteRecorder:
         self._operation.update(changed, store=False)
 
     def rejected(self) -> None:
-        """Notes in the crash recovery record that the API request just sent was not applied."""
+        """Notes that the last API request had no effect, in the data used to finish or undo an interrupted command."""
         self._operation.update(self._previous, store=False)
 
 
@@ -172,7 +172,7 @@ _KINDS = ("service", "node", "network", "container", "secret", "config")
 
 
 def _reverse(step: Step) -> str:
-    """Returns the docker command that undoes a step; empty if there is none."""
+    """Returns the docker command that undoes ``step``, a creation or a service update; empty for other steps."""
     noun = step.collection.removesuffix("s")
     if step.action == "create" and step.name and noun in _KINDS:
         return _line(noun, "rm", step.name)
@@ -184,7 +184,7 @@ def _line(*words: str) -> str:
 
 
 def _stored(request: Request | None) -> str:
-    """Returns the docker command to save on disk, so that an interrupted change can be finished or undone.
+    """Returns ``request`` as a command line to save, for finishing or undoing an interrupted operation.
 
     Returns an empty string if the command contains a secret or reads standard input.
     """

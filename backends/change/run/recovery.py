@@ -1,6 +1,6 @@
-"""Finishes or undoes a multi-step change that was interrupted.
+"""Finishes or undoes a multi-step change, such as replacing the ingress network, that was interrupted.
 
-It asks the engine which steps took effect, and then works out the commands that are still needed.
+It asks the engine which API requests took effect, and then works out the docker commands that are still needed.
 """
 
 from __future__ import annotations
@@ -63,9 +63,9 @@ _INSPECTED = ("services", "nodes", "networks", "secrets", "configs", "containers
 
 @dataclass(frozen=True, slots=True)
 class RecoveryCommand:
-    """A docker command that finishes or undoes part of an interrupted change.
+    """A docker command that helps to finish or undo a multi-step operation that was interrupted.
 
-    ``positions`` are the indexes of the change's steps (API requests) that the command finishes or undoes.
+    ``positions`` says which of the operation's API requests this command finishes or undoes, by index.
     """
 
     line: str
@@ -75,7 +75,7 @@ class RecoveryCommand:
 
 @dataclass(frozen=True, slots=True)
 class Unfinished:
-    """A multi-step change that was interrupted and can be finished or undone."""
+    """A sequence of docker commands that was interrupted partway, and can be finished or undone."""
 
     stored: ChangeRecord
     record: ChangeRecord
@@ -83,7 +83,7 @@ class Unfinished:
 
     @property
     def summary(self) -> str:
-        """Progress text such as ``2 of 5 steps done; remaining: …``."""
+        """The progress of the interrupted change, such as ``2 of 5 steps done; remaining: …``."""
         steps = self.record.steps
         left = listing([*dict.fromkeys(step.what for step in steps if step.state is not StepState.DONE)], 4)
         unknown = sum(step.state in (StepState.SENT, StepState.UNDOING) for step in steps)
@@ -91,9 +91,10 @@ class Unfinished:
         return f"{count}{f', {unknown} unknown' if unknown else ''}; remaining: {left}."
 
     def commands(self, *, undo: bool) -> tuple[list[RecoveryCommand], list[str]]:
-        """Returns the commands that finish the interrupted change or, with ``undo``, revert it.
+        """Returns the docker commands that finish an interrupted operation or, with ``undo``, revert it.
 
-        The result is (commands in the order to run them, descriptions of the steps for which no command exists).
+        The result is a pair: the commands in the order to run them, and descriptions of the API requests that no
+        command can repeat or revert.
         """
         steps = list(enumerate(self.record.steps))
         if undo:
@@ -106,7 +107,7 @@ class Unfinished:
         return [c for c in commands if c.line], [c.step.what for c in commands if not c.line]
 
     def request(self, *, undo: bool) -> Recovery | str:
-        """Returns the request that finishes this interrupted change or, with ``undo``, reverts it.
+        """Returns the docker commands that finish this interrupted multi-step change or, with ``undo``, revert it.
 
         If that is impossible, returns the reason as text.
         """
@@ -143,23 +144,25 @@ class Unfinished:
 
 
 def _replaced(step: Step) -> bool:
-    """Whether the volume or image that ``step`` should remove is now a different object with the same name."""
+    """Whether the volume or image that ``step`` was to remove has been replaced by another of the same name."""
     return step.foreign and step.action == "remove" and step.collection in ("volumes", "images")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Recovery(AtomicSequence):
-    """The request to finish or undo an interrupted change."""
+    """A request to finish or undo a multi-step cluster change that was interrupted, for example by a crash."""
 
     unfinished: Unfinished
     undo: bool
 
 
 async def find_unfinished(changer: Changer) -> tuple[list[Unfinished], list[Path]]:
-    """Finds the changes to this cluster that were interrupted halfway, from their saved recovery files.
+    """Finds the multi-step changes to this cluster that were interrupted halfway.
 
-    Returns (those changes, the paths of unreadable files). Deletes the file of a change that completed or never
-    started.
+    Each change saves its progress in a file, so that it can be finished or undone later. This function reads those
+    files, and deletes the file of a change that completed or never started.
+
+    Returns (the interrupted changes, the paths of unreadable files).
     """
     records, unreadable = abandoned(folder_of(changer.journal))
     changes = []
@@ -175,15 +178,16 @@ async def find_unfinished(changer: Changer) -> tuple[list[Unfinished], list[Path
 
 
 def discard(changer: Changer, change: Unfinished) -> None:
-    """Deletes the record file of an interrupted change without touching the cluster. Raises ``InUse`` if another
-    process is using the record.
+    """Gives up on an interrupted operation: deletes the file that would let dnet-tui finish or undo it.
+
+    The cluster is not touched. Raises ``InUse`` if another process is using the file.
     """
     with Operation(change.record, folder_of(changer.journal), resumes=change.stored) as operation:
         operation.discard()
 
 
 async def _inspect(changer: Changer, step: Step, reference: str) -> Spec | None:
-    """Inspects the Docker object that one step of an interrupted change acts on.
+    """Inspects the Docker object that ``step``, one API call of an interrupted operation, acts on.
 
     ``reference`` is the object's ID or name. Returns ``None`` if it does not exist. Raises ``BackendError``.
     """
@@ -196,11 +200,11 @@ async def _inspect(changer: Changer, step: Step, reference: str) -> Spec | None:
 
 
 async def _probed(changer: Changer, step: Step) -> Step:
-    """Asks the engine whether a step of an interrupted change took effect, and returns the updated step.
+    """Asks the engine whether one API call of an interrupted operation took effect. Returns ``step``, updated.
 
-    The step's state becomes ``DONE`` if it took effect, or ``PENDING`` if it did not. The state is left unchanged if
-    the answer is unknown. It is also left unchanged if someone else has modified or replaced the object;
-    ``step.foreign`` is then set.
+    The state becomes ``DONE`` if the call took effect, or ``PENDING`` if it did not. It stays unchanged if the answer
+    is unknown. If someone else has modified or replaced the Docker object, the state also stays unchanged, and
+    ``step.foreign`` is set.
     """
     in_flight = step.state in (StepState.SENT, StepState.UNDOING)
     # The response with the ID was lost, or the name may belong to another volume or image by now.
@@ -241,10 +245,10 @@ async def _probed(changer: Changer, step: Step) -> Step:
 
 
 def _is_our_creation(step: Step, current: Spec) -> bool:
-    """Returns whether an existing object was created by ``step`` of an interrupted change.
+    """Returns whether an existing object was created by ``step``, an API request of an interrupted command.
 
-    ``current`` is the object's inspect JSON. Its spec must match the one that the step sent. Its creation time must be
-    no later than shortly after the step.
+    ``current`` is the object's inspect JSON. Its spec must match the one that was sent. It must also have been created
+    at most ``_IN_FLIGHT`` seconds after the request.
     """
     created = rfc3339.parse(str(current.get("CreatedAt") or current.get("Created") or ""))
     expected = step.reverted if step.state is StepState.UNDOING else step.after
@@ -302,10 +306,10 @@ def _changed_since(record: ChangeRecord, parts: Sequence[Part]) -> list[str]:
 
 
 async def _plan(changer: Changer, recovery: Recovery, command: RecoveryCommand, request: Request) -> Part | str:
-    """Plans one command that helps to finish or undo an interrupted change.
+    """Plans one docker command that helps to finish or undo an interrupted multi-step operation.
 
-    The command must act on the same objects as the interrupted change did. Returns an error message if it cannot be
-    planned.
+    The command must act on the same objects as the interrupted operation did. Returns an error message if the command
+    cannot be planned.
     """
     step, noun = command.step, command.step.collection.removesuffix("s")
     creates = step.action == ("remove" if recovery.undo else "create")
@@ -329,10 +333,10 @@ def _in_folder(env: CommandEnvironment, folder: str) -> CommandEnvironment:
 
 
 async def prepare_recovery(changer: Changer, recovery: Recovery) -> RecoveryPlan | tuple[FlagError, ...]:
-    """Plans how to finish or undo an interrupted change. Read-only.
+    """Plans the docker commands that finish or undo an interrupted operation. Changes nothing.
 
-    If a command cannot be planned yet because it depends on earlier ones, it is still shown, and is planned again just
-    before it runs.
+    A command that depends on earlier ones may be impossible to plan yet. It is still shown to the user, and is planned
+    again just before it runs.
     """
     commands, _ = recovery.unfinished.commands(undo=recovery.undo)
     planned = [await _plan(changer, recovery, *pair) for pair in zip(commands, recovery.parts, strict=True)]
@@ -431,7 +435,7 @@ class RecoveryPlan(AtomicBatch):
         return failures
 
     async def _wait_for_rollouts(self, operation: Operation, on_progress: ProgressCallback) -> None:
-        """Waits for the rolling updates that dnet-tui started before it was interrupted."""
+        """Waits for the rolling updates that were started by the interrupted command now being finished or undone."""
         clock = self.changer.clock
         end = clock.monotonic() + _ROLLOUT_TIMEOUT
         for step in operation.record.steps:

@@ -1,4 +1,4 @@
-"""Formats the outcome of a docker command for the user."""
+"""Formats the result of a docker command for the user."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from backends.state.wording import listing, plural
 
 @dataclass(frozen=True, slots=True)
 class ChangeResult:
-    """The result of a change: the engine's response and what was observed afterwards."""
+    """The result of a docker command: the engine's response, and whether the command then took full effect."""
 
     status: ChangeStatus
     message: str
@@ -38,7 +38,7 @@ class ChangeResult:
 
     @property
     def ok(self) -> bool:
-        """True if the change has taken full effect, or was accepted by the engine and continues in the background."""
+        """True if the docker command has taken full effect, or was accepted and continues in the background."""
         return self.status in (ChangeStatus.DONE, ChangeStatus.ACCEPTED)
 
 
@@ -52,10 +52,10 @@ _BAD = (
 
 
 def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Convergence] = ()) -> ChangeResult:
-    """Builds the final result of a change.
+    """Builds the final result of a docker command, with the message for the user.
 
     ``outcome`` is the result of sending the API requests. ``statuses`` tells whether each changed service or node then
-    reached its target state.
+    reached its desired state.
     """
     name = listing(compiled.request.subjects) or verb_of(compiled.request).words[0]
     if outcome.state is not OutcomeState.DONE:
@@ -95,7 +95,7 @@ def _restarts(target: SpecChange) -> bool:
 
 
 def target_label(request: Request) -> str:
-    """Returns the kind and names of a request's target objects: ``service web``."""
+    """Returns the kind and names of the objects that a docker command changes, such as ``service web``."""
     return f"{verb_of(request).words[0]} {listing(request.subjects)}".strip()
 
 

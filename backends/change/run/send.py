@@ -113,10 +113,10 @@ async def send(
 
 
 def with_outcome(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
-    """Returns a copy of a journal entry (the record of one change) with the warnings from ``outcome`` added.
+    """Returns a copy of a docker command's history entry, with the warnings from its result added.
 
-    The copy is marked ``partial`` if the change stopped after only some of its API requests were applied. This covers
-    two causes: the engine rejected a request, or someone else modified the object in the meantime.
+    The copy is marked ``partial`` if the command stopped after only some of its API requests were applied. That happens
+    if the engine rejects a request, or if someone else modifies the object in the meantime.
     """
     warnings = tuple(dict.fromkeys((*entry.warnings, *map(redacted_text, outcome.warnings))))
     stopped = outcome.state in (OutcomeState.REFUSED, OutcomeState.CONFLICT)
@@ -124,10 +124,10 @@ def with_outcome(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
 
 
 def _with_new_objects(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
-    """Returns a copy of the change log entry that also lists the created objects, such as ``service/ID``.
+    """Returns a copy of a change log entry, with the IDs of the objects that the docker command created.
 
-    Also adds the undo command, ``docker … rm ID``, for an object created without a name. That command cannot be built
-    until the engine has returned the ID.
+    If an object was created without a name, this also adds the undo command ``docker … rm ID``. That command cannot be
+    built earlier, because it needs the ID from the engine.
     """
     steps = [step for step in outcome.done if step.parsed.action == "create" and step.body]
     created = [(step.parsed.collection.removesuffix("s"), id) for step, id in zip(steps, outcome.ids, strict=False)]
@@ -166,7 +166,7 @@ async def recheck(outcome: Outcome, compiled: Compiled, engine: Lookup, reconnec
 
 
 class _Sender:
-    """Sends the API requests of one change and collects the responses."""
+    """Sends the API requests of one docker command and collects the responses."""
 
     def __init__(
         self,
@@ -248,9 +248,10 @@ class _Sender:
         return replace(step, body=json.loads(text), path=path)
 
     async def _send_one(self, step: ApiCall, target: SpecChange | None) -> Outcome | None:
-        """Sends one of a change's API requests.
+        """Sends one of a docker command's API requests.
 
-        Returns ``None`` if the next request should follow. Returns the change's outcome if sending must stop here.
+        Returns ``None`` if the next request should follow. Returns the command's final result if sending must stop
+        here.
         """
         if step.effects and all(effect.missing for effect in step.effects):
             self._mark_done(step, None, self._done_message)  # any object with that name was not in the plan
@@ -296,8 +297,8 @@ class _Sender:
     def _on_error(self, step: ApiCall, error: BackendError) -> Outcome | None:
         """Handles an API request that the engine rejected.
 
-        Returns the change's outcome if the change must stop here. Returns ``None`` if the remaining requests should
-        still be sent, for example when only one of several objects cannot be removed.
+        Returns the final result of the docker command if it must stop here. Returns ``None`` if its remaining requests
+        should still be sent, for example when only one of several objects cannot be removed.
         """
         # Someone else's removal may hang, so it does not count as success for an object that the user named.
         being_removed = _REMOVAL_IN_PROGRESS in error.original and step.parsed.name not in self._request.subjects
@@ -314,10 +315,10 @@ class _Sender:
         return None if independent else self._refusal(error, independent=False)
 
     def _refusal(self, error: BackendError, *, independent: bool = True) -> Outcome:
-        """Returns the outcome of a change after the engine rejected one of its API requests.
+        """Returns the result of a docker command after the engine rejected one of its API requests.
 
-        Pass ``independent=False`` if the remaining requests depend on the rejected one and were therefore not sent. The
-        message then lists the requests that were already applied.
+        Pass ``independent=False`` if the remaining requests were not sent, because they depend on the rejected one. The
+        error message then lists the requests that were already applied.
         """
         flags = frozenset(verb_of(self._request).table)
         finding = explain_error(error, flags)
@@ -328,10 +329,10 @@ class _Sender:
         return self._outcome(OutcomeState.REFUSED, message, error=error, finding=finding, hint=hint)
 
     def _so_far(self, *, names: bool = True) -> str:
-        """Returns the start of an error message that says how many requests were applied; empty if none were.
+        """Returns the start of an error message, saying how many of a command's API requests were applied.
 
         Example: ``2 of 5 done (front, web), then stopped:``. Pass ``names=False`` if sending continued after the
-        failure. That gives ``2 of 3 done; failed:``.
+        failure. That gives ``2 of 3 done; failed:``. The result is empty if no request was applied.
         """
         done = [str(nested(one.body, "Name") or one.path) for one in self._done]
         rest = f" ({listing(done, 8)}), then stopped" if names else "; failed"
@@ -350,8 +351,8 @@ class _Sender:
         If the spec is unchanged and only the version is newer, returns the request to retry. This happens during a
         rollout.
 
-        If someone else changed the spec, returns a ``CONFLICT`` outcome. If this update is the command's only write,
-        the outcome also offers a request that merges their change with ours.
+        If someone else changed the spec, returns a ``CONFLICT`` result. If the docker command modifies nothing else,
+        that result also offers a request that merges their change with ours.
 
         Returns ``None`` if our update was in fact applied. This happens when the Raft leader changes: the old leader
         applies the update, and the new leader rejects a resent copy of it.

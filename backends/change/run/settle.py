@@ -72,7 +72,7 @@ async def poll_for_effect(
 
 
 async def service_exists(step: ApiCall, engine: Lookup) -> bool:
-    """Returns whether ``step`` would create a service that already exists with the same name and spec."""
+    """Returns whether the API call ``step`` would create a service that already exists with the same spec."""
     body = as_object(step.body)
     name = str(body.get("Name", ""))
     if step.path != "/services/create" or not name:

@@ -1,4 +1,7 @@
-"""Tracks running multi-step changes, so that shutdown on SIGHUP or SIGTERM can wait for them. Fast to import."""
+"""Tracks running operations that send several API requests, such as ``docker stack deploy``.
+
+On SIGHUP or SIGTERM, dnet-tui can then wait for them before it exits. This module is fast to import.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ HURRY_AFTER, LIMIT = 30.0, 60.0
 
 @dataclass(eq=False, slots=True)
 class RunningChange:
-    """A multi-step change in progress."""
+    """An operation in progress that sends several API requests. The app waits for it before exiting."""
 
     title: str
     skip_waiting: asyncio.Event = field(default_factory=asyncio.Event)
@@ -29,7 +32,7 @@ running: set[RunningChange] = set()
 
 
 def has_records(state: Path) -> bool:
-    """Whether dnet-tui's state directory ``state`` contains the record of an unfinished multi-step change."""
+    """Whether dnet-tui's state directory ``state`` holds the saved progress of an unfinished multi-step change."""
     try:
         return any(path.suffix == ".json" for path in (state / FOLDER).iterdir())
     except OSError:
@@ -37,12 +40,12 @@ def has_records(state: Path) -> bool:
 
 
 def unfinished_titles() -> list[str]:
-    """Titles of the changes that still have steps to send."""
+    """Returns the titles of the running docker commands that still have API requests to send."""
     return sorted(change.title for change in running if not change.finished.is_set())
 
 
 async def finish_changes() -> None:
-    """Waits at shutdown until each running multi-step change has finished or been undone.
+    """Waits at shutdown until each multi-step change to the cluster has finished or been undone.
 
     Gives up after ``LIMIT`` seconds.
     """

@@ -1,9 +1,10 @@
 """Saves the progress of multi-step changes, so that an interrupted one can be finished or undone later.
 
-Each change has a record file that only its owner can read. The file holds docker commands without secrets, and never a
-request body.
+One such change is replacing the ingress network. Each change has a progress file that only the current user can read.
+The file holds docker commands without secrets, and never an API request body.
 
-The process that applies the change locks a file next to the record. If the process dies, the kernel releases the lock.
+The process that applies the change holds a lock on a second file. If the process dies, the kernel releases the lock,
+which shows that the change was interrupted.
 """
 
 from __future__ import annotations
@@ -39,7 +40,10 @@ class StepState(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Step:
-    """One API request of a change that needs several. Steps are saved so that an interrupted change can resume."""
+    """One API request of an operation that needs several, such as ``docker stack deploy``.
+
+    Steps are saved to disk so that an interrupted operation can be resumed.
+    """
 
     part: int
     """Index of the docker command that sends this request."""
@@ -83,9 +87,9 @@ class Step:
 
     @property
     def target(self) -> tuple[str, str]:
-        """The object that this step acts on, as (API collection, identifier), such as ``("services", ID)``.
+        """The Docker object that this step changes, as (object type, identifier), such as ``("services", ID)``.
 
-        The identifier is the first of ``identity``, ``id`` and ``name`` that is set.
+        The identifier is ``self.identity`` if set, else ``self.id``, else ``self.name``.
         """
         return self.collection, self.identity or self.id or self.name
 
@@ -106,27 +110,29 @@ class ChangeRecord:
     steps: tuple[Step, ...]
 
     def belongs_to(self, snapshot: Snapshot) -> bool:
-        """Whether the change was made in the snapshot's swarm or standalone engine."""
+        """Whether these saved docker commands were run on the swarm or standalone engine that ``snapshot`` shows."""
         swarm, engine = cluster_ids(snapshot)
         return self.swarm == swarm if self.swarm else bool(engine) and self.engine == engine
 
     @property
     def half_done(self) -> bool:
-        """True if the change is partly applied: its steps are neither all done nor all pending."""
+        """True if some but not all of the operation's API requests may have been applied."""
         return {step.state for step in self.steps} not in ({StepState.DONE}, {StepState.PENDING})
 
 
 def folder_of(journal: Journal) -> Path | None:
-    """Returns the directory for the records of unfinished changes, next to the journal; ``None`` for an in-memory
-    journal.
+    """Returns the directory for the files that let dnet-tui finish or undo an interrupted cluster change.
+
+    It is next to ``journal``, the log of changes. Returns ``None`` if that log is kept only in memory.
     """
     return journal.path.parent / FOLDER if journal.path is not None else None
 
 
 def abandoned(folder: Path | None) -> tuple[list[ChangeRecord], list[Path]]:
-    """Finds the records of interrupted changes in ``folder``: those that no running dnet-tui has locked.
+    """Finds the progress files in ``folder`` that were left behind by interrupted cluster changes.
 
-    Returns (the records, oldest first; the paths of files that could not be read).
+    A file counts as left behind if no running dnet-tui has locked it. Returns (the files' contents, oldest first; the
+    paths of files that could not be read).
     """
     records, unreadable = [], []
     for path in sorted(folder.glob("*.json")) if folder is not None else ():
@@ -174,24 +180,29 @@ def _remove(path: Path) -> None:
 
 
 class InUse(Exception):
-    """Another process is using the record of an unfinished change, or has modified the record since it was read."""
+    """Another dnet-tui process is using an interrupted change's progress file, or has just modified it.
+
+    The file lets dnet-tui finish or undo the change.
+    """
 
 
 class Operation:
-    """Context manager that saves the progress of a multi-step change to a file, for recovery after a crash.
+    """Context manager that saves the progress of a multi-step cluster change to a file.
 
-    On exit, the file is normally deleted. For a half-done change, it is kept after an exception or signal, or if
-    ``keep`` is set.
+    After a crash, the file lets dnet-tui finish or undo the change.
 
-    The change continues even if the file cannot be written. The user is not asked, because the log of changes
-    (``Journal``) uses the same directory and already asks when writing fails.
+    The file is normally deleted on exit. It is kept if the change is half done, and either ``keep`` is set or an
+    exception or signal ended the block.
+
+    If the file cannot be written, the change continues without asking the user. The log of changes (``Journal``) is in
+    the same directory, so its own write error already triggers a question.
     """
 
     def __init__(self, record: ChangeRecord, folder: Path | None, *, resumes: ChangeRecord | None = None) -> None:
-        """Prepares to save ``record``, the progress of a multi-step change, to a file in ``folder``.
+        """Prepares to save ``record``, the progress of a sequence of docker commands, to a file in ``folder``.
 
-        To continue an interrupted change, pass its saved record as ``resumes``. ``__enter__`` then raises ``InUse`` if
-        another process is using that record or has modified it.
+        To continue an interrupted sequence, pass its saved progress as ``resumes``. ``__enter__`` then raises ``InUse``
+        if another process is using the saved file or has modified it.
         """
         self.record, self._resumes = record, resumes
         self.resumed = resumes is not None
@@ -224,7 +235,7 @@ class Operation:
         running.discard(self.running)
 
     def discard(self) -> None:
-        """Deletes the file that tracks this change's progress for crash recovery.
+        """Deletes the file that lets dnet-tui finish or undo this operation after a crash.
 
         Does nothing unless this process holds the lock on that file.
         """
@@ -238,17 +249,17 @@ class Operation:
             self._descriptor = None
 
     def part(self, number: int, *, undoes: bool = False) -> Tracker:
-        """Returns a ``Tracker`` that records the progress of one docker command of this change.
+        """Returns a ``Tracker`` that records the progress of one docker command in this sequence of commands.
 
-        ``number`` is the command's index in the change. Set ``undoes`` if the command is being reverted.
+        ``number`` is the command's index. Set ``undoes`` if the command is being reverted.
         """
         return Tracker(self, [at for at, step in enumerate(self.record.steps) if step.part == number], undoes)
 
     def update(self, changed: dict[int, Step], *, store: bool = True) -> None:
-        """Replaces steps of this multi-step change, and saves its progress to disk.
+        """Records the progress of this sequence of docker commands, and saves it to a file for crash recovery.
 
-        ``changed`` maps step indexes to the new steps. If ``store`` is false, saving is left to the next update. Once
-        all steps are done, the file is deleted instead.
+        ``changed`` maps indexes in ``record.steps`` to their new values. If ``store`` is false, saving is left to the
+        next update. Once all steps are done, the file is deleted instead.
         """
         steps = tuple(changed.get(at, step) for at, step in enumerate(self.record.steps))
         self.record = replace(self.record, steps=steps)
@@ -271,10 +282,12 @@ class Tracker:
     undoes: bool = False
 
     def sent(self, outcome: Outcome) -> None:
-        """Saves the ``outcome`` of a docker command in the record used to recover from an interrupted change.
+        """Saves a docker command's result in the file that lets dnet-tui finish or undo an interrupted change.
 
-        On success, the command's steps are marked as done. A successful undo marks them as pending again. If the
-        outcome is unknown, the record is not deleted, so that it can be compared with the engine's state later.
+        On success, the command's API requests are marked as done. A successful undo marks them as pending again.
+
+        If it is unknown whether the command took effect, the file is kept. It can then be compared with the engine's
+        state later.
         """
         self.operation.keep |= outcome.state is OutcomeState.UNKNOWN
         done = self.positions if outcome.state is OutcomeState.DONE else ()

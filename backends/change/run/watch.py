@@ -1,4 +1,7 @@
-"""Watches a change until it converges or fails, driven by snapshot updates instead of polling."""
+"""Follows a service or node update until it converges or fails.
+
+It reacts to new snapshots of the cluster state, and does no polling of its own.
+"""
 
 from __future__ import annotations
 
@@ -27,14 +30,17 @@ Goal = Watch | NodeWatch
 
 
 def is_watched(request: Request) -> bool:
-    """Returns whether to wait for a change to converge after the engine accepts it. False with ``--detach``."""
+    """Returns whether to wait for a docker command to take full effect after the engine accepts it.
+
+    False with ``--detach``.
+    """
     return verb_of(request).is_watched(request)
 
 
 def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goal, ...]:
-    """Returns the states that services and nodes must reach before a sent change counts as finished.
+    """Returns the states that services and nodes must reach before a sent docker command counts as finished.
 
-    ``before`` is a snapshot taken before the change. It must include the tasks of the affected services.
+    ``before`` is a snapshot taken before the command was sent. It must include the tasks of the affected services.
     """
     if outcome.state is not OutcomeState.DONE:
         return ()
@@ -64,9 +70,9 @@ def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goa
 
 
 def _unchanged(service: Service, before: Snapshot) -> Watch:
-    """Returns what to wait for (a ``Watch``) when a stack deploy has left ``service`` unchanged.
+    """Returns the state to wait for after ``docker stack deploy``, for a service that it did not change.
 
-    If an earlier update of the service is still in progress, the wait includes that update.
+    If an earlier update of the service is still in progress, that update must finish too.
     """
     state, started = (service.update.state, service.update.started) if service.update is not None else ("", None)
     finished = state in ("completed", "rollback_completed")
@@ -108,10 +114,10 @@ _DISCONNECTED = frozenset({LinkState.STALE, LinkState.UNREACHABLE, LinkState.DEN
 
 
 class _Freshness:
-    """Checks whether a snapshot of the cluster is recent enough to show the result of a change.
+    """Checks whether a snapshot is recent enough to show the result of a command, such as ``service update``.
 
-    Services, nodes and tasks are fetched separately, so any of these lists may be from before the change. The check
-    compares the lists' fetch times with each other, never with the local clock.
+    Services, nodes and tasks are fetched separately, so any of these lists may be from before the command. The check
+    compares the lists' fetch times with each other, never with this machine's clock.
     """
 
     def __init__(self, goal: Goal) -> None:
@@ -125,9 +131,9 @@ class _Freshness:
         """Timestamps of the service or node listings from which the watched object was missing."""
 
     def awaited(self, snapshot: Snapshot) -> str:
-        """Returns a "Waiting for …" message while the snapshot is too old to show whether a change took effect.
+        """Returns a "Waiting for …" message while the snapshot is too old to show a command's result.
 
-        Returns an empty string once the needed data has arrived. Call this for every new snapshot, because the result
+        Returns an empty string once the needed data has arrived. Call this for every new snapshot, because the answer
         also depends on the earlier ones.
         """
         key, goal = self._key, self._goal
@@ -153,9 +159,10 @@ class _Freshness:
 
 
 class ChangeWatcher:
-    """Checks each new snapshot to see whether one change has converged or failed.
+    """Follows the progress of one docker command after it was sent, such as a service update.
 
-    Between snapshots, it remembers how long conditions such as "all tasks are running" have been true.
+    Checks each new cluster snapshot to see whether the command has taken full effect or has failed. Between snapshots,
+    it remembers how long conditions such as "all tasks are running" have been true.
     """
 
     def __init__(self, target: Goal, clock: Clock, *, wait_forever: bool = False) -> None:
@@ -177,7 +184,7 @@ class ChangeWatcher:
         return self._clock.monotonic() - self._started
 
     def evaluate(self, snapshot: Snapshot) -> Convergence:
-        """Returns how far the change has converged in ``snapshot``.
+        """Returns the progress in ``snapshot`` of the service or node update that is being watched.
 
         After a final status, such as converged or failed, all later calls return that same status.
         """
@@ -211,9 +218,9 @@ class ChangeWatcher:
         return self._if_connected(self._if_fresh(status, snapshot), snapshot, now)
 
     def _if_fresh(self, status: Convergence, snapshot: Snapshot) -> Convergence:
-        """Returns ``status``, unless it is a final result that may be based on outdated data.
+        """Returns ``status``, the progress of a docker command, unless it is a final result based on outdated data.
 
-        The data is outdated if ``snapshot`` was fetched before the change was applied. A ``WORKING`` status is then
+        The data is outdated if ``snapshot`` was fetched before the command was applied. A ``WORKING`` status is then
         returned instead, so that the caller keeps waiting.
         """
         awaited = self._freshness.awaited(snapshot)
@@ -247,9 +254,9 @@ class ChangeWatcher:
         return replace(status, progress=ConvergenceState.WORKING, wait=left) if left > 0 else status
 
     def _without_node(self, status: Convergence, now: float) -> Convergence:
-        """Returns ``status``, changed to a failure if a task has waited too long for a suitable node.
+        """Returns ``status``, changed to a failure if a task has waited ``_PENDING_TIMEOUT`` seconds for a node.
 
-        Swarm itself would leave the task pending forever.
+        Swarm itself would leave the task pending forever if no node is suitable.
         """
         waits = status.progress is ConvergenceState.WORKING and bool(status.waiting)
         left = _PENDING_TIMEOUT - self._duration("waits", waits, now)
@@ -260,10 +267,10 @@ class ChangeWatcher:
         return replace(status, progress=ConvergenceState.FAILED, message=status.waiting)
 
     def _if_connected(self, status: Convergence, snapshot: Snapshot, now: float) -> Convergence:
-        """Returns ``status``, a change's progress, adjusted if the engine is currently unreachable.
+        """Returns ``status``, the progress of a docker command, unless the engine is unreachable.
 
-        While the engine is unreachable, the progress is reported as ``WORKING``, so that watching continues. After
-        ``_DISCONNECT_TIMEOUT`` seconds it is reported as ``LOST``, unless ``wait_forever`` was set.
+        While the engine is unreachable, a ``WORKING`` status is returned, so that the caller keeps waiting. After
+        ``_DISCONNECT_TIMEOUT`` seconds the status becomes ``LOST``, unless ``wait_forever`` was set.
         """
         lost = snapshot.link.state in _DISCONNECTED
         left = _DISCONNECT_TIMEOUT - self._duration("disconnected", lost, now)
@@ -296,11 +303,12 @@ async def watch_all(
     wait_forever: bool = False,
     until: asyncio.Event | None = None,
 ) -> AsyncGenerator[tuple[Convergence, ...], None]:
-    """Follows changed services or nodes as they converge. Yields all their statuses whenever one changes.
+    """Follows updated services or nodes until they reach their desired state.
 
-    Stops when every status is final, after ``limit`` seconds, or when ``until`` is set. Closing the iterator does not
-    stop the change in the swarm. The caller must call ``cluster.watch(interest_for(targets))``, so that the necessary
-    data keeps being fetched.
+    Yields the statuses of all ``targets`` whenever one changes. Stops when every status is final, after ``limit``
+    seconds, or when ``until`` is set. Closing the iterator does not stop the update in the swarm.
+
+    The caller must call ``cluster.watch(interest_for(targets))``, so that the necessary data keeps being fetched.
     """
     clock = clock or SystemClock()
     updated, until = asyncio.Event(), until or asyncio.Event()
@@ -328,7 +336,7 @@ async def watch_all(
 
 
 def progress_text(targets: Sequence[Goal], statuses: Sequence[Convergence]) -> str:
-    """Returns one line on the progress of a change, such as ``2 of 5 services running``.
+    """Returns one line on the progress of a docker command, such as ``2 of 5 services running``.
 
     ``targets`` are the services or nodes being waited for, and ``statuses`` has one entry for each. The line is empty
     once there is nothing left to wait for.
@@ -347,7 +355,7 @@ def progress_text(targets: Sequence[Goal], statuses: Sequence[Convergence]) -> s
 
 
 def interest_for(targets: Sequence[Goal]) -> Interest:
-    """Returns which object kinds and services must be kept up to date to follow the progress of ``targets``."""
+    """Returns which data must be kept up to date to follow the service or node updates in ``targets``."""
     services = frozenset(target.service_id for target in targets if isinstance(target, Watch))
     nodes = any(isinstance(target, NodeWatch) for target in targets)
     drained = any(isinstance(target, NodeWatch) and target.drained for target in targets)

@@ -58,8 +58,8 @@ _KEYED: Mapping[Path, Callable[[Any], str]] = {
 def keyed(path: Path, values: Any) -> dict[str, Any] | None:
     """Converts a list in a service spec to a dict. For example, ``Env`` is keyed by variable name.
 
-    ``path`` is the list's location in the spec. Returns ``None`` if no key is defined for that list, or if a key is
-    repeated or missing.
+    ``path`` says where the list is in the spec. Returns ``None`` if ``_KEYED`` has no key function for that path, or if
+    the items do not all have distinct keys.
     """
     key = _KEYED.get(path)
     if key is None or not isinstance(values, list):
@@ -133,7 +133,7 @@ class FieldChange:
 
 
 def changes(before: Spec, after: Spec) -> tuple[FieldChange, ...]:
-    """Compares two specs. Changes are returned in field order."""
+    """Returns the fields that differ between two service specs, in the order in which they appear."""
     old, new = fields(before), fields(after)
     paths = dict.fromkeys((*old, *new))
     entrypoints = [word for spec in (old, new) for word in spec.get((*CONTAINER, "Command"), ())]
@@ -300,7 +300,7 @@ def _attached(value: Any) -> str:
 def _format_file(value: Any) -> str:
     """Formats the mode and owner of a mounted secret or config, such as ``mode 444, owner 0:0``.
 
-    The name and target path are left out, because they are already part of the changed field's path.
+    The name and mount path are left out, because the label shown beside this text already has them.
     """
     file = value.get("File") if isinstance(value, dict) else None
     return f"mode {int(file.get('Mode') or 0):o}, owner {file.get('UID')}:{file.get('GID')}" if file else ""

@@ -264,7 +264,7 @@ def _placement(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnost
 
 
 def create(request: ServiceCreate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Checks ``service create``."""
+    """Yields errors and warnings about a ``docker service create`` command before it is sent."""
     try:
         build = new_spec(request, context.env)
     except BadCommand as failure:
@@ -312,7 +312,7 @@ def scale(request: ServiceScale, snapshot: Snapshot, context: CheckContext) -> I
 def rollback(
     request: ServiceUpdate | ServiceRollback, snapshot: Snapshot, context: CheckContext
 ) -> Iterator[Diagnostic]:
-    """Checks ``service rollback`` and ``service update --rollback``."""
+    """Yields errors and warnings for ``service rollback`` and ``service update --rollback``."""
     for service in _services(request, snapshot):
         if not service.previous_image:
             yield error(f"{service.name} has no previous spec to roll back to.", "SERVICE", "use docker service update")
@@ -320,7 +320,7 @@ def rollback(
 
 
 def remove(request: ServiceRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Checks ``service rm``."""
+    """Reports the services in a ``docker service rm`` command that do not exist."""
     return unknown(request.subjects, snapshot, Kind.SERVICE)
 
 

@@ -98,7 +98,10 @@ async def create(request: ServiceCreate, recorder: Recorder, env: CommandEnviron
 
 
 async def update(request: ServiceUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``docker service update``. Raises ``BadCommand`` or ``BackendError``."""
+    """Plans ``docker service update``: queues its API requests in ``recorder`` without sending them.
+
+    Raises ``BadCommand`` or ``BackendError``.
+    """
     service = await _service(request.name, recorder)
     options = request.options
     params = {}
@@ -121,16 +124,16 @@ async def update(request: ServiceUpdate, recorder: Recorder, env: CommandEnviron
 
 
 async def rollback(request: ServiceRollback, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``service rollback``.
+    """Plans ``docker service rollback``: queues its API request in ``recorder`` without sending it.
 
-    The call includes the current spec, but the engine ignores it and restores the previous one.
+    The request includes the current spec, but the engine ignores it and restores the previous one.
     """
     service = await _service(request.name, recorder)
     _replace(service, copy.deepcopy(service.get("Spec") or {}), recorder, {"rollback": "previous"})
 
 
 async def scale(request: ServiceScale, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``docker service scale``: one update per service."""
+    """Plans ``docker service scale``: queues one update request per service in ``recorder``, unsent."""
     for name, count in request.replicas:
         service = await _service(name, recorder)
         spec = copy.deepcopy(service.get("Spec") or {})

@@ -52,7 +52,7 @@ class ConvergenceState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Watch:
-    """A service change to watch until it converges, with the service's state before the change."""
+    """The data needed to tell when a created or updated service has converged, such as its earlier task IDs."""
 
     service_id: str
     replaces: bool = True
@@ -77,7 +77,7 @@ class Watch:
 
 @dataclass(frozen=True, slots=True)
 class Convergence:
-    """The progress of a change and what it is waiting for."""
+    """How far a service or node has got towards its new state after a command, and what it is waiting for."""
 
     progress: ConvergenceState
     message: str
@@ -243,13 +243,13 @@ def _without_tasks(service: Service, facts: _Facts, elapsed: float) -> Convergen
 def _one_shot(
     service: Service, rollout: str | None, tasks: Sequence[Task], facts: _Facts, done: int, elapsed: float
 ) -> Convergence | None:
-    """Returns the progress of a change to a service whose tasks run once and exit.
+    """Returns the progress of a service update, for a service whose tasks run once and exit.
 
-    Such a service needs special handling. Swarm counts even exit code 0 as a failure and pauses the update, so a paused
-    update may in fact have succeeded.
+    During an update, Swarm counts even exit code 0 as a failure and pauses. So a paused update may in fact have
+    succeeded.
 
     ``done`` is the number of replicas that exited with code 0 and will not be restarted. Returns ``None`` if the caller
-    should judge the service by the normal rules.
+    should treat the service like a long-running one.
     """
     count, desired, failures, _ = facts
     if done == desired and rollout in (None, "updating", "paused", "completed"):
@@ -282,9 +282,10 @@ def _tasks_known(service: Service, snapshot: Snapshot) -> bool:
 
 
 def _rollout(service: Service, watch: Watch) -> str | None:
-    """Returns ``UpdateStatus.State`` of the rolling update caused by the change that ``watch`` follows.
+    """Returns ``UpdateStatus.State`` of the rolling update that our own docker command started.
 
-    Returns ``None`` if that change has not started a rolling update.
+    ``watch`` holds the service's state from before that command. Returns ``None`` if the command has not started a
+    rolling update.
     """
     update = service.update
     if update is None or watch.started_before is None or update.started in (None, watch.started_before):

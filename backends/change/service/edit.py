@@ -50,9 +50,9 @@ def network_names(snapshot: Snapshot) -> dict[str, str]:
 
 
 def as_create(spec: Mapping[str, Any], networks: Mapping[str, str] | None = None) -> ServiceCreate:
-    """Returns the ``service create`` request that reproduces a service spec.
+    """Returns the ``docker service create`` command that reproduces a service spec.
 
-    The request names the image by its tag only, so running it looks up the digest again. ``networks`` maps network IDs
+    The command names the image by its tag only, so running it looks up the digest again. ``networks`` maps network IDs
     to names.
     """
     source = dict(spec)
@@ -204,7 +204,7 @@ def _ports(old: Iterable[str], new: Iterable[str], flag_values: dict[str, list[s
 
 
 def _removal(port: Mapping[str, Any]) -> str:
-    """Formats a port for ``--publish-rm``, which matches by target, protocol and mode."""
+    """Formats a port for ``--publish-rm``, which matches by target port, protocol and mode."""
     return show_port({key: value for key, value in port.items() if key != "PublishedPort"})
 
 
@@ -239,9 +239,10 @@ def _log(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, 
 
 
 def _capabilities(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, list[str]]) -> None:
-    """If the capabilities changed, resets and rewrites both ``--cap-add`` and ``--cap-drop``.
+    """If the user edited the capabilities, sets ``--cap-add`` and ``--cap-drop`` in ``flag_values``.
 
-    Without the reset, a capability moved from one list to the other would end up in neither.
+    Each flag gets Docker's special value ``RESET``, followed by its complete new list. Without ``RESET``, a capability
+    moved from one list to the other would end up in neither.
     """
     flags = ("cap-add", "cap-drop")
     if any(original.options.values(flag) != edited.options.values(flag) for flag in flags):

@@ -149,7 +149,7 @@ def check_versions(mount: Spec, api_version: str, flag: str) -> Iterator[Diagnos
 
 
 def show_mount(mount: Any) -> str:
-    """Formats a mount in the CLI's long form, omitting settings that this form cannot express."""
+    """Formats a mount as a ``--mount`` value, omitting settings that the flag cannot express."""
     fields = []
     for key, (path, _, show) in _VALUES.items():
         value = nested({"Type": "volume", **mount}, *path)

@@ -79,7 +79,7 @@ class SpecPart(Protocol):
         ...
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Converts this part of the service spec back into ``service create`` flags.
+        """Returns the ``service create`` flags that reproduce the fields of ``spec`` that this object handles.
 
         ``networks`` maps network IDs to names.
         """
@@ -176,8 +176,8 @@ class Policy:
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
         """Returns the CLI flags that reproduce one policy of a service spec, such as its ``UpdateConfig``.
 
-        Fields that have their default value get no flag. If that leaves no flags, one is returned anyway, with its
-        default value. Otherwise a service created from the flags would have no such policy at all.
+        Fields that have their default value get no flag. If all of them do, one flag is still returned, because a
+        service created without any would lack the policy altogether.
         """
         policy = nested(spec, *self.path)
         if not isinstance(policy, dict):

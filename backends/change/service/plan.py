@@ -155,7 +155,8 @@ def after_update(request: ServiceUpdate, snapshot: Snapshot) -> Snapshot:
 def task_count(service: Service, snapshot: Snapshot) -> int:
     """Returns the number of a service's active tasks.
 
-    If the snapshot has none, uses the service's running count, or else its desired count.
+    If the snapshot contains none of them, uses the running count that the engine reports for the service. If that is 0,
+    uses the desired count.
     """
     tasks = [t for t in relations(snapshot).tasks_of(service.id) if not t.is_over and t.desired_state == "running"]
     return len(tasks) or service.running or service.desired
@@ -231,7 +232,7 @@ def _replicas(options: OptionSet) -> int | None:
 
 
 def _failure_facts(config: RolloutConfig | None) -> tuple[tuple[str, str], ...]:
-    """Returns the plan's "on failure" row, which says what Swarm does if new tasks fail."""
+    """Returns the "on failure" row of a service update's preview: what Swarm does if new tasks fail."""
     action = config.failure_action if config is not None else "pause"
     descriptions = {
         "pause": "the update pauses at the first failed task; a rollback undoes it",
@@ -336,7 +337,10 @@ def undo_scale(request: ServiceScale, compiled: Compiled, snapshot: Snapshot) ->
 
 
 def undo_rollback(request: ServiceUpdate | ServiceRollback, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Returns the command that undoes a rollback: another rollback, since each swaps the current and previous specs."""
+    """Returns the command that undoes a rollback, which is a second rollback.
+
+    Each rollback swaps the service's current and previous specs.
+    """
     return Undo(ServiceRollback(name=request.name), "undoes the rollback")
 
 

@@ -126,7 +126,7 @@ def _range(text: str, what: str) -> tuple[int, int]:
 
 
 def show_port(port: Any) -> str:
-    """Formats a port config as ``8080:80``, or in long form for host mode."""
+    """Formats a port config as ``8080:80``, or in host mode as ``published=8080,target=80,…,mode=host``."""
     target, published = port.get("TargetPort", 0), port.get("PublishedPort", 0)
     protocol = port.get("Protocol", "tcp")
     if port.get("PublishMode", "ingress") == "ingress":

@@ -1,4 +1,4 @@
 """Implements ``docker stack``. The real docker CLI is run to parse the compose file.
 
-The API requests that the CLI would send are captured, and become the planned change.
+The CLI's API requests are intercepted, so that dnet-tui can preview them and send them later.
 """

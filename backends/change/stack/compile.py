@@ -1,7 +1,7 @@
-"""Records the API calls that ``docker stack`` would send.
+"""Plans ``docker stack`` commands: queues their API requests without sending them.
 
-The docker CLI parses the compose file. Its GET requests are forwarded to the engine; all others are recorded and get a
-simulated success response.
+The real docker CLI is run to parse the compose file. Its GET requests are forwarded to the engine. All other requests
+are queued for later, and the CLI gets a simulated success response.
 """
 
 from __future__ import annotations
@@ -107,7 +107,7 @@ def compose_paths(request: StackDeploy, env: CommandEnvironment) -> tuple[str, .
 
 
 async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``docker stack deploy``.
+    """Plans ``docker stack deploy``: queues its API requests in ``recorder`` without sending them.
 
     Unchanged services are skipped. Jobs are the exception: they run again even if they are unchanged.
     """
@@ -164,10 +164,10 @@ async def _record_writes(
     env: CommandEnvironment,
     files: Sequence[ComposeFile],
 ) -> None:
-    """Adds the create, update and delete requests of ``stack deploy`` to ``recorder``, in dependency order.
+    """Queues the create, update and delete requests of ``stack deploy`` in ``recorder`` without sending them.
 
-    The requests come from ``responder``, which intercepted them during a run of the real docker CLI. Updates that
-    change nothing are skipped.
+    The requests come from ``responder``, which intercepted them during a run of the real docker CLI. They are queued in
+    dependency order. Updates that change nothing are skipped.
     """
     swarm = await swarm_id(recorder)
     last = load_deploy(env.state, swarm, request.name)
@@ -306,8 +306,8 @@ def _check_ports(request: StackDeploy, body: Spec, services: Mapping[str, Spec],
 def _same_data(before: Spec, body: Spec) -> Spec:
     """Returns the spec to send when ``stack deploy`` updates an existing secret or config.
 
-    Docker can change only the labels. So this is the current spec ``before`` if the labels are the same, and otherwise
-    the new spec ``body`` without its ``Data``.
+    Docker can change only the labels of such an object. If the labels are unchanged, returns the current spec
+    ``before``. Otherwise returns the new spec ``body`` without its ``Data``.
     """
     return before if (before.get("Labels") or {}) == (body.get("Labels") or {}) else {**body, "Data": None}
 
@@ -334,7 +334,7 @@ def _redacted(error: FlagError) -> FlagError:
 
 
 async def swarm_id(lookup: Recorder) -> str:
-    """Returns the swarm's cluster ID, which identifies the swarm in the saved records of stack deploys."""
+    """Returns the swarm's cluster ID. dnet-tui uses it to look up the last deploy of a stack on this swarm."""
     return str(nested(await lookup.get("/info"), "Swarm", "Cluster", "ID") or "")
 
 
@@ -362,7 +362,10 @@ def _of_stack(name: str) -> str:
 
 
 async def remove(request: StackRemove, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``docker stack rm``, which removes every object that has the stack's label."""
+    """Plans ``docker stack rm``: queues its API requests in ``recorder`` without sending them.
+
+    They remove every service, secret, config and network that has the stack's label.
+    """
     for name in request.names:
         count = 0
         for collection in ("services", "secrets", "configs", "networks"):

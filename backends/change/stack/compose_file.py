@@ -201,8 +201,9 @@ def _is_complete(use: re.Match[str]) -> bool:
 
 
 def _values(node: yaml.Node | None, key: str = "") -> Iterator[tuple[str, yaml.ScalarNode, str]]:
-    """Yields (key, node, redacted text) for each scalar below a YAML node. For a list item ``KEY=value``, the key is
-    ``KEY``.
+    """Yields (key, node, redacted text) for each scalar below a YAML node.
+
+    For a list item ``KEY=value``, the key is ``KEY``.
     """
     if isinstance(node, yaml.ScalarNode):
         yield key, node, redacted_value(key, node.value)
@@ -220,8 +221,9 @@ def _values(node: yaml.Node | None, key: str = "") -> Iterator[tuple[str, yaml.S
 
 
 def blame_missing_variables(error: FlagError, environ: Mapping[str, str]) -> FlagError:
-    """If a compose file error was caused by unset or empty environment variables, returns an error that names them. The
-    docker CLI reports only the interpolated value.
+    """Rewrites a compose file error to name the unset or empty environment variables that caused it.
+
+    The docker CLI reports only the value after substitution. Errors with other causes are returned unchanged.
     """
     required = _REQUIRED.search(error.message)
     names = [required[1]] if required else []
@@ -354,8 +356,8 @@ def _scalars(node: yaml.Node | None) -> Iterator[yaml.ScalarNode]:
 def variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
     """Yields warnings about a compose file's use of environment variables.
 
-    It warns about ``${NAME}`` if ``NAME`` is not set. It also warns about entries that have a name but no value, since
-    the docker CLI takes their values from ``environ``.
+    It warns about ``${NAME}`` if ``NAME`` is not set. It also warns about a variable without a value, as in
+    ``environment: [TOKEN]``, because the docker CLI takes the value from ``environ``.
     """
     warnings = list(islice(_variable_warnings(file, environ), _MAX_WARNINGS + 1))
     yield from warnings[:_MAX_WARNINGS]

@@ -78,9 +78,9 @@ def load_deploy(state: str, swarm: str, stack: str) -> LastDeploy:
 
 
 def save_deploy(state: str, swarm: str, stack: str, deploy: LastDeploy | None) -> None:
-    """Saves the record of a stack's deploy in the state directory ``state``; ``None`` deletes the record.
+    """Saves data about a stack's latest ``docker stack deploy``, used later to detect manual changes.
 
-    Raises ``OSError``.
+    ``state`` is dnet-tui's state directory. ``deploy=None`` deletes the saved data. Raises ``OSError``.
     """
     merged = {**_read(state), f"{swarm}/{stack}": deploy}
     records = {key: record for key, record in merged.items() if record is not None}

@@ -54,8 +54,10 @@ def checked_file(path: str, content: bytes, environ: Mapping[str, str]) -> Compo
 
 
 def check_referenced_files(file: ComposeFile, folder: str) -> None:
-    """Raises ``BadCommand`` if a file that the compose file refers to, such as an ``env_file``, is too large or is a
-    device. The docker CLI would read all of it.
+    """Raises ``BadCommand`` if the compose file refers to an oversized file or a device, such as ``/dev/zero``.
+
+    The docker CLI would try to read such a file to its end, for example as an ``env_file``. The size limit is
+    ``MAX_FILE_BYTES``.
     """
     for node in referenced_files(file):
         path = os.path.join(folder, node.value)

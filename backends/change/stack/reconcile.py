@@ -68,10 +68,10 @@ def _comparable(path: Path, value: Any) -> Any:
 
 
 def _merged(path: Path, before: Any, stored: Any, after: Any) -> Any:
-    """Returns the new spec value ``after``, reusing each part of the old value ``before`` that means the same.
+    """Returns the new spec value ``after``, but keeps the old notation wherever the meaning is the same.
 
-    This avoids restarting tasks over a difference in notation. ``after`` is compared with ``stored``, which is
-    ``before`` in the engine's normalized form.
+    A mere difference in notation would restart the tasks. ``before`` is the old value. ``stored`` is the old value as
+    normalized by the engine, and is what ``after`` is compared with.
     """
     if _comparable(path, stored) == _comparable(path, after):
         return before

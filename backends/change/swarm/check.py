@@ -86,7 +86,7 @@ def _settings(request: SwarmInit | SwarmUpdate) -> Iterator[Diagnostic]:
 
 
 def update(request: SwarmUpdate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Checks ``swarm update``."""
+    """Yields errors and warnings for the flags of ``docker swarm update``."""
     yield from _settings(request)
 
 

@@ -97,7 +97,7 @@ def _endpoint(endpoint: Spec, env: CommandEnvironment, ca_cert: str) -> Spec:
 
 
 async def join(request: SwarmJoin, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Compiles ``swarm join``."""
+    """Plans ``docker swarm join``: queues its API request in ``recorder`` without sending it."""
     options = request.options
     body: Spec = {
         "ListenAddr": _value(SwarmJoin.flags, options, "listen-addr", "0.0.0.0:2377"),
@@ -116,7 +116,7 @@ async def leave(request: SwarmLeave, recorder: Recorder, env: CommandEnvironment
 
 
 async def update(request: SwarmUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``docker swarm update``."""
+    """Plans ``docker swarm update``: queues its API request in ``recorder`` without sending it."""
     if not request.options.items:
         raise refuse("docker swarm update changes nothing without a flag.", "", "such as --task-history-limit 3")
     swarm = await recorder.get("/swarm")
@@ -131,7 +131,10 @@ def _update(swarm: Spec, spec: Spec, recorder: Recorder, rotate: str = "") -> No
 
 
 async def join_token(request: SwarmJoinToken, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``docker swarm join-token``. Only ``--rotate`` changes anything."""
+    """Plans ``docker swarm join-token``: queues its API request in ``recorder`` without sending it.
+
+    Without ``--rotate``, the command changes nothing, so nothing is queued.
+    """
     swarm = await recorder.get("/swarm")
     if not request.options.flag("rotate"):
         return
@@ -140,7 +143,10 @@ async def join_token(request: SwarmJoinToken, recorder: Recorder, env: CommandEn
 
 
 async def unlock(request: SwarmUnlock, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``docker swarm unlock``. The unlock key is read from standard input."""
+    """Plans ``docker swarm unlock``: queues its API request in ``recorder`` without sending it.
+
+    The unlock key is read from standard input.
+    """
     info = await recorder.get("/info")
     state = nested(info, "Swarm", "LocalNodeState")
     if state in ("inactive", None, ""):
@@ -152,7 +158,10 @@ async def unlock(request: SwarmUnlock, recorder: Recorder, env: CommandEnvironme
 
 
 async def unlock_key(request: SwarmUnlockKey, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Records the API calls for ``docker swarm unlock-key``. Only ``--rotate`` changes anything."""
+    """Plans ``docker swarm unlock-key``. With ``--rotate``, queues an API request without sending it.
+
+    Without ``--rotate``, the command only reads the key.
+    """
     if not request.options.flag("rotate"):
         await recorder.get("/swarm/unlockkey")
         return
@@ -196,7 +205,7 @@ async def ca(request: SwarmCa, recorder: Recorder, env: CommandEnvironment) -> N
 
 
 async def check_applied(step: ApiCall, engine: Lookup) -> WriteResult:
-    """Checks whether a ``swarm init``, ``join``, ``leave`` or ``unlock`` with a lost response took effect.
+    """Checks whether a ``swarm init``, ``join``, ``leave`` or ``unlock`` took effect after its reply was lost.
 
     The answer comes from the node's swarm state in ``/info``.
     """

@@ -19,7 +19,7 @@ async def init(request: SwarmInit, compiled: Compiled, responses: Sequence[Any],
 
 
 async def join(request: SwarmJoin, compiled: Compiled, responses: Sequence[Any], engine: Lookup) -> dict[str, str]:
-    """Returns the role that the node joined with."""
+    """Returns the node's role after ``docker swarm join``: ``{"role": "manager"}`` or ``{"role": "worker"}``."""
     info = as_object(await engine.call("GET", "/info"))
     return {"role": "manager" if nested(info, "Swarm", "ControlAvailable") else "worker"}
 
@@ -44,7 +44,7 @@ async def update(request: SwarmUpdate, compiled: Compiled, responses: Sequence[A
 
 
 async def ca(request: SwarmCa, compiled: Compiled, responses: Sequence[Any], engine: Lookup) -> dict[str, str]:
-    """Returns the root certificate."""
+    """Returns the output of ``docker swarm ca``: the swarm's root certificate."""
     swarm = as_object(await engine.call("GET", "/swarm"))
     return {"certificate": str(nested(swarm, "TLSInfo", "TrustRoot") or "")}
 

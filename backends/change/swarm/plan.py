@@ -1,4 +1,7 @@
-"""Plans for ``docker swarm`` commands, including the check that a manager can leave without breaking quorum."""
+"""Describes what ``docker swarm`` commands will do, and checks that a manager can leave safely.
+
+Leaving is safe if the swarm keeps its quorum.
+"""
 
 from __future__ import annotations
 
@@ -131,7 +134,10 @@ def forces_new_cluster(request: SwarmInit) -> bool:
 
 
 def undo_init(request: SwarmInit, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Returns the ``swarm leave --force`` that undoes ``swarm init``. ``--force-new-cluster`` cannot be undone."""
+    """Returns the ``swarm leave --force`` command that undoes ``swarm init``.
+
+    For ``swarm init --force-new-cluster``, returns only a note that it cannot be undone.
+    """
     if forces_new_cluster(request):
         return Undo(note="none: the other managers have to join again")
     return Undo(SwarmLeave(options=OptionSet.of(SwarmLeave.flags, {"force": ["true"]})))

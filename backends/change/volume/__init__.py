@@ -1,1 +1,1 @@
-"""Volumes of one engine: ``docker volume``."""
+"""The ``docker volume`` commands, which act on the volumes of a single node."""

@@ -43,7 +43,7 @@ CLUSTER = (
 
 
 def cluster_spec(options: OptionSet) -> Spec | None:
-    """Returns the ``ClusterVolumeSpec`` of a request, or ``None`` for a node-local volume."""
+    """Builds the ``ClusterVolumeSpec`` from ``docker volume create`` flags; ``None`` for a node-local volume."""
     if not any(name in options for name in _TRIGGER_FLAGS):
         return None
     text = {name: options.text(name, choices[0]) for name, choices in _CHOICES.items()}

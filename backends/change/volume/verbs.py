@@ -1,4 +1,4 @@
-"""The ``docker volume`` commands. A local volume's data exists on one node only."""
+"""The ``docker volume`` commands. A volume with the ``local`` driver has its data on one node only."""
 
 from __future__ import annotations
 
@@ -152,7 +152,7 @@ def _undo_remove(request: VolumeRemove, compiled: Compiled, snapshot: Snapshot) 
 
 
 def recreate_volume_request(volume: Volume, name: str = "") -> VolumeCreate:
-    """Returns a request that creates a volume with the same settings as ``volume``."""
+    """Returns the ``docker volume create`` command for a volume with the same settings as ``volume``."""
     flag_values = {
         "driver": [volume.driver],
         "opt": [f"{key}={value}" for key, value in volume.options.items()],
@@ -177,7 +177,10 @@ def prune_exemption(volume: Volume) -> str:
 
 
 def _unused(request: VolumePrune, snapshot: Snapshot) -> list[Volume]:
-    """Returns this node's volumes that the flags select and that no container or service uses."""
+    """Returns the volumes that ``docker volume prune`` would remove from this node, given its flags.
+
+    Volumes that a container or service uses are left out.
+    """
     named = request.options.flag("all") or _prunes_named(snapshot) or request.filters.get("all", [""])[0] in _TRUE
     unused = (
         volume

@@ -1,4 +1,4 @@
-"""Builders for nodes and their engines' info."""
+"""Builds simulated nodes and their ``docker info`` responses."""
 
 from __future__ import annotations
 

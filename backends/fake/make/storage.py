@@ -38,7 +38,8 @@ def add_volume(
 def registry_digest(tag: str) -> str:
     """Returns the simulated registry's digest for an image tag.
 
-    For ``:latest``, it differs from the digest of the hosts' local image, to simulate an available update.
+    For ``:latest``, it differs from the digest of the image on the simulated nodes, so that an update appears
+    available.
     """
     newer = "/newer" if tag.endswith(":latest") else ""
     return f"sha256:{hex_id(f'digest/{tag}{newer}')}"

@@ -1,4 +1,4 @@
-"""Handlers that change containers, networks and volumes on one host."""
+"""Simulated Engine API handlers that change containers, networks and volumes on one host."""
 
 from __future__ import annotations
 
@@ -227,7 +227,7 @@ def disconnect(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("POST", "/networks/prune")
 def prune_networks(api: Api, request: HttpRequest) -> HttpResponse:
-    """Removes networks that no service or running container uses. Stopped containers are ignored."""
+    """Removes networks that no service or running container uses, even if stopped containers are attached."""
     world, host = api.world, api.host
     removed = []
     for network in [*host.networks.values(), *world.networks.values()]:

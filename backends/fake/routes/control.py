@@ -21,7 +21,7 @@ def reset(api: Api, request: HttpRequest) -> HttpResponse:
 
 @route("POST", "/_fake/rate")
 def rate(api: Api, request: HttpRequest) -> HttpResponse:
-    """Sets the event rate of the synthetic scenario to ``?r=`` events per second."""
+    """Sets how many Docker events per second the ``synthetic`` simulation generates, from the parameter ``r``."""
     api.world.event_rate = float(request.query.get("r", "0"))
     return HttpResponse(204)
 
@@ -62,7 +62,10 @@ def scale(api: Api, request: HttpRequest) -> HttpResponse:
 
 @route("POST", "/_fake/machine")
 async def machine(api: Api, request: HttpRequest) -> HttpResponse:
-    """Returns the socket of a host outside the swarm (``?name=&address=``), creating the host if necessary."""
+    """Returns the engine socket of a simulated host outside the swarm, creating the host if necessary.
+
+    The query parameters ``name`` and ``address`` describe the host.
+    """
     name, address = request.query.get("name", ""), request.query.get("address", "")
     if not name:
         raise HttpError(400, "a machine needs a name")

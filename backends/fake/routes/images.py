@@ -105,7 +105,7 @@ def prune_builds(api: Api, request: HttpRequest) -> HttpResponse:
 
 @route("POST", "/auth")
 def login(api: Api, request: HttpRequest) -> HttpResponse:
-    """Rejects every login, so that the demo never causes credentials to be stored."""
+    """Rejects every registry login, so that using the simulated engine never causes credentials to be stored."""
     raise HttpError(401, "unauthorized: the simulated registries need no login")
 
 

@@ -14,7 +14,7 @@ from backends.wire import rfc3339
 
 
 def scene(world: World, *, live: bool) -> Scene:
-    """Builds the demo scenario. With ``live``, simulated activity keeps changing it."""
+    """Builds the simulated swarm for ``--demo``. With ``live``, simulated activity keeps changing it."""
     add_infrastructure(world)
     add_services(world)
     populate(world)
@@ -27,7 +27,7 @@ def scene(world: World, *, live: bool) -> Scene:
 
 
 def _history(world: World) -> None:
-    """Adds the demo's last half hour of Docker events to the simulated engines, for ``GET /events?since=``."""
+    """Adds half an hour of past Docker events to the simulated engines, for ``GET /events?since=``."""
 
     def node(ago: float, name: str, **attributes: str) -> None:
         world.emit_past("node", "update", world.hosts[name].node_id, ago, {"name": name, **_dotted(attributes)})

@@ -1,4 +1,4 @@
-"""Infrastructure of the demo: hosts, networks, configs, secrets and volumes."""
+"""Infrastructure of the simulated demo cluster: hosts, networks, configs, secrets and volumes."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _WEAVE = (("Network", "weave"),)
 
 
 def add_infrastructure(world: World) -> None:
-    """Adds hosts, networks, configs, secrets and volumes, but no services."""
+    """Adds the simulated swarm's hosts, networks, configs, secrets and volumes, but no services."""
     add_cluster(world, "demo", autolock=True)
     assert world.cluster is not None
     world.cluster["ID"] = swarm_id("cluster/demo", "n5t0c3yd8pq2e6hs")

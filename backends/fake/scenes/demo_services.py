@@ -1,4 +1,7 @@
-"""The demo's fourteen services: three stacks and three standalone services, including global services and a job."""
+"""The simulated swarm's fourteen services, including global services and a job.
+
+Three of them belong to no stack. The others form three stacks.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +45,7 @@ def _secret(world: World, name: str) -> Obj:
 
 
 def add_services(world: World) -> None:
-    """Adds the demo's services, without their tasks."""
+    """Adds the services of the simulated demo swarm, without their tasks."""
     _standalone(world)
     _edge(world)
     _observe(world)

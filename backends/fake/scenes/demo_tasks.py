@@ -1,4 +1,4 @@
-"""The current and past tasks and containers that exist when the demo starts."""
+"""The current and past tasks and containers with which the simulated swarm (``--demo``) starts."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def service_named(world: World, name: str) -> Obj:
 
 
 def populate(world: World) -> None:
-    """Adds tasks, their containers, standalone containers, and each host's images."""
+    """Adds tasks, their containers, standalone containers and each host's images to the simulated swarm."""
     own = next(k for k, n in world.networks.items() if n["Name"] == "myoverlaynetwork")
     for name, slot, node, age, head in _RUNNING:
         fixed = {own: _FIXED[name, slot]} if (name, slot) in _FIXED else {}
@@ -115,9 +115,10 @@ def populate(world: World) -> None:
 
 
 def _keep_to_metrics(world: World, task: Obj) -> None:
-    """Detaches a task on the demo's failed node, ``worker-5``, from every network except ``observe_metrics``.
+    """Detaches a task from every network except ``observe_metrics``, in the simulated demo cluster.
 
-    Otherwise the task would hold IP addresses on the other networks, and the demo's address counts would be too high.
+    Used for tasks on the failed node ``worker-5``. They would otherwise count towards the used IP addresses of the
+    other networks.
     """
     metrics = next(key for key, n in world.networks.items() if n["Name"] == "observe_metrics")
     task["NetworksAttachments"] = [a for a in task["NetworksAttachments"] if a["Network"]["ID"] == metrics]
@@ -239,10 +240,10 @@ def _worker(world: World) -> None:
 
 
 def _standalone_containers(world: World) -> None:
-    """Adds the demo's standalone containers.
+    """Adds standalone containers to the simulated demo swarm.
 
     Seven of them are Prometheus exporters that nearly fill the network ``observe_metrics`` (27 of 29 addresses). They
-    run on the node that the demo connects to, because an engine does not list other nodes' standalone containers.
+    run on the node that dnet-tui connects to, because an engine does not list other nodes' standalone containers.
     """
     metrics = next(n for n in world.networks.values() if n["Name"] == "observe_metrics")
     node = "manager-1"

@@ -15,7 +15,7 @@ from backends.fake.world import FakeHost, World
 
 
 def scene(world: World, name: str) -> Scene:
-    """Builds the scenario ``plain``, ``worker``, ``no-quorum`` or ``empty``."""
+    """Builds one of the simulated clusters named ``plain``, ``worker``, ``no-quorum`` and ``empty``."""
     if name == "worker":
         result = demo.scene(world, live=True)
         result.host = "worker-3"

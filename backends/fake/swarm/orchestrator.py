@@ -205,7 +205,7 @@ class Orchestrator:
             self._start(task)
 
     def wake(self, task: Obj) -> None:
-        """Starts a task that the simulated swarm was set up with, in the ``ready`` or ``starting`` state.
+        """Starts a task that the simulated swarm's initial data left in the ``ready`` or ``starting`` state.
 
         Such a task stays in that state until this method is called.
         """
@@ -213,7 +213,7 @@ class Orchestrator:
             self._wake(task)
 
     def restart(self, task: Obj) -> None:
-        """Applies the restart policy to a task that a demo or test scenario created as already ``failed``."""
+        """Applies the restart policy to a simulated task that was created directly in the ``failed`` state."""
         self._replace(task)
 
     def _wake(self, task: Obj) -> None:

@@ -1,4 +1,7 @@
-"""Rolling updates of services, slot by slot. On failure they pause, roll back or continue, according to the spec."""
+"""Simulates rolling updates of services, one slot after another.
+
+If a task fails, the update pauses, rolls back or continues, as the service's spec says.
+"""
 
 from __future__ import annotations
 

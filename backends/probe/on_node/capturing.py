@@ -118,7 +118,7 @@ def _listen(namespace: str, program: "list[tuple[int, int, int, int]]") -> socke
 def capture(request: "dict[str, Any]", write: "Callable[[dict[str, Any]], None]") -> "dict[str, Any]":
     """Captures packets and passes them to ``write`` in chunks (see ``responses.CaptureChunk``).
 
-    The capture continues only as long as dnet-tui keeps sending keepalive requests (``hold``).
+    The capture continues only as long as dnet-tui keeps sending ``hold`` requests, which act as keepalives.
     """
     name, program = request["name"], build_filter(request["port"], request["protocol"], request["snaplen"])
     sockets, problems = {}, {}  # type: dict[socket.socket, int], dict[str, str]

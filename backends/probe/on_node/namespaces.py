@@ -75,8 +75,8 @@ def read_in_container(root: str, path: str, limit: int) -> "tuple[str, str]":
 def _locate(root: str, path: str) -> int:
     """Opens ``path`` inside a container's ``root`` directory, and returns an ``O_PATH`` descriptor.
 
-    Symlinks are resolved here, one component at a time. The kernel would resolve an absolute symlink against the node's
-    root, which would expose the node's files.
+    This function resolves symlinks itself, one component at a time. The kernel would resolve an absolute symlink
+    against the node's root directory, which would expose the node's files.
     """
     opened, parts, links = [os.open(root, os.O_PATH)], path.split("/"), 0
     try:

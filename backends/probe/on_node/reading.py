@@ -223,10 +223,11 @@ def _ipvs_connections() -> "list[list[str]]":
 
 
 def rules(table: str = "") -> "list[str]":
-    """Returns the iptables chain policies, and the rules that drop, rewrite or jump to a Docker chain.
+    """Returns the iptables chain policies and the rules that matter for diagnosing Docker networks.
 
-    Each item is the table's name followed by a line of ``iptables-save -c``. Both iptables-nft and iptables-legacy are
-    read: the kernel applies the rules of both, whichever one Docker uses.
+    These are the rules that drop or rewrite packets, or jump to a Docker chain. Each item is the table's name followed
+    by a line of ``iptables-save -c``. Both iptables-nft and iptables-legacy are read, because the kernel applies the
+    rules of both.
     """
     lines = []  # type: list[str]
     for program in ("iptables-nft-save", "iptables-legacy-save", "iptables-save"):

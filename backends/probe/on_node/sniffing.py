@@ -135,18 +135,19 @@ def sniff(port: int, seconds: float, ready: "Callable[[], None]", marks: int = 0
 def _mark(data: bytes, stage: str) -> "tuple[str, ...]":
     """Parses a captured test packet into (``stage``, source IP, destination IP, payload text).
 
-    Another node sends the packet with ``sending.mark``, to check whether it arrives. ``stage`` says how far it got,
-    such as ``arrived`` (at the interface) or ``passed`` (the firewall).
+    Another node sent the packet to test whether it gets through. ``stage`` says where it was captured: ``arrived``
+    means at the network interface, and ``passed`` means behind the firewall.
     """
     text = data[(data[0] & 15) * 4 + (8 if data[9] == _UDP else 0) :].decode("ascii", "replace")
     return (stage, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]), text)
 
 
 def _key(data: bytes, port: int, stage: str) -> "tuple[str, ...]":
-    """Returns the key by which captured overlay packets are counted.
+    """Returns the key under which a captured overlay packet is counted; empty for other traffic.
 
-    The key is (``stage``, source IP, destination IP, content), where the content is ``encrypted``, ``arp`` or text such
-    as ``tcp 10.0.1.2 10.0.1.3``. It is empty for a packet that is not overlay traffic.
+    The key is (``stage``, source IP, destination IP, content). ``stage`` says how far the packet got: ``sent``,
+    ``arrived`` or ``passed`` (the firewall). The content is ``encrypted``, ``arp``, or a summary of the inner packet
+    such as ``tcp 10.0.1.2 10.0.1.3``.
     """
     outer = data[(data[0] & 15) * 4 :]
     ends = (stage, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]))

@@ -82,7 +82,7 @@ class WakeableTimer:
         self._woken.set()
 
     def clear(self) -> None:
-        """Cancels an earlier ``wake``."""
+        """Discards an earlier call to ``wake``, so that the next ``wait`` does not return immediately."""
         self._woken.clear()
 
     async def wait(self, seconds: float | None) -> None:

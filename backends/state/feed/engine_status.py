@@ -64,7 +64,10 @@ class EngineStatus:
         return self._clock.time() + (self._offset or 0.0)
 
     def on_event(self, time: float) -> None:
-        """Updates the clock offset if a new event's ``time`` shows that the engine's clock was set back."""
+        """Updates the estimated offset between the engine's clock and this machine's, given a new event's ``time``.
+
+        The offset changes only if ``time`` shows that the engine's clock was set back.
+        """
         offset = time - self._clock.time()
         if self._offset is not None and offset < self._offset - _STEP:
             self._set_offset(offset)
@@ -92,7 +95,7 @@ class EngineStatus:
     def on_info(self, info: EngineInfo) -> list[Input]:
         """Processes a ``docker info`` response, and returns the resulting updates to the cached cluster state.
 
-        Raises ``WrongEngine`` if the response is not from the expected node.
+        Raises ``WrongEngine`` if the response has a different node ID than the node that dnet-tui meant to connect to.
         """
         if self._expected_node_id and info.swarm.node_id != self._expected_node_id:
             raise self._wrong_engine_error(info)

@@ -87,13 +87,13 @@ class Feed:
     # -- public -----------------------------------------------------------------------------------------
 
     def start(self) -> None:
-        """Starts connecting in the background."""
+        """Starts connecting to the engine in the background, to keep the cluster state up to date."""
         self._publish_link(self._link)
         if self._main is None:
             self._main = asyncio.create_task(self._run(), name=f"feed {self.engine.endpoint}")
 
     def watch(self, interest: Interest) -> None:
-        """Sets which data to keep up to date for the current screen."""
+        """Sets which cluster data to keep up to date. ``interest`` describes what the current screen needs."""
         if interest != self.schedule.interest:
             self.schedule.watch(interest)
             self._timer.wake()

@@ -81,10 +81,12 @@ class Fetcher:
         return self._clock.monotonic() - min(self._in_flight) if self._in_flight else 0.0
 
     async def fetch(self, fetch: EngineQuery) -> BackendError | None:
-        """Runs a query and stores its response. Raises ``WrongEngine``.
+        """Sends the API request ``fetch``, and stores the response in the cached cluster state.
 
         Most errors are handled here. An error that may mean a lost connection, such as a timeout, is returned instead.
-        If the caller then finds that the engine is still reachable, it passes that error to :meth:`on_unanswered`.
+        If the engine turns out to be reachable, the caller must pass that error to :meth:`on_unanswered`.
+
+        Raises ``WrongEngine`` if a different node than expected responds.
         """
         try:
             await self._send_limited(fetch)

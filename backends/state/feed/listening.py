@@ -91,10 +91,10 @@ class EventListener:
         """
 
     async def listen(self) -> None:
-        """Reads events until the stream ends, then raises the error that ended it.
+        """Reads Docker events until the stream ends, then raises the error that ended it.
 
-        An engine whose event stream cannot be opened may still serve other requests. In that case the problem is
-        reported, lists are polled more often, and the stream is retried indefinitely.
+        An engine may serve other requests even though its event stream cannot be opened. In that case this sets
+        ``self.problem`` and keeps retrying. Meanwhile, objects such as containers are polled more often.
         """
         self._set_problem("")
         while True:
@@ -163,7 +163,7 @@ class EventListener:
             await self._clock.sleep(LARGE_BATCH if self._large_folds else BATCH)
 
     def flush(self, max_events: int | None = None) -> None:
-        """Applies the buffered events to the store, up to ``max_events`` if given."""
+        """Applies the buffered Docker events to the cached cluster state, at most ``max_events`` if given."""
         if not self._pending:
             return
         batch = self._pending[:max_events]
@@ -201,9 +201,10 @@ class EventListener:
         return newest
 
     def _seen_events(self) -> dict[object, bool]:
-        """Returns the identities of recently received events, used to recognize events that are sent again.
+        """Returns the recently received Docker events, used to recognize events that the engine sends again.
 
-        Each identity maps to ``True`` for a node-local event, and to ``False`` for a swarm event.
+        The keys are ``identity(event)``. The value is ``True`` for an event that concerns only one node, and ``False``
+        for a swarm-scoped event.
         """
         self._seen.update({identity(e): e.scope != "swarm" for e in self._unindexed})
         self._unindexed.clear()
@@ -226,13 +227,13 @@ class EventListener:
         self._was_down = True
 
     def _check_continuity(self, replayed: Sequence[Event]) -> None:
-        """Checks whether events were missed while disconnected, and marks a possible gap in the event log.
+        """Checks whether Docker events were missed while disconnected, and notes a possible gap in the event log.
 
         ``replayed`` are the past events that the engine sent after the reconnect. If we had already received one of
         them, the replay reaches back far enough, so nothing was missed.
 
-        Only node-local events prove this. A restarted manager has lost its local events, but still replays swarm events
-        with their original timestamps.
+        That event must not be swarm-scoped. A restarted manager still replays old swarm events, even though it has lost
+        its other events, such as those of containers.
         """
         seen = self._seen_events()
         known = [e for e in replayed if identity(e) in seen]
@@ -245,13 +246,13 @@ class EventListener:
     def _swarm_events_suffice(self, new: int) -> bool:
         """Returns whether swarm-scoped events are enough to prove that no event was missed during a reconnect.
 
-        After a reconnect, the engine replays its last 256 events. ``new`` is the number of those that we had not seen
-        before. The usual proof is that the replay contains a local-scoped event that we had seen. Without one, all of
-        these must be true:
+        After a reconnect, the engine resends its last 256 events. ``new`` is how many of them we had not seen before.
+        Normally, finding an already seen node-local event among them proves that there is no gap. If there is none, all
+        of these must be true:
 
-        - The replay contains a swarm-scoped event that we had seen.
+        - The resent events include a swarm-scoped event that we had seen.
         - The engine was never down.
-        - Every local-scoped event that we had seen is too old to be among the last 256.
+        - Every node-local event that we had seen is too old to be among the last 256.
         """
         retained = islice(reversed(self._seen_events().values()), max(0, _ENGINE_EVENT_LIMIT - new))
         return self._seen_again and not self._was_down and not any(retained)

@@ -1,7 +1,8 @@
 """Docker API queries, and how often each kind of object is polled.
 
-When nothing changes, polling should cost at most one request and 100 kB per second, even with 1,000 services and 10,000
-tasks. Each kind of object gets a share of those bytes. So small responses are polled often, and large ones rarely.
+While the cluster is idle, polling should cost at most one request and 100 kB per second, even with 1,000 services and
+10,000 tasks. That bandwidth is divided among the kinds of object (services, tasks and so on). So small responses are
+polled often, and large ones rarely.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ FEW_IDS = 300
 
 
 class PollRate(NamedTuple):
-    """Limits how often one kind of object is polled: the larger the listing, the longer the interval.
+    """Limits how often one kind of object is polled: the larger the response, the longer the interval.
 
     ``rate`` is the average traffic allowed, in bytes per second. ``shortest`` and ``longest`` bound the interval, in
     seconds.
@@ -126,7 +127,7 @@ class EngineQuery(NamedTuple):
 
     @property
     def filters(self) -> Filters | None:
-        """The request's Engine API filters."""
+        """The Engine API filters that limit this query to certain objects; ``None`` if it lists all of them."""
         if self.scope is None:
             return None
         if self.scope.services:
@@ -140,7 +141,7 @@ class EngineQuery(NamedTuple):
 class PollState:
     """Tracks the polling of one kind of object, such as services.
 
-    It records when they were last polled, and which of them must be fetched again. Times are monotonic seconds.
+    It records when the objects were last polled, and which ones must be fetched again. Times are monotonic seconds.
     """
 
     sent_at: float = NEVER
@@ -185,10 +186,10 @@ class PollState:
         self.needs_full_newest = now
 
     def settle_all(self, settled: float) -> None:
-        """Clears the pending refetches after all objects of this kind have been requested at once.
+        """Marks all objects of this kind as up to date, because a request for the full list has been sent.
 
-        The response includes all changes up to the time ``settled``. An object that changed later still needs its
-        refetch.
+        Its response will include all changes up to the time ``settled``. An object that changed later stays marked for
+        fetching.
         """
         self.settle(tuple(self.dirty), settled)
         self.needs_full = self.needs_full and self.needs_full_newest > settled

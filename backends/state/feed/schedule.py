@@ -89,7 +89,7 @@ class QuerySchedule:
         self.interest = interest
 
     def mark(self, dirty: Iterable[Dirty], snapshot: Snapshot, now: float) -> None:
-        """Schedules queries for the objects that events have reported as changed."""
+        """Schedules API queries to refetch the objects that Docker events have reported as changed."""
         for change in dirty:
             if change.kind is Kind.TASK:
                 self._mark_tasks(change, snapshot, now)
@@ -258,9 +258,9 @@ class QuerySchedule:
 
     @property
     def background_interval(self) -> float:
-        """Minimum seconds between polls of this engine. The more nodes are monitored, the longer it is.
+        """Minimum seconds between polls of this engine. The more nodes are monitored, the longer the interval.
 
-        It is 0 for the primary engine, the one that dnet-tui was started against.
+        It is 0 for the engine that dnet-tui connected to at startup.
         """
         return 0.0 if self.primary else SECONDS_PER_ENGINE * self._engine_count()
 
@@ -280,9 +280,9 @@ class QuerySchedule:
         return (WITHOUT_EVENTS if self.no_events else REPAIR[name]).interval(kind.size)
 
     def _counted_by_tasks(self, snapshot: Snapshot) -> bool:
-        """Returns whether each service's replicas can be counted from the task list that is polled anyway.
+        """Returns whether replicas can be counted from the polled tasks, instead of asking the engine for counts.
 
-        This saves asking the engine for the counts. It works only if the tasks of all services are polled frequently.
+        This is possible only while the tasks of all services are polled frequently.
         """
         if Kind.TASK in self.interest.kinds:
             return TASKS.interval(self._kinds[Kind.TASK].size) <= 2 * TASKS.shortest
@@ -347,9 +347,9 @@ class QuerySchedule:
                 self._visible_counted_at = now
 
     def on_response(self, query: EngineQuery, sent_at: float, size: int, count: int, duration: float = 0.0) -> None:
-        """Records a response with ``count`` objects after ``duration`` seconds.
+        """Records that the engine answered ``query`` with ``count`` objects, taking ``duration`` seconds.
 
-        ``size`` is in bytes, or 0 if it could not be measured.
+        ``size`` is the response size in bytes, or 0 if it could not be measured.
         """
         kind = self._endpoints if query.network else self._kinds[query.kind]
         kind.duration = duration
@@ -359,7 +359,7 @@ class QuerySchedule:
             kind.size = size or count * TYPICAL_SIZE.get(query.kind, 2_000)
 
     def on_failure(self, query: EngineQuery, now: float) -> None:
-        """Records a failure; the query is retried with backoff."""
+        """Notes that an engine query failed, and schedules a retry with backoff."""
         kind = self._endpoints if query.network else self._kinds[query.kind]
         kind.busy = False
         kind.failures += 1

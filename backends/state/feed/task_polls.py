@@ -131,7 +131,7 @@ class TaskPolls:
                 self._unchanged[id] = self._unchanged.get(id, 0) + 1
 
     def all_read(self, snapshot: Snapshot, now: float) -> None:
-        """Records that a full task listing, requested at time ``now``, has been received."""
+        """Records that the list of all tasks has been received. ``now`` is the time at which it was requested."""
         for id in snapshot.services:
             self._read[id] = now
         self._settle(tuple(self._dirty), now)

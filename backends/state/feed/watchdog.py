@@ -35,7 +35,10 @@ class _Received(NamedTuple):
     """Bytes received over the underlying SSH connection, including those not consumed yet."""
 
     def more_than(self, before: _Received) -> bool:
-        """Returns whether the engine has sent any data, even part of a response, since the reading ``before``."""
+        """Returns whether the engine has sent any data, even part of a response, since an earlier count.
+
+        ``before`` holds the amounts received at that earlier time.
+        """
         return self[:2] != before[:2] or self.shared_bytes - before.shared_bytes > _MIN_PROGRESS_BYTES
 
 

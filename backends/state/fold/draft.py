@@ -136,10 +136,9 @@ class SnapshotDraft:
         return self.all(kind).get(id)
 
     def candidate_ids_on(self, kind: Kind, node_id: str) -> Iterable[str]:
-        """Returns the IDs of the objects of ``kind`` that may be on a node.
+        """Returns the IDs of all objects of ``kind`` on a node, and possibly some from other nodes.
 
-        No object on that node is missing, but recently changed objects of other nodes may be included. So the caller
-        must check each object's node.
+        The extra IDs belong to recently changed objects. The caller must therefore check each object's node.
         """
         return self._written[kind].union(_BY_NODE[kind].ids(getattr(self.base, FIELDS[kind]), node_id))
 
@@ -177,7 +176,7 @@ class SnapshotDraft:
         return cast("Mapping[tuple[Kind, str], float]", self.field("listed_on")).get((kind, node_id))
 
     def ahead(self, node_id: str) -> float:
-        """Returns the seconds by which a node's clock is ahead of the local clock; 0 if unknown."""
+        """Returns the seconds by which a node's clock is ahead of this machine's clock; 0 if unknown."""
         clock = cast("Mapping[str, ClockOffset]", self.field("clocks")).get(node_id)
         return clock.significant if clock is not None else 0.0
 
@@ -208,7 +207,7 @@ class SnapshotDraft:
             self._restack = _stack_of(old) != _stack_of(value)
 
     def fill(self, kind: Kind, items: Sequence[Value]) -> None:
-        """Adds many objects of one kind at once. The draft must not contain any objects of that kind yet."""
+        """Adds many objects of one kind to the snapshot being built, which must not have any of that kind yet."""
         by_id: dict[str, Value] = {item.id: item for item in items}  # type: ignore[attr-defined]
         self.map(FIELDS[kind]).update(by_id)
         self._written[kind].update(by_id)

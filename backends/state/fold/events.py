@@ -274,7 +274,7 @@ def _service(draft: SnapshotDraft, event: Event) -> None:
 def _apply_replicas(draft: SnapshotDraft, event: Event) -> None:
     """Updates a service's replica count from a scaling event, without waiting for the service to be refetched.
 
-    Replayed events are ignored, since the lists fetched after them are newer.
+    Ignores the past events that the engine resends on connecting, because the service list fetched afterwards is newer.
     """
     replicas = event.attributes.get("replicas.new", "")
     service = draft.services.get(event.id)

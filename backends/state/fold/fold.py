@@ -138,7 +138,7 @@ def _same_except_clock(known: EngineInfo, info: EngineInfo) -> bool:
 
 
 def _forget_local(draft: SnapshotDraft, old: str, new: str) -> None:
-    """Drops an engine's containers and other local objects after its node ID changed from ``old`` to ``new``.
+    """Drops an engine's own objects, such as containers, after its node ID changed from ``old`` to ``new``.
 
     The ID changes when the engine joins or leaves a swarm. The objects are then fetched again under the new ID.
     """

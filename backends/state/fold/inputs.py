@@ -126,14 +126,17 @@ class ClockChanged(Struct, frozen=True):
 
 
 class ClockMeasured(Struct, frozen=True):
-    """Offset of an engine's clock from the local clock, used to order later events."""
+    """Offset of an engine's clock from this machine's clock, used to sort the events that arrive afterwards."""
 
     clock: ClockOffset
     node_id: str = ""
 
 
 class NodeLeft(Struct, frozen=True):
-    """A node was removed from the swarm: its engine is no longer queried, and its local objects are dropped."""
+    """Signals that a node was removed from the swarm.
+
+    Its engine is no longer queried, and its containers, volumes and images are dropped from the cached state.
+    """
 
     node_id: str
 

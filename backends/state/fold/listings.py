@@ -1,6 +1,7 @@
-"""Applies list responses to a snapshot, replacing the known objects and removing those that are not listed.
+"""Updates the cluster snapshot from list responses, such as ``GET /services``.
 
-Tasks emit no events, so task events are derived from the difference between two listings.
+Objects in the response replace the stored ones, and objects missing from it are removed. Docker emits no events for
+tasks, so task events are derived by comparing successive responses.
 """
 
 from __future__ import annotations
@@ -104,7 +105,7 @@ def _reported_after(draft: SnapshotDraft, key: Key, at: float) -> bool:
 
 
 def _is_authoritative(draft: SnapshotDraft, listing: Listing, known: Value | None) -> bool:
-    """Returns whether the cached object ``known`` should count as removed if ``listing`` does not have it.
+    """Returns whether the cached object ``known`` counts as removed if the fetched list ``listing`` lacks it.
 
     For example, one node's container list says nothing about the containers on another node.
     """
@@ -197,7 +198,7 @@ def _same_start(old: float | None, new: float | None, at: float) -> bool:
 
 
 def _forget_tasks(draft: SnapshotDraft, at: float) -> None:
-    """Drops the tasks of removed services. Otherwise they would remain until the next full task listing."""
+    """Drops the cached tasks of removed services. Otherwise they would stay until all tasks are fetched again."""
     services = draft.services
     gone = {
         id for id, read in draft.field("tasks_of").items() if id and id not in services and read < at - TOMBSTONE_TTL

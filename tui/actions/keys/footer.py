@@ -21,7 +21,7 @@ _WIDE = 100
 def footer_actions(
     keymap: Keymap, context: ActionContext, *, kind: Kind | None, pane: str = "list"
 ) -> tuple[ActionSpec, ...]:
-    """Returns the actions that the footer may show, most important first, one per key."""
+    """Returns the actions whose shortcuts the footer may show, most important first; one action per shortcut."""
     by_key: dict[str, ActionSpec] = {}
     ranked = [action for action in keymap.actions_in(view=context.location.view, kind=kind, pane=pane) if action.footer]
     searched = bool(context.location.filter)

@@ -91,7 +91,7 @@ def help_groups(
     ascii: bool = False,
     fold: bool = True,
 ) -> tuple[HelpGroup, ...]:
-    """Returns all help groups for the location in ``context``, starting with those of the focused view.
+    """Returns the sections of the keyboard help, starting with those for the current page.
 
     With ``fold``, related actions share a row.
     """

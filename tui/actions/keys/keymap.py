@@ -28,7 +28,7 @@ _MAX_HINT_WIDTH = 76
 
 
 class KeyConflict(Struct, frozen=True):
-    """Two actions bound to the same key in one view, or an unusable key."""
+    """A key binding problem: two actions share a key in one view, or a configured key cannot be used."""
 
     where: str
     """Name of the config setting that causes the conflict or, if both keys are defaults, the second action's ID."""
@@ -38,8 +38,8 @@ class KeyConflict(Struct, frozen=True):
 def availability(action: ActionSpec, context: ActionContext) -> Applies:
     """Returns ``True`` if an action is available, or else why not, such as ``this session is read-only``.
 
-    A read-only session cannot run actions that change something. An action for a single object cannot run on several
-    marked rows. The actions rely on this function for both rules, and do not check them again.
+    A read-only session cannot run actions that change something. An action for a single object cannot run while several
+    rows are selected. The actions rely on this function for both rules, and do not check them again.
     """
     targets = context.targets if action.kinds else ()
     if action.kinds and not targets:
@@ -62,10 +62,10 @@ def availability(action: ActionSpec, context: ActionContext) -> Applies:
 
 
 def shown_in(action: ActionSpec, view: str) -> bool:
-    """Returns whether an action is available in a view.
+    """Returns whether an action is available on the page named ``view``, such as ``services``.
 
-    If ``action.views`` is set, it must include the view. If ``action.kinds`` is set, the view must list at least one of
-    those kinds of object.
+    If ``action.views`` is set, it must include that name. If ``action.kinds`` is set, the page must list at least one
+    of those kinds of object.
     """
     if action.views and view not in action.views:
         return False
@@ -74,7 +74,10 @@ def shown_in(action: ActionSpec, view: str) -> bool:
 
 
 class Keymap:
-    """Maps keys to actions in each view, after applying a preset and the user's bindings. Immutable once built."""
+    """Maps keys to actions in each view. Immutable once built.
+
+    The default keys are overridden first by a preset, such as ``lazydocker``, and then by the user's own bindings.
+    """
 
     def __init__(
         self,
@@ -121,7 +124,11 @@ class Keymap:
         return action is not None and normalize_key(key) in map(normalize_key, action.keys)
 
     def resolve(self, key: str, *, view: str, kind: Kind | None = None, pane: str = "list") -> ActionSpec | None:
-        """Returns the action for a key (a Textual name), given the view, the focused pane and the row's kind."""
+        """Returns the action bound to a key, or ``None``.
+
+        ``key`` is Textual's name for it, such as ``ctrl+s``. The action depends on the current view, the focused pane
+        and the ``kind`` of Docker object in the selected row.
+        """
         candidates = [
             action
             for action in self._bindings(view).get(normalize_key(key), ())
@@ -326,8 +333,8 @@ def _blame(
 ) -> KeyConflict:
     """Returns the error for two actions that are bound to the same ``key`` in ``view``.
 
-    The error points to the setting in the user's configuration that caused the clash. If the user changed the keys of
-    both actions, it points to the later setting. If the user changed neither, it points to ``second.id``.
+    The error names the config setting that caused the clash. If the user remapped both actions, it names the later
+    setting. If the user remapped neither, it names the action ``second``.
     """
     for name in reversed(tuple(requested)):
         members = requested[name][1]
@@ -371,13 +378,12 @@ def _shared_view(first: ActionSpec, second: ActionSpec) -> str:
 def _shared_mode(first: ActionSpec, second: ActionSpec) -> str:
     """Returns the view in which two actions would conflict if bound to the same key; empty if there is none.
 
-    At least one of the actions must belong to a ``KeyMode``. That is a page state with its own keys, such as an open
-    dropdown list.
+    At least one of the actions must belong to a ``KeyMode``: a page state with its own keys, such as an open dropdown
+    list. If both do, ``modes_overlap`` decides.
 
-    If both belong to a mode, ``modes_overlap`` decides whether they conflict.
-
-    If only one does, the mode's keys take precedence, so there is usually no conflict. However, ``GLOBAL_ACTIONS`` work
-    in every mode and always conflict. The "back" action conflicts too, unless the mode has ``overlay`` set.
+    If only one does, the mode's key normally wins, so there is no conflict. There are two exceptions. Quit, help and
+    the command palette must work in every mode. "Back" must too, except in temporary modes such as the dropdown list
+    (``KeyMode.overlay``).
     """
     if first.mode and second.mode:
         return MODES[first.mode].view if modes_overlap(first.mode, second.mode) else ""

@@ -1,11 +1,13 @@
 """Key bindings that apply only while a page is in a certain state, called a *mode*.
 
-They override the global key bindings. Modes are used for text input, the list of machines and the secrets pages.
+For example, a form is in the mode ``form.list`` while its dropdown list is open. A mode's bindings override the global
+ones.
 
-The bindings are ordinary actions, declared in the ``*_keys`` modules of this package. They appear in the footer, help,
-command palette and ``docs/keys.md``, and can be remapped under ``[keys]`` in the config file.
+The bindings are declared as ordinary actions in the ``*_keys`` modules of this package. They appear in the footer,
+help, command palette and ``docs/keys.md``, and can be remapped under ``[keys]`` in the config file.
 
-A page lists its active modes in ``Page.modes``, most specific first. It handles each of their actions by action ID.
+A page lists its active modes in ``Page.modes``, most specific first. The page itself handles the actions of those
+modes, by action ID.
 """
 
 from __future__ import annotations
@@ -138,10 +140,10 @@ class ModeKeys:
         return next((found for mode in modes if (found := self._keys.get(mode, {}).get(name)) is not None), None)
 
     def of(self, modes: Sequence[str]) -> tuple[ActionSpec, ...]:
-        """Returns the actions available in ``modes``, the page's active sets of key bindings.
+        """Returns the actions whose keys work while the groups of key bindings named in ``modes`` are active.
 
-        If two modes bind the same key, the earlier mode wins. An action is omitted if other actions win all of its
-        keys.
+        If two groups bind the same key, the earlier group wins. An action is omitted if all of its keys are taken by
+        other actions.
         """
         return tuple(
             action
@@ -158,7 +160,7 @@ class ModeKeys:
         return tuple(action for action in self.actions if view in action.views)
 
     def pairs(self, modes: Sequence[str]) -> list[tuple[str, str]]:
-        """Returns (keys, label) hints for a dialog's bottom border, omitting actions hidden from the footer."""
+        """Returns (keys, label) hints for a dialog's bottom border. Includes only actions that have ``footer`` set."""
         by_label: dict[str, list[str]] = {}
         for action in (one for one in self.of(modes) if one.footer):
             by_label.setdefault(action.shared or action.title, []).append(display(action.keys[0]))

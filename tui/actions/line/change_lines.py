@@ -61,9 +61,10 @@ def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
 
 
 def parse_batch(commands: Sequence[str], line_ctx: LineContext) -> ParsedCommand | str:
-    """Parses several docker commands that were pasted together, to be run in order; or returns an error message.
+    """Parses several docker commands that were pasted together. Returns an error message if one is invalid.
 
-    Only the first is previewed: each later command is planned after the engine has accepted the previous one.
+    The commands will run in order. Only the first is previewed, because each later one is prepared only after the
+    engine has accepted the previous one.
     """
     count = len(commands)
     if commands[0].startswith("plan "):
@@ -83,9 +84,10 @@ def parse_batch(commands: Sequence[str], line_ctx: LineContext) -> ParsedCommand
 
 
 def _short_verb_action(verb: str, rest: str, line_ctx: LineContext) -> ActionSpec | None:
-    """Returns the mutating action for a shortcut command such as ``scale`` or ``restart``; ``None`` if there is none.
+    """Returns the action for a ``:`` command that changes something, such as ``:scale``; otherwise ``None``.
 
-    If several actions share the command name, picks the one that applies to the named object or the selected rows.
+    One command can have several actions, such as restarting a service or a container. The choice then depends on the
+    object named in ``rest``, or else on the first selected row.
     """
     actions = [one for one in verbs(line_ctx.keymap).get(verb, ()) if one.lines is not None]
     if len(actions) < 2:
@@ -102,8 +104,8 @@ def _is_change(line: str) -> bool:
 def _first_invalid(commands: Sequence[str]) -> tuple[int, str]:
     """Returns (index, error message) for the first invalid command among several pasted ones, or ``(0, "")``.
 
-    Only the syntax is checked, not whether the named objects exist. The first command's arguments are skipped, because
-    the callers check them separately.
+    Only the syntax is checked, not whether the named objects exist. The first command's arguments are not checked here,
+    because the callers do that.
     """
     count = len(commands)
     for number, line in enumerate(commands, 1):

@@ -291,9 +291,9 @@ def _unknown(what: str, name: str, spec: TableSpec[Any], valid: Iterable[str]) -
 
 
 def _measure(term: str, spec: TableSpec[Any]) -> tuple[str, Test | None, str]:
-    """Parses a comparison such as ``cpu>50%`` into (metric, predicate, error).
+    """Parses a filter term such as ``cpu>50%`` into (metric, predicate, error).
 
-    The predicate is ``None`` if the term is not a comparison with one of the list's metrics.
+    The predicate is ``None`` unless the term compares one of the metrics of the table ``spec``.
     """
     match = _MEASURE.fullmatch(term)
     if match is None:
@@ -365,10 +365,10 @@ def _joined_label(read: Callable[[Any, RenderContext], str], value: str, open_en
 
 
 class _Haystack:
-    """Cache of the text that the filter searches in each row of a list.
+    """Caches, for each table row, the text that the user's filter is matched against.
 
-    Rows are immutable, so texts are cached by row identity; the row is kept alive so that its ``id`` is not reused.
-    Columns that change over time, such as age and CPU, are left out.
+    Rows are immutable, so the cache key is ``id(row)``. The cache also holds the row itself, so that Python cannot
+    reuse that ID. Columns that change over time, such as age and CPU, are left out.
     """
 
     def __init__(self, spec: TableSpec[Any]) -> None:

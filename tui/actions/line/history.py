@@ -21,15 +21,18 @@ def _is_plain(line: str) -> bool:
 
 
 def is_safe_to_store(line: str) -> bool:
-    """Returns whether a line has no secret, such as a value for PASSWORD, TOKEN or KEY."""
+    """Returns whether a command line is free of secrets, such as ``PASSWORD=…``, and may be saved in history."""
     return redacted_text(line) == line
 
 
 class CommandHistory:
-    """History of commands entered at the ``:`` prompt, without duplicates. Errors saving or loading it are ignored."""
+    """History of the commands entered at the ``:`` prompt, without duplicates.
+
+    Errors in reading or writing the history file are ignored.
+    """
 
     def __init__(self, path: Path | None = None) -> None:
-        """Loads the history from the file ``path``. Without a path, it is kept only in memory (demo, tests)."""
+        """Loads the history from the file ``path``. Without a path, the history is kept only in memory."""
         self._path = path
         self._lines = self._read()
         self._at = len(self._lines)

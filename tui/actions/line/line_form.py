@@ -26,7 +26,10 @@ def has_form(text: str) -> bool:
 
 
 def form_location_of(text: str, line_ctx: LineContext) -> Location | str:
-    """Returns the location that opens a form prefilled from a typed docker command, or an error message."""
+    """Finds the form for a typed docker command, and returns the ``Location`` that opens it prefilled.
+
+    Returns an error message instead if, for example, the command has no form.
+    """
     from backends.change.cli.environment import CommandEnvironment
     from tui.forms.registry import BY_SUBCOMMAND, form, form_location
     from tui.forms.values import pasted_line

@@ -15,7 +15,7 @@ MAX_SCANNED, MAX_SUGGESTED = 2000, 50
 
 
 def paths(typed: str, suffixes: tuple[str, ...] = ()) -> tuple[tuple[str, str], ...]:
-    """Returns the completions of the local path ``typed``, as (path, ``file`` or ``directory``) pairs.
+    """Completes ``typed``, a path on this machine. Returns (path, ``file`` or ``directory``) pairs.
 
     Directory paths end in a slash. If ``suffixes`` is given, only files with one of those endings are listed, before
     the directories. The result is empty if the directory cannot be read. A leading ``~`` is expanded, because no shell

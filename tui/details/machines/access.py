@@ -1,4 +1,4 @@
-"""Formats the SSH connection to each node: a short status for lists, a note below a list, and full details."""
+"""Formats the state of the SSH connection to each node, for lists and for the detail pane."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Renders the join page: the checks of each candidate machine, problems to fix, and join progress."""
+"""Renders the page for adding machines to the swarm: each machine's checks, problems to fix and progress."""
 
 from __future__ import annotations
 
@@ -153,10 +153,11 @@ def _header(rows: Sequence[JoinCandidate], wide: bool) -> Line:
 
 
 def _check_id(row: JoinCandidate, column: str) -> str:
-    """Returns the ID of the pre-join check that ``column`` shows for the machine ``row``.
+    """Returns the ID of the check whose result appears in ``column`` for ``row``, a machine about to join.
 
-    Usually the ID is the column's name. Two IDs contain a configurable port, as in ``2377/tcp``, so they are found by
-    position. The manager port has the first TCP check, and the overlay data port has the last UDP check.
+    The ID is usually the column's name. But a port check has an ID such as ``2377/tcp``, and two of the ports are
+    configurable. Their checks are found by position: the manager port is the first TCP check, and the overlay data port
+    is the last UDP check.
     """
     if column not in _CONFIGURABLE_PORTS:
         return column

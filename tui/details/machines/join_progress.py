@@ -59,7 +59,7 @@ def joining_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Lin
 
 
 def pending_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Line]:
-    """Renders the user's options when a machine's join is pending or has timed out, and the machine's state."""
+    """Renders the state of a machine whose ``swarm join`` is pending or timed out, and what the user can do."""
     progress = row.progress
     if progress is None:
         return []

@@ -190,10 +190,10 @@ def _tops(
 ) -> dict[str, int]:
     """Returns the row of the traffic diagram at which each network starts.
 
-    Networks are sorted by the position of the services that open connections on them.
+    Networks are sorted by their leftmost client, that is, the leftmost service that opens connections on them.
 
     If not all networks fit in ``height``, some are left out, and the last row stays empty. The networks of the selected
-    service, ``focus``, are kept first.
+    service, ``focus``, have priority.
     """
 
     def sort_key(name: str) -> tuple[bool, int, str]:
@@ -296,5 +296,5 @@ def path(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: 
 
 
 def _link_width(pair: _BusPair) -> int:
-    """Returns the width in cells of the arrow from a client to a server, including its connection count."""
+    """Returns the width in cells of the diagram's arrow from a client to a server, with its connection count."""
     return 9 + len(pair.label)

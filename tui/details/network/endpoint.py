@@ -63,7 +63,7 @@ def endpoint_of(key: Key, network: Network, snapshot: Snapshot) -> EndpointRow |
     """Returns the row for the task or container ``key`` in a network's endpoint list.
 
     Returns ``None`` if ``key`` is not attached to the network. Also returns ``None`` for the container of an active
-    task, since the task has the row.
+    task, because that endpoint is listed under the task.
     """
     if key.kind is Kind.TASK:
         task = snapshot.tasks.get(key.id)

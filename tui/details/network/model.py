@@ -59,7 +59,7 @@ class _Branch:
 
 @dataclass(frozen=True, slots=True)
 class _Tree:
-    """A network driver in the diagram, with the networks drawn below it."""
+    """One network driver in the diagram of networks, with the networks that use it drawn below it."""
 
     driver: str
     branches: tuple[_Branch, ...]
@@ -148,8 +148,8 @@ _SIZES: tuple[tuple[int, ...], ...] = ((1,), (2,), (2, 1), (2, 2))
 def _trees(ctx: RenderContext, room: int, driver: str) -> list[_Tree]:
     """Selects the networks to draw in a diagram that is ``room`` cells wide, grouped by network driver.
 
-    Each driver gets one network, as long as there is room. Leftover space shows more networks of ``driver``. If
-    ``driver`` is empty, the leftmost driver in the diagram gets that space.
+    One network is drawn per driver, as long as there is room. Any space left is used for more networks of the driver
+    named ``driver``, or of the leftmost driver if that argument is empty.
     """
     by_driver: dict[str, list[Network]] = {}
     related = relations(ctx.snapshot)

@@ -79,7 +79,7 @@ def network_state_line(network: Network, ctx: RenderContext) -> Line:
 
 
 def network_detail(network: Network, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """Builds a network's detail view; ``full`` selects the longer version for the describe page."""
+    """Builds a network's detail view. ``full`` selects the longer version, which has a page of its own."""
     sheet = Sheet(ctx, cells, full=full)
     sheet.fact("state", network_state_line(network, ctx))
     sheet.fact("scope", _scope(network, ctx.snapshot))

@@ -1,4 +1,4 @@
-"""Detail view of a published port: its target, its nodes, and conflicts."""
+"""Detail view of a published port: who publishes it, on which nodes, and who else claims the same port."""
 
 from __future__ import annotations
 

@@ -20,7 +20,8 @@ def prune_rows(
 ) -> tuple[list[Line], int]:
     """Renders the preview of a network prune: the unused networks, then those that will be kept.
 
-    Returns the rows and the index of the cursor row. ``marked`` and ``cursor_id`` are network IDs.
+    Returns the rows and the index of the cursor row. ``marked`` holds the IDs of the networks selected for removal.
+    ``cursor_id`` is the ID of the network under the cursor.
     """
     rows: list[Line] = [*_wrapped("Removes the marked networks, each by name on its own node.", cells)]
     rows += section("Unused", "space: mark" if pruning.unused else "", cells)

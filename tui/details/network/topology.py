@@ -52,9 +52,8 @@ class TopologyModel:
     def _follow(self, ctx: RenderContext, *, by_user: bool = False) -> None:
         """Rebuilds the service-by-network matrix, keeping the cursor on the same service and network.
 
-        If the selected service disappears from the list, it is saved in ``self.removed``. The exception is ``by_user``,
-        which means that the user hid the service, for example with a filter. In that case the cursor just moves to
-        another service.
+        If the selected service disappears from the list, it is saved in ``self.removed``. Pass ``by_user`` if the user
+        hid it, for example with a filter. The cursor then simply moves to another service.
         """
         at, across = self.removed or self.service, self.network
         self.ctx = ctx
@@ -183,7 +182,10 @@ class TopologyModel:
         return tuple(first), tuple(second)
 
     def _corner(self, names: int) -> Span:
-        """Returns the heading above the services, or a notice if the selected service was removed."""
+        """Returns the heading of the topology table's service column.
+
+        If the selected service has been removed, returns a notice such as ``gone: web`` instead.
+        """
         return (
             (f"{fit(f'gone: {self.removed.name}', names - GAP, truncate='m')}{' ' * GAP}", "warn")
             if self.removed

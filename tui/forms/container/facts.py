@@ -44,8 +44,9 @@ def _node(view: FormView) -> Node | None:
 
 
 def _nodes(view: FormView) -> dict[str, str]:
-    """Maps each node ID to the reason the node cannot run the container, or to an empty string if it can. The local
-    node comes first.
+    """Maps each node ID to the reason why the node cannot run the container; empty if it can.
+
+    The node that dnet-tui is directly connected to comes first.
     """
     snapshot = view.ctx.snapshot
     nodes = sorted(snapshot.nodes.values(), key=lambda n: (n.id != snapshot.node_id, n.name))
@@ -71,9 +72,9 @@ def _ports_taken(view: FormView, id: str) -> list[int]:
 
 
 def node_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Returns completions for the node field: the nodes that can run the container.
+    """Returns completions for the form's node field: the nodes that can run the container.
 
-    Nodes on which the requested ports are free come first, and among them those that need not pull the image.
+    Nodes where the requested ports are free come first. Ties go to nodes that already have the image.
     """
     nodes = view.ctx.snapshot.nodes
     ranked = []

@@ -157,7 +157,10 @@ def _common_prefix(old: Sequence[str], new: Sequence[str]) -> int:
 
 
 def _remove_old(view: FormView) -> Request | None:
-    """Returns the request that removes the replaced config or secret; ``None`` if a service would still use it."""
+    """Returns the command that removes the old version of an edited config or secret.
+
+    Returns ``None`` if a service would still use the old version.
+    """
     stored = _stored(view)
     remove = ConfigRemove if noun_of(view) == "config" else SecretRemove
     return remove(names=(stored.name,)) if set(stored.by_service) <= set(view.list("service")) else None

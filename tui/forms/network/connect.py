@@ -37,9 +37,9 @@ def container_of(view: FormView) -> Container | None:
 
 
 def joinable(container: Container | None, snapshot: Snapshot) -> tuple[list[Network], dict[str, int]]:
-    """Returns the networks that a container can be connected to, and a summary of the rejected ones.
+    """Returns the networks that a container can be connected to, and why it cannot be connected to the others.
 
-    The summary maps each reason for rejection to the number of networks that it applies to.
+    The second result maps each reason to the number of networks that it applies to.
     """
     eligible: list[Network] = []
     others: dict[str, int] = {}
@@ -295,9 +295,9 @@ SPEC = FormSpec(
 
 
 def spec_for(kind: Kind, why_fixed: str) -> FormSpec:
-    """Returns a variant of the connect form with a read-only container or network field, depending on ``kind``.
+    """Returns the ``docker network connect`` form with either its container or its network field read-only.
 
-    ``why_fixed`` is the explanation shown at that field.
+    ``kind`` says which of the two. ``why_fixed`` tells the user why that field cannot be edited.
     """
     names = ("CONTAINER", "NETWORK") if kind is Kind.CONTAINER else ("NETWORK", "CONTAINER")
     return replace(

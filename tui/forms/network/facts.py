@@ -33,7 +33,7 @@ VXLAN_BYTES, ESP_BYTES = 50, 30
 def driver(view: FormView) -> str:
     """Returns the network driver chosen in the form; by default ``bridge``, as in the docker CLI.
 
-    The form for the ingress network has no driver field, and gives ``overlay``.
+    Returns ``overlay`` for the ingress network's form, which has no driver field.
     """
     return view.text("driver") or ("overlay" if "driver" in view.spec.hidden else "bridge")
 
@@ -66,7 +66,7 @@ def free_subnets(view: FormView, near: subnets.Subnet | None = None) -> tuple[st
 
 
 def node_id(view: FormView) -> str:
-    """Returns the ID of the node chosen for a local network; empty for an overlay or if no node is chosen."""
+    """Returns the ID of the node on which to create the network; empty for an overlay or if no node is chosen."""
     name = view.text("node")
     if not name or driver(view) == "overlay":
         return ""
@@ -75,7 +75,10 @@ def node_id(view: FormView) -> str:
 
 
 def nodes(view: FormView) -> Sequence[Candidate]:
-    """Returns the choices for the node field: this node, then all others whose engine is connected."""
+    """Returns the choices for the form's node field.
+
+    The node that dnet-tui was started on comes first, then all other nodes whose engine is connected.
+    """
     snapshot = view.ctx.snapshot
     own = snapshot.nodes.get(snapshot.node_id)
     live = [i for i, link in snapshot.links.items() if link.state is LinkState.LIVE and i in snapshot.nodes]
@@ -84,7 +87,11 @@ def nodes(view: FormView) -> Sequence[Candidate]:
 
 
 def node_verdict(view: FormView) -> Line | None:
-    """Returns the hint beside the node field, such as ``all nodes`` for an overlay or ``← → 3 choices``."""
+    """Returns the hint beside the node field of the network create form.
+
+    For an overlay network, this is ``all nodes``. If the arrow keys can pick among three nodes, it is ``← → 3
+    choices``.
+    """
     if driver(view) == "overlay":
         return quiet("all nodes")
     count = len(nodes(view))
@@ -187,7 +194,10 @@ def _overlapped(view: FormView, subnet: subnets.Subnet) -> bool:
 
 
 def gateway_verdict(view: FormView) -> Line | None:
-    """Returns the hint beside the gateway field: ``✓ in the subnet``, or ``first address`` while it is empty."""
+    """Returns the hint beside the gateway field, such as ``✓ in the subnet``.
+
+    While the field is empty, the hint names Docker's default: ``first address``.
+    """
     if view.list("gateway"):
         return good("in the subnet") if view.is_valid("gateway") else None
     return quiet("first address")
@@ -258,7 +268,11 @@ def mtu_verdict(view: FormView) -> Line | None:
 
 
 def mtu_offer(view: FormView) -> FieldOffer | None:
-    """Suggests the largest MTU that the nodes' interfaces can carry, if the entered MTU has a problem."""
+    """Suggests an MTU for the new network if the one entered has an error or warning.
+
+    The suggestion is the smallest MTU of the interfaces that connect the nodes, minus any VXLAN and encryption
+    overhead.
+    """
     mtu, _, _ = _underlay_mtu(view)
     if not mtu or not view.errors("mtu"):
         return None
@@ -455,7 +469,7 @@ def _groups(taken: Iterable[UsedSubnet], snapshot: Snapshot) -> list[tuple[Subne
     """Returns the rows for a list of the subnets in use. Each row is (subnet, label, entry of ``taken``).
 
     Identical subnets on several nodes share one row if their network or interface name is also the same. Subnets from
-    the nodes' routing tables come first, then swarm networks, then local networks.
+    the nodes' routing tables come first, then swarm networks, then single-node networks such as bridges.
     """
     nodes = max(1, len(snapshot.nodes))
     rows: dict[tuple[str, str], tuple[int, UsedSubnet, set[str]]] = {}
@@ -511,7 +525,7 @@ def _pool(view: FormView, cells: int) -> list[Line]:
 
 
 def _capacity(view: FormView, cells: int) -> list[Line]:
-    """Renders how many services the network has room for."""
+    """Renders how many services or containers fit in the subnet of the network being created."""
     subnet = next((s for s in map(subnets.read, view.list("subnet")) if isinstance(s, IPv4Network)), None)
     if subnet is None:
         free = free_subnets(view) if driver(view) in ("bridge", "overlay") else ()

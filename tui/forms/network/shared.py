@@ -1,4 +1,7 @@
-"""Form that creates a swarm-scoped macvlan or ipvlan network, with a field for each node's interface and range."""
+"""Form that creates a swarm-scoped macvlan or ipvlan network.
+
+The user enters a parent interface and an IP range for each node.
+"""
 
 from __future__ import annotations
 
@@ -50,7 +53,10 @@ class _NodeRow:
 
 
 def _subnet(view: FormView) -> Subnet | None:
-    """Returns the subnet entered in the form, or this node's LAN subnet if no subnet or VLAN is entered."""
+    """Returns the subnet entered in the form.
+
+    If neither a subnet nor a VLAN is entered, returns the LAN subnet of the node that dnet-tui is connected to.
+    """
     texts = view.list("subnet")
     if texts or view.text("vlan"):
         return subnets.read(texts[0]) if texts else None
@@ -175,9 +181,9 @@ def _checks(view: FormView) -> Sequence[Diagnostic]:
 
 
 def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
-    """Builds the requests that create a config-only network on each node and then the swarm-scoped network.
+    """Builds the docker commands that create a config-only network on each node, then the swarm-scoped network.
 
-    Returns an empty tuple if no node has a valid IP range; the fields already show those errors.
+    Returns an empty tuple if no node has a valid IP range. The form's fields already show those errors.
     """
     shares, subnet = (
         [row.allocation for row in _rows(view) if row.allocation is not None and row.problem is None],
@@ -227,7 +233,7 @@ def _default_hint(name: str, value: Callable[[FormView], object]) -> Callable[[F
 
 
 def _side(view: FormView, cells: int) -> Sequence[Line]:
-    """Renders the side panel: a summary of the planned change and its warnings."""
+    """Renders the form's side panel: a summary of what submitting the form will do, and any warnings."""
     change = _build(view, view.request) if view.request is not None else ()
     rows: list[Line] = [heading("Plan", quiet("nothing has been done yet"), cells)]
     if not isinstance(change, AtomicSequence):

@@ -308,7 +308,7 @@ async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
 
 
 def original_of(stored: StoredService) -> Original:
-    """Converts a stored service to the initial values of its edit form, against which changes are detected."""
+    """Returns the initial values of a service's edit form. The user's edits are found by comparing with them."""
     values = values_of(create.SPEC, as_create(stored.spec, stored.names))
     note = (
         "Only your changes are applied; all other settings are kept, including those without a field.\n"

@@ -108,7 +108,10 @@ def nodes_with_image(view: FormView) -> tuple[set[str], set[str]]:
 
 
 def _full(reference: str) -> str:
-    """Normalizes an image reference: default tag added, digest removed."""
+    """Normalizes an image reference for comparison: ``docker.io/library/nginx`` becomes ``nginx:latest``.
+
+    A digest is removed, and no default tag is added in its place.
+    """
     name, at, digest = reference.partition("@")
     name = name.removeprefix("docker.io/").removeprefix("library/")
     if ":" not in name.rpartition("/")[2]:
@@ -168,7 +171,8 @@ def replicas_verdict(view: FormView) -> Line | None:
 def network_verdict(view: FormView) -> Line | None:
     """Returns the hint shown beside the network field of the service form.
 
-    For one network, the hint is its driver and subnets. Otherwise it is a count, such as ``2 of 5`` swarm networks.
+    If one network is chosen, the hint is its driver and subnets. Otherwise it says how many of the swarm's networks are
+    chosen, such as ``2 of 5``.
     """
     svc = service(view)
     if svc is None or not view.is_valid("network"):
@@ -274,7 +278,10 @@ def _matching(view: FormView) -> tuple[list[str], int]:
 
 
 def memory_verdict(name: str) -> Callable[[FormView], Line | None]:
-    """Returns a hint callback that shows how many eligible nodes have the memory requested in field ``name``."""
+    """Returns a function that builds the hint for the memory field ``name``: ``2 GiB fits on 3 of 5``.
+
+    The hint compares the entered amount with the total memory of each node that could run the service.
+    """
 
     def verdict(view: FormView) -> Line | None:
         try:

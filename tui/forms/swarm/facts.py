@@ -45,9 +45,9 @@ def machine(view: FormView) -> MachineNetwork:
 
 
 def address_at(view: FormView, name: str) -> Address | None:
-    """Returns the address of the engine's host that the user entered in form field ``name``, or ``None``.
+    """Looks up the value of the form field ``name`` among the network addresses of the engine's host.
 
-    The field may contain an IP address or an interface name, such as ``eth0``.
+    The value may be an IP address or an interface name, such as ``eth0``. Returns ``None`` if nothing matches.
     """
     host = _host(view.text(name))
     return next((one for one in machine(view).addresses if host in (one.text, one.interface)), None)
@@ -180,7 +180,7 @@ def overlapped(view: FormView) -> str:
 
 
 def pool_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Returns the free address pools and the default pool as completions."""
+    """Returns completions for ``--default-addr-pool``: unused IP ranges, and Docker's default pool."""
     options = [Candidate(text, "overlaps no network of this machine") for text in free_pools(view)]
     if subnets.SWARM_POOL[0] not in {one.text for one in options}:
         options.append(Candidate(subnets.SWARM_POOL[0], "the default"))

@@ -1,4 +1,7 @@
-"""``docker swarm init`` as a form: suggests addresses from the machine's interfaces and checks pools for overlaps."""
+"""The form for ``docker swarm init``.
+
+It suggests addresses from the machine's network interfaces, and checks the default address pools for overlaps.
+"""
 
 from __future__ import annotations
 

@@ -58,7 +58,7 @@ def labels(values: Values) -> dict[str, str]:
 
 
 def build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
-    """Builds a ``docker node update`` request that contains only the changed fields."""
+    """Builds a ``docker node update`` command from the form fields that the user changed."""
     node = node_of(view)
     if node is None or view.original is None:
         return (FlagError("The node is still loading."),)

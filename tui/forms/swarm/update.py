@@ -64,7 +64,7 @@ async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
 
 
 def build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
-    """Builds a ``docker swarm update`` request that contains only the changed settings."""
+    """Builds a ``docker swarm update`` command from the settings that the user changed in the form."""
     original = view.original
     if original is None:
         return (FlagError("The settings are still loading."),)
@@ -102,7 +102,10 @@ def _done(view: FormView, outcome: Outcome) -> Location:
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
-    """Renders the side panel: the settings that cannot be changed, and the effects of the update."""
+    """Renders the side panel of the ``docker swarm update`` form.
+
+    It shows the swarm's fixed settings, such as its address pools, and explains what the editable ones do.
+    """
     swarm, nodes = view.snapshot.swarm, view.snapshot.nodes
     out: list[Line] = [heading("This swarm", quiet(plural(len(nodes), "node")), cells)]
     if swarm is not None:

@@ -1,4 +1,4 @@
-"""Dialog for an error in a Compose file, shown below the offending line with a suggested fix."""
+"""Dialog for an error in a Compose file. It shows the offending line, then the error and a suggested fix."""
 
 from __future__ import annotations
 

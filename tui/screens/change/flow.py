@@ -1,6 +1,7 @@
-"""Takes a change to the cluster through its steps: plan it, confirm it, send it and report the result.
+"""Takes a change to the cluster, such as scaling a service, from the user's input to its result.
 
-The user starts a change with a key, a ``:`` command or a form.
+The change is previewed, confirmed and sent, and then its result is reported. The user starts it with a key, a ``:``
+command or a form.
 """
 
 from __future__ import annotations
@@ -46,10 +47,10 @@ _MAX_INLINE_LINES = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ChangeCallbacks:
-    """Callbacks that tell a form what happened to the cluster change that it submitted.
+    """Callbacks that tell a form what happened to the docker command that it submitted.
 
-    At most one of ``refused``, ``done``, ``conflict`` and ``cancelled`` is called, and only once. ``ended`` may be
-    called after ``done``.
+    At most one of the callbacks ``refused``, ``done``, ``conflict`` and ``cancelled`` is called, and only once.
+    ``ended`` may be called after ``done``.
     """
 
     refused: Callable[[str, str, str], None] | None = None
@@ -73,7 +74,7 @@ class ChangeCallbacks:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Change:
-    """A cluster change that the user has requested, with the context needed to plan it and report its result."""
+    """A docker command that the user wants to run, with the context needed to plan it and report its result."""
 
     request: Request
     targets: tuple[Key, ...] = ()
@@ -97,7 +98,10 @@ class ChangeFlow:
     """Takes each cluster change that the user requests through planning, confirmation, sending and reporting."""
 
     def __init__(self, screen: ScreenUi, underway: ActiveChanges) -> None:
-        """``underway`` tracks unfinished changes. It is passed in so that it survives a Docker context switch."""
+        """``underway`` tracks the docker commands that are still in progress.
+
+        The caller owns it, so that it survives a switch to another Docker context.
+        """
         self._screen, self._underway = screen, underway
         self._session = session = screen.session
         journal = Journal(session.journal, self._without_journal)
@@ -113,8 +117,8 @@ class ChangeFlow:
     def lines(self, lines: Sequence[str], targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
         """Runs docker command lines, such as ``docker service scale web=3``, with one confirmation for all.
 
-        If the last line contains several commands, only its first command is part of that confirmation. The others are
-        planned once the engine has accepted the change.
+        The last item of ``lines`` may be a pasted script with several commands. The confirmation covers only the first
+        of those. The rest are prepared after the engine has accepted the confirmed commands.
         """
         requests: list[Request] = []
         rest: Sequence[str] = ()
@@ -141,14 +145,14 @@ class ChangeFlow:
     ) -> None:
         """Plans the docker command ``request``, has the user confirm it, and sends it, all in the background.
 
-        ``targets`` are the objects that the user selected. The change is rejected if the names in ``request`` now refer
-        to other objects. Pass no targets if the user typed the names.
+        ``targets`` are the objects that the user selected. The command is rejected if the names in ``request`` now
+        refer to other objects. Pass no targets if the user typed the names.
 
-        ``title`` replaces the default title of the change. ``node`` is the ID of the node on which to run a command
-        such as ``docker stop``.
+        ``title`` replaces the default title shown for the command. ``node`` is the ID of the node on which to run a
+        command such as ``docker stop``.
 
-        An edit form passes the spec that it originally loaded as ``read``. If someone has changed that spec in the
-        meantime, a conflict is reported.
+        An edit form passes the spec that it originally loaded as ``read``. If someone else has changed that spec since,
+        the user is told.
         """
         on = on or ChangeCallbacks()
         request = replace(request, node=node or request.node)
@@ -176,9 +180,10 @@ class ChangeFlow:
     # Planning
 
     async def _plan(self, change: _Change) -> Batch | None:
-        """Plans a change without sending it: returns its API requests and predicted effects, for confirmation.
+        """Works out a docker command's API requests and predicted effects, without sending anything.
 
-        Returns ``None`` if the change is invalid, was cancelled, is a dry run, or has no effect. The user is told why.
+        The user confirms the result afterwards. Returns ``None`` if the command is invalid, was cancelled, is a dry
+        run, or has no effect. The user is told why.
         """
         screen = self._screen
         try:
@@ -247,7 +252,7 @@ class ChangeFlow:
     # Confirmation
 
     async def _confirm(self, batch: Batch, change: _Change) -> bool:
-        """Asks the user to confirm a change if its plan requires that. Returns whether to send the change."""
+        """Asks the user to confirm the docker commands in ``batch``, if needed. Returns whether to send them."""
         screen, whole = self._screen, batch.whole
 
         def question(answer: Callable[[bool], None]) -> Prompt | Dialog:
@@ -282,7 +287,10 @@ class ChangeFlow:
     # Sending
 
     async def _send(self, batch: Batch, change: _Change) -> None:
-        """Sends a change's API requests, without retrying, and monitors the cluster until the change completes."""
+        """Sends the API requests of the user's docker commands, and monitors the cluster until they take effect.
+
+        Failed requests are not retried.
+        """
         screen, plan, several = self._screen, batch.whole.plan, len(batch.parts) > 1
         on_done = change.on.done
         # Without a confirmation, the user has not seen the plan's warnings yet.
@@ -291,9 +299,10 @@ class ChangeFlow:
         warned: list[str] = []
 
         def warn(outcome: Outcome) -> None:
-            """Shows the change's warnings that the user has not seen yet.
+            """Shows the docker command's warnings that the user has not seen yet.
 
-            This does not wait for the change to finish, because by then the user may be busy with something else.
+            They are shown without waiting for the command to take effect, because by then the user may be busy with
+            something else.
             """
             if new := [text for text in dict.fromkeys((*unseen, *outcome.warnings)) if text not in seen]:
                 seen.update(new)
@@ -373,7 +382,7 @@ class ChangeFlow:
 
     @contextlib.contextmanager
     def in_flight(self, title: str) -> Iterator[SentChange]:
-        """Registers a change as in progress for the duration of the block, so that quitting asks for confirmation."""
+        """Registers a docker command as in progress during the ``with`` block, so that quitting asks first."""
         change = SentChange(title, asyncio.current_task())
         self._sent.append(change)
         self._underway.sent.append(change)
@@ -384,9 +393,9 @@ class ChangeFlow:
             self._underway.sent.remove(change)
 
     def with_goals(self, interest: Interest) -> Interest:
-        """Returns ``interest`` plus the data needed to follow the progress of the changes already sent.
+        """Returns ``interest``, the cluster data to keep up to date, plus what is needed to follow sent commands.
 
-        An ``Interest`` says which cluster data is kept up to date.
+        For example, following a service update needs that service's tasks.
         """
         need = interest_for([goal for change in self._sent for goal in change.goals])
         return replace(interest, kinds=interest.kinds | need.kinds, services=interest.services | need.services)
@@ -411,7 +420,10 @@ class ChangeFlow:
     # Reporting
 
     def _refused(self, text: str, change: _Change, flag: str = "", original: str = "") -> None:
-        """Shows why a change was rejected: in the form or ``:`` command line that started it, otherwise as a toast."""
+        """Shows why a docker command was rejected.
+
+        The message appears in the form or ``:`` command line where the user entered the command, or else as a toast.
+        """
         self._screen.hint("")
         if change.on.refused is not None:
             change.on.refused(text, flag, original)
@@ -434,7 +446,10 @@ class ChangeFlow:
             self._screen.show_message(end.message)
 
     def _report_recheck(self, plan: Plan, end: ChangeResult | None, warnings: Sequence[str]) -> None:
-        """Tells the user whether a change took effect, after its response was lost and the engine was rechecked."""
+        """Tells the user whether a docker command took effect, after the engine's response to it was lost.
+
+        ``end`` is the result of checking with the engine afterwards, or ``None`` if the result is still unknown.
+        """
         if end is None:
             self._screen.show_message(f"{plan.title}: its outcome is still unknown. It was not sent again.", bad=True)
         elif end.ok:
@@ -445,10 +460,10 @@ class ChangeFlow:
             self._screen.show_message(end.text, bad=True)
 
     def _conflict(self, outcome: Outcome, change: _Change) -> None:
-        """Handles a change that was not sent because someone else modified the same object.
+        """Handles a docker command that was not sent because someone else modified the same object.
 
-        If the change has a ``conflict`` callback, as one made in a form does, that callback handles it. Otherwise the
-        user sees the error and, if possible, is offered a merge of both changes.
+        If ``change.on.conflict`` is set, as it is by forms, that callback takes over. Otherwise the user sees the error
+        and, if possible, is offered a merge of both changes.
         """
         if change.on.conflict is not None:
             change.on.conflict(outcome)
@@ -461,7 +476,10 @@ class ChangeFlow:
 
 
 def _is_long(plan: Plan) -> bool:
-    """Returns whether a change's description is too long for the prompt above the footer, and needs a dialog."""
+    """Returns whether confirming a docker command needs a dialog, because its description is too long.
+
+    A short description is shown in the prompt above the footer instead.
+    """
     moves = plan.drain is not None and bool(plan.drain.moved)
     return (
         moves
@@ -472,9 +490,10 @@ def _is_long(plan: Plan) -> bool:
 
 
 def _changed_since(prepared: Prepared, read: Json) -> Outcome | None:
-    """Returns a conflict if someone else has changed the edited object since the form opened, or ``None``.
+    """Checks whether someone else has changed the object that a form edits since the form opened.
 
-    ``read`` is the object's spec as the form loaded it.
+    Returns an ``Outcome`` in the state ``CONFLICT`` if so, and otherwise ``None``. ``read`` is the object's spec as the
+    form loaded it.
     """
     targets = prepared.compiled.targets
     if not isinstance(read, dict) or not targets or targets[0].before == read:
@@ -484,7 +503,7 @@ def _changed_since(prepared: Prepared, read: Json) -> Outcome | None:
 
 
 def _with_left_out(prepared: Prepared, change: _Change) -> Prepared:
-    """Adds a warning to the plan in ``prepared`` if the change skips some of the rows that the user marked."""
+    """Adds a warning to ``prepared.plan`` if the command skips some of the rows that the user selected."""
     if not change.left_out:
         return prepared
     return replace(prepared, plan=replace(prepared.plan, cautions=(change.left_out, *prepared.plan.cautions)))

@@ -102,7 +102,7 @@ class ConnectDialog(Dialog):
             self._screen.dialog.redraw()
 
     def _follow(self, ctx: RenderContext) -> None:
-        """Updates the form with the latest cluster state, from the viewpoint of the container's node."""
+        """Updates the form with the latest cluster state, as the engine on the container's node sees it."""
         latest = self._survey.snapshot if self._survey is not None else ctx.snapshot
         snapshot = seen_from(latest, self._node_id)
         now = self._form.ctx.snapshot
@@ -126,7 +126,10 @@ class ConnectDialog(Dialog):
 
     @property
     def _remote_suffix(self) -> str:
-        """Text such as ``on manager-2``; empty for the local node."""
+        """Text such as ``on manager-2``, naming the node on which ``docker network connect`` will run.
+
+        Empty for the node that dnet-tui is directly connected to.
+        """
         snapshot = self._screen.ctx.snapshot
         node_id = self._node_id
         return f"on {snapshot.node_name(node_id)}" if node_id not in ("", snapshot.node_id) else ""
@@ -300,8 +303,8 @@ class ConnectDialog(Dialog):
 def _with_taken(snapshot: Snapshot, taken: Sequence[tuple[str, str]]) -> Snapshot:
     """Returns a copy of the snapshot in which the ``taken`` (network ID, address) pairs count as used.
 
-    The engine has rejected these addresses as in use, although the snapshot shows no endpoint for them. The usual owner
-    is a load balancer on an unreachable node.
+    The engine has rejected these addresses as in use, although the snapshot shows no endpoint for them. Usually such an
+    address belongs to the network's load balancer on an unreachable node.
     """
     networks = dict(snapshot.networks)
     for network_id, address in taken:

@@ -217,8 +217,9 @@ class PruneDialog(Dialog):
     # Sending
 
     async def _send(self, selected: Sequence[UnusedNetwork]) -> None:
-        """Rechecks that the networks are unused, then removes each one on its node. A failure is reported and does not
-        stop the other removals.
+        """Removes each of the ``selected`` networks on its node, after checking again that it is unused.
+
+        A failure is reported and does not stop the other removals.
         """
         screen, progress = self._screen, PruneProgress()
         screen.hint("checking again which networks are in use")

@@ -1,4 +1,4 @@
-"""Dialogs that show what a change will do: to confirm a risky change, or as a dry run."""
+"""Dialogs that preview what a docker command will do, either to confirm a risky one or as a dry run."""
 
 from __future__ import annotations
 
@@ -49,10 +49,10 @@ class TypedWord:
 
 
 class PlanDialog(Dialog):
-    """Dialog that shows a change's effects and asks for confirmation. Cancel has the focus.
+    """Dialog that shows what a docker command will do and asks for confirmation. Cancel has the focus.
 
-    For a dangerous change, the user must type the object's name to enable the confirm button. A change is dangerous if
-    the swarm would lose its quorum. In a Docker context marked as production, so is any change that may lose data.
+    The user must type the object's name to enable the confirm button if the swarm would lose its quorum. In a Docker
+    context marked as production, this is also required if data may be lost.
     """
 
     docked = False
@@ -138,7 +138,7 @@ class PlanDialog(Dialog):
 
 
 class DryRunDialog(Dialog):
-    """Dialog for ``:plan``: shows a change's effects and API requests without sending them."""
+    """Dialog for ``:plan``: shows what a docker command would do and its API requests, without sending them."""
 
     docked = False
 
@@ -161,7 +161,10 @@ class DryRunDialog(Dialog):
 
     @property
     def _can_apply(self) -> bool:
-        """Whether the dialog offers to apply the change: it must have an effect, and the session must be writable."""
+        """Whether the dialog offers to run the docker command.
+
+        It does so only if the command would change something and read-only mode is off.
+        """
         return self._prepared.changes and not self._screen.session.readonly
 
     def keys(self) -> Sequence[tuple[str, str]]:
@@ -190,10 +193,10 @@ class DryRunDialog(Dialog):
 
 
 def _copy_keys(plan: Plan, key: str) -> Sequence[tuple[str, str]]:
-    """Returns the (key, label) hints for copying a change's docker command to the clipboard.
+    """Returns the (key, label) hints for copying the previewed docker command to the clipboard.
 
-    ``key`` is the key that copies the command. In a dialog with a text field it is ``^y`` (ctrl+y), because a plain
-    letter would be typed into the field. If the command contains secrets, ``^y`` is labelled "copy with secrets".
+    ``key`` is the key that copies it: a letter, or ``^y`` (ctrl+y) in a dialog with a text field. If the command
+    contains secrets, a letter copies it with the secrets redacted, and ``^y`` copies it in full.
     """
     if plan.redacted_command == plan.command:
         return ((key, "copy command"),)

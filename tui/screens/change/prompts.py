@@ -1,4 +1,4 @@
-"""Inline prompts for a service's replica count and image, and for confirming a change that stops something."""
+"""Inline prompts for a service's replica count and image, and for confirming a command."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ class _ServicePrompt(Prompt):
 
     @property
     def service(self) -> Service | None:
-        """The single target service; ``None`` if it no longer exists or there are several."""
+        """The service that this prompt is for; ``None`` if it no longer exists or several are selected."""
         return self.services[0] if len(self.service_keys) == 1 and self.services else None
 
     def lines(self) -> Sequence[str]:
@@ -115,7 +115,7 @@ class _ServicePrompt(Prompt):
         return self.lines()[0]
 
     def enter(self) -> None:
-        """Submits the change if the input is valid."""
+        """Runs the prompt's docker commands, such as ``docker service scale``, if the input is valid."""
         if self.preview().invalid:
             return
         lines = self.lines()
@@ -232,7 +232,10 @@ class ScalePrompt(_ServicePrompt):
 
 
 class ImagePrompt(_ServicePrompt):
-    """Prompt for a new image for services (key ``i``). It suggests tags that the engine has."""
+    """Prompt for a new image for the selected services, opened with ``i``.
+
+    It suggests the tags of images that are already on the connected engine.
+    """
 
     def __init__(self, screen: ScreenUi, keys: Sequence[Key]) -> None:
         services = screen.cluster.snapshot.services
@@ -244,7 +247,10 @@ class ImagePrompt(_ServicePrompt):
         screen.start_task(self._load_images(), "images")
 
     async def _load_images(self) -> None:
-        """Fetches the engine's images for the tag suggestions, since the snapshot has them only in some views."""
+        """Fetches the engine's images, in order to suggest tags.
+
+        The cached cluster state cannot be used, because it includes images only while certain views are open.
+        """
         try:
             images = await self.screen.cluster.engine.list(Kind.IMAGE)
         except BackendError:

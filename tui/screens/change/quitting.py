@@ -1,6 +1,6 @@
-"""Asks for confirmation before quitting while changes are in progress, since their results would go unseen.
+"""Tracks the docker commands in progress, and asks for confirmation before quitting while there are any.
 
-Also keeps track of those changes.
+After quitting, the user would not see their results.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _MAX_ROWS = 5
 
 @dataclass(slots=True, eq=False)
 class SentChange:
-    """A cluster change whose API requests are being sent, or whose result is still being awaited."""
+    """A docker command whose API requests are being sent, or whose result is still being awaited."""
 
     title: str
     task: asyncio.Task[object] | None
@@ -44,16 +44,16 @@ class SentChange:
 
 @dataclass(slots=True)
 class ActiveChanges:
-    """The changes that are being planned or sent, including those for a previously selected Docker context."""
+    """The docker commands that are being prepared or sent, in the current or an earlier Docker context."""
 
     sent: list[SentChange] = field(default_factory=list)
     planned: list[WaitingForPlan] = field(default_factory=list)
 
     def messages(self, joining: Sequence[str]) -> tuple[list[str], list[str]]:
-        """Returns the messages that ask the user to confirm quitting, one per unfinished change.
+        """Returns the warnings to show before quitting, one per unfinished docker command.
 
-        The first list is for changes that were, or may have been, sent. The second is for unsent changes, which
-        quitting discards. ``joining`` lists the hosts that are still joining the swarm.
+        The first list is for commands that were, or may have been, sent to the engine. The second is for unsent
+        commands, which quitting discards. ``joining`` lists the hosts that are still joining the swarm.
         """
         from backends.change.run.shutdown import unfinished_titles
 
@@ -83,10 +83,10 @@ class ActiveChanges:
 
 
 def confirm_quit(screen: ScreenUi, underway: ActiveChanges) -> bool:
-    """Asks the user to confirm quitting if a change is in progress or a form is partly filled in.
+    """Asks the user to confirm quitting if a docker command is in progress or a form is partly filled in.
 
-    Returns ``False`` if there is no need to ask. Changes that were planned but not yet sent are discarded, even if the
-    user decides to stay.
+    Returns ``False`` if there is no need to ask. Commands that have not been sent yet are discarded, even if the user
+    decides to stay.
     """
     if isinstance(screen.prompt_pane.prompt, QuitPrompt):
         screen.hint("y: quit; n or esc: stay")

@@ -1,6 +1,6 @@
-"""Asks the user whether to finish, undo or discard an interrupted change.
+"""Asks the user whether to finish, undo or discard a multi-step change to the swarm that was interrupted.
 
-Whichever the user chooses must be confirmed before it takes effect.
+The user must confirm the choice before it takes effect.
 """
 
 from __future__ import annotations
@@ -24,10 +24,10 @@ _POLL_INTERVAL = 0.5
 
 
 async def offer_recovery(screen: ScreenUi, *, explicit: bool) -> None:
-    """Asks the user whether to finish, undo or discard each interrupted multi-step change, newest first.
+    """Asks the user whether to finish, undo or discard each interrupted sequence of docker commands.
 
-    Only changes to the current cluster are offered. ``explicit`` means that the user asked for this, so a message is
-    shown even if there is nothing to recover.
+    Only sequences for the current cluster are offered, newest first. ``explicit`` means that the user asked for this,
+    so a message is shown even if there is nothing to recover.
     """
     session, flow = screen.session, screen.change_flow
     while (snapshot := session.cluster.snapshot).link.state is not LinkState.LIVE or snapshot.engine is None:

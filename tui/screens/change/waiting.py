@@ -25,11 +25,14 @@ _REMINDER_INTERVAL = 3
 
 
 class PlanningCancelled(Exception):
-    """Raised if the user cancels while a change is being planned, before any request is sent."""
+    """Raised if the user cancels while a docker command is being prepared, before it has changed anything."""
 
 
 class WaitingForPlan(Prompt):
-    """Progress prompt shown while a change is being planned. It takes no input, so keys still go to the page."""
+    """Progress prompt shown while dnet-tui works out what a docker command will do.
+
+    It takes no input, so keys still go to the page behind it.
+    """
 
     takes_keys = False
 
@@ -44,7 +47,7 @@ class WaitingForPlan(Prompt):
         self._cancelled = False
 
     async def result(self, work: Awaitable[T]) -> T:
-        """Awaits ``work`` and returns its result. Shows this progress prompt if the wait is long.
+        """Awaits ``work`` and returns its result. Shows this progress prompt while waiting, after a short delay.
 
         Raises ``PlanningCancelled`` if the user cancels or switches to another Docker context. Errors from ``work``
         propagate.
@@ -109,10 +112,10 @@ class WaitingForPlan(Prompt):
 
 
 async def show_pending(screen: ScreenUi, change: SentChange, *, takes_time: bool) -> None:
-    """Shows a status such as ``sent, no response for 5 s`` for a change, until this coroutine is cancelled.
+    """Shows a status such as ``sent, no response for 5 s`` for a docker command, until cancelled.
 
-    Set ``takes_time`` if the engine responds only once the change is complete. The status then reads ``sent, running
-    for 5 s``. For a change with several steps, the status shows which step is in progress.
+    Set ``takes_time`` if the engine responds only once the command is complete. The status then reads ``sent, running
+    for 5 s``. For a command with several steps, the status shows which step is in progress.
     """
     state = "running" if takes_time else "no response"
     seconds = 0

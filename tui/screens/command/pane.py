@@ -173,9 +173,9 @@ class CommandPane(FooterPopup):
             self._set(line_after_accept(self._candidates[self._at]))
 
     def _create(self, suggestion: Suggestion) -> None:
-        """Opens the form to create the suggested network, then reopens the command line.
+        """Opens the form for creating a network, after the user picked a "create …" completion.
 
-        The new network's name is inserted into the line, unless the form was cancelled.
+        The command line reopens afterwards. It then contains the new network's name, unless the form was cancelled.
         """
         from tui.screens.form.create_and_return import create_network
 
@@ -381,7 +381,8 @@ class CompletionCache:
     def merged_into(self, snapshot: Snapshot) -> Snapshot:
         """Returns ``snapshot`` plus the objects that were fetched for tab completion.
 
-        If the snapshot already has its own list of a kind, such as volumes, that list is kept.
+        Only kinds of object that the snapshot has not loaded are added. For example, if it has the volumes, those are
+        kept.
         """
         more: dict[str, Any] = {
             f"{kind.value}s": objects for kind, objects in self._objects.items() if kind not in snapshot.listed

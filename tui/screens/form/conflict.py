@@ -1,4 +1,7 @@
-"""Resolves concurrent changes to an edited object, by merging or by letting the user choose in a dialog."""
+"""Handles an edit form whose Docker object someone else changed while the user was editing.
+
+The two edits are merged, or the user chooses between them in a dialog.
+"""
 
 from __future__ import annotations
 

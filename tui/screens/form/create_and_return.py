@@ -35,9 +35,10 @@ class CreateAndReturn:
     """The values that the new-network form held before it was prefilled with the missing network's name."""
 
     def opened(self, location: Location, form: Form) -> None:
-        """Called whenever a form opens. Remembers the form if it is the one for creating the missing network.
+        """Called whenever a form opens. Remembers ``form`` if it is the expected form for creating a network.
 
-        If any other form opens, the user is no longer taken back to the form or command line that needed the network.
+        If any other form opens, the user has moved on. This cancels the automatic return to the place where the user
+        asked for the network.
         """
         if self.form is None and location == self.location:
             self.form, self.draft = form, form.values_before_fill
@@ -59,9 +60,9 @@ class CreateAndReturn:
             self.screen.call_later(self.cancelled)
 
     def finished(self, outcome: Outcome) -> bool:
-        """Goes back to the page that opened the network form, and calls ``created`` with the new network's name.
+        """Goes back to the page that opened the network form, and calls ``self.created`` with the network's name.
 
-        Does nothing and returns ``False`` if going back would now lead to a different page.
+        Does nothing and returns ``False`` if going back no longer leads to that page.
         """
         if self.screen.nav.parent() != self.origin:
             return False

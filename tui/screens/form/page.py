@@ -1,7 +1,7 @@
 """The page that shows a form, such as the one for creating a service.
 
-The form's sections are on the left, its fields in the middle and related cluster state on the right. The equivalent
-docker command is below.
+The list of the form's sections is on the left, and the fields are in the middle. Related information about the cluster
+is on the right. The equivalent docker command is at the bottom.
 """
 
 from __future__ import annotations
@@ -74,8 +74,8 @@ _RPC = re.compile(r"(?:rpc error: code = \w+ desc = )+")
 class FormPage(OwnKeysPage):
     """Page that shows a form.
 
-    ``location.argument`` holds the form's ID, optionally followed by a docker command that prefills the form.
-    ``location.scope`` is the object being edited.
+    The page is opened with a ``Location``. Its ``argument`` is the form's ID, optionally followed by a docker command
+    that prefills the form. Its ``scope`` holds the key of the object being edited.
 
     The input is saved as a draft after each key press, so that nothing is lost if the user's SSH session drops.
     """
@@ -122,7 +122,7 @@ class FormPage(OwnKeysPage):
     # Opening and leaving
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Opens the form that ``location`` names, and restores any input that the user left unsubmitted."""
+        """Opens the form named in ``location.argument``, and restores any input that the user left unsubmitted."""
         screen, session = self.ui, self.ui.session
         name, filled = split_argument(location)
         key = (session.endpoint or session.context, name, location.scope)
@@ -287,7 +287,7 @@ class FormPage(OwnKeysPage):
 
     @property
     def interest(self) -> Interest:
-        """The object kinds needed for validation and completion."""
+        """The kinds of Docker object to keep loaded while the form is open, for validation and completion."""
         own = self.form.spec.verb.needs if self.form is not None else frozenset()
         return Interest(_VALIDATED_KINDS | {Kind.TASK} | ALWAYS | own)
 
@@ -325,9 +325,9 @@ class FormPage(OwnKeysPage):
         return self.form is not None and (type_key(self.form, key, character) or key != "escape")
 
     def after_key(self) -> None:
-        """Redraws the form and schedules a draft save.
+        """Redraws the form after a keypress, and schedules saving the input as a draft.
 
-        If the user has just chosen to create a missing network, opens the network form.
+        If the user has just chosen to create a network that does not exist yet, opens the form for creating it.
         """
         current = self.form
         if current is not None and current.to_create is not None:
@@ -393,8 +393,8 @@ class FormPage(OwnKeysPage):
     def paste(self, text: str) -> bool:
         """Handles pasted text. A Docker command fills in the form; other text goes into the focused field.
 
-        If the form's search box is open, the other text goes there instead. A multi-line field takes any text as it is,
-        even a Docker command.
+        If the form's search box is open, text that is not a command goes there instead. If a multi-line field has the
+        focus, it takes any text as it is, even a Docker command.
         """
         current = self.form
         if current is None:
@@ -525,7 +525,7 @@ class FormPage(OwnKeysPage):
             )
 
     def _ended(self, flow: ChangeFlow, view: FormView, scope: tuple[Key, ...]) -> None:
-        """Starts the form's follow-up command, if it has one, after the form's own change has completed.
+        """Starts the form's follow-up docker command, if it has one, after the form's main command has completed.
 
         An example is removing the old secret after it was replaced (see ``FormSpec.follow_up``). Does nothing if the
         user has switched to another Docker context.
@@ -539,7 +539,10 @@ class FormPage(OwnKeysPage):
         self._show()
 
     def _refused(self, current: Form, message: str, flag: str, original: str) -> None:
-        """Shows why the submitted form was rejected, at the field concerned, along with the engine's own error."""
+        """Shows why the form's docker command was rejected, next to the field for ``flag``.
+
+        ``original`` is the engine's own error text. It is shown too, unless ``message`` already contains it.
+        """
         current.sending = False
         bare = _RPC.sub("", original).strip().rstrip(".").lower()
         engine = f"engine error: {original}" if original and bare not in message.lower() else ""
@@ -691,7 +694,7 @@ def _list_with(spec: FormSpec, location: Location, outcome: Outcome) -> Location
 
 
 def _foot(current: Form, cells: int) -> list[Line]:
-    """Renders the legend and notes below the fields of the form's first page."""
+    """Renders the notes below the fields of a form's first page, such as ``* required``."""
     if current.page and not current.only_changed:
         return []
     original = current.gathered.original
@@ -701,9 +704,10 @@ def _foot(current: Form, cells: int) -> list[Line]:
 
 
 def regions(width: int, height: int) -> dict[str, Region]:
-    """Returns the form page's regions by widget ID: three columns, or only the fields if the page is narrow.
+    """Returns the screen region of each widget on the form page, by widget ID.
 
-    The equivalent docker command and the submit button are at the bottom.
+    A wide page has three columns: sections, fields and a side panel. A narrow page has only the fields. The equivalent
+    docker command and the submit button are at the bottom.
     """
     foot = 7 if height >= SPACIOUS_HEIGHT else 5 if height >= 16 else 3
     body = max(1, height - foot - 1)

@@ -71,7 +71,10 @@ class JoinPage(OwnKeysPage, FactsPage):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Shows the page with the machines entered earlier. ``location.argument``, if set, is a machine to add."""
+        """Shows the page for adding machines to the swarm, keeping any machines that the user entered earlier.
+
+        If ``location.argument`` is set, that machine is added to the list.
+        """
         self.location, self._ctx = location, ctx
         session = self.ui.session
         if session is not self._session:
@@ -104,9 +107,9 @@ class JoinPage(OwnKeysPage, FactsPage):
         return tuple(row.name for row in self.queue.pending) if same and self.queue is not None else ()
 
     def _changed(self) -> None:
-        """Redraws the page when the list of joining machines changes.
+        """Redraws the page when the list of machines that are joining the swarm changes.
 
-        Also announces each finished join once, even if the user is on another page.
+        Also tells the user once how each join ended, even if they are on another page.
         """
         for row in self._rows:
             if row.progress is not None and self._announced.get(row.id) != row.status:

@@ -76,8 +76,8 @@ class TokensPage(OwnKeysPage, FactsPage):
     def modes(self) -> tuple[str, ...]:
         """Names of the groups of key bindings that are active on this page.
 
-        Empty unless the connected node is a manager. The group for the swarm's unlock key is included only if autolock
-        is on.
+        Empty unless dnet-tui was started on a manager. The bindings for the swarm's unlock key are active only if
+        autolock is on.
         """
         snapshot = self._ctx.snapshot if self._ctx is not None else None
         if snapshot is None or not snapshot.is_manager:

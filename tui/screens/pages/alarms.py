@@ -32,7 +32,7 @@ _MUTE_DURATIONS = ("until resolved", "for 1 hour")
 
 
 class AlarmsPage(ListPage):
-    """Live list of the session's alarms."""
+    """Live list of the alarms raised since dnet-tui connected to this cluster, with the alarm rules below."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, alarms_table(lambda: self.ui.alarms.state), "alarms")
@@ -55,7 +55,7 @@ class AlarmsPage(ListPage):
         return self.pane_layout.events > 1
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        """Returns the pane positions, with the alarm rules below the list if there is room for both."""
+        """Returns the position of each pane. The alarm rules go below the list of alarms if there is room for both."""
         regions = super().regions(width, height)
         area = regions.get("list")
         if area is not None and self.is_attached:

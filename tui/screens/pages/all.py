@@ -33,7 +33,8 @@ LIST_TIMEOUT = 5.0
 class AllPage(FactsPage):
     """Page that runs one command in all containers of a service, or on all nodes, and shows the results.
 
-    ``location.argument`` is the command. ``location.scope`` holds the service, or is empty for all nodes.
+    The page is opened with a ``Location`` whose ``argument`` is the command. Its ``scope`` holds the service's key, or
+    is empty to run on all nodes.
     """
 
     TITLE = "run on all"

@@ -39,9 +39,9 @@ _LOCATE_TIMEOUT = 10.0
 
 
 class CapturePage(ListPage):
-    """List of captured packets, newest last. It scrolls automatically while the cursor is on the last row.
+    """Page that lists captured packets, newest last. It scrolls along while the cursor is on the last row.
 
-    Leaving the page stops the capture and keeps the file.
+    Leaving the page stops the capture. If the packets were being saved to a pcap file, that file is kept.
     """
 
     def __init__(self, location: Location) -> None:
@@ -117,7 +117,7 @@ class CapturePage(ListPage):
             self.table.move_to(self.table.keys[-1])
 
     def close(self) -> None:
-        """Stops the capture, unless the user has only switched to the help or trace page."""
+        """Stops the packet capture, unless the user has only switched to the help or connectivity trace page."""
         if self.ui.nav.location.view not in _KEEP_RUNNING_ON:
             self._stop_capture()
 
@@ -150,7 +150,7 @@ class CapturePage(ListPage):
             self.show_state()
 
     async def _run(self, node_ids: Collection[str]) -> None:
-        """Gets access to the nodes ``node_ids``, then runs the packet capture."""
+        """Gets access to the network namespaces on the nodes ``node_ids``, then runs the packet capture."""
         cluster, keys = self.ui.cluster, self._keys
         names = [short_name(cluster.snapshot, key) for key in keys]
         if not await prepare_node_access(self.ui, node_ids, optional=len(node_ids) > 1):
@@ -184,7 +184,7 @@ class CapturePage(ListPage):
             self._next = now + max(_REDRAW_INTERVAL, (time.perf_counter() - now) / _MAX_DRAW_SHARE)
 
     def _redraw(self, force: bool = False) -> None:
-        """Draws new packets. The cursor follows the newest until the user moves it."""
+        """Draws newly captured packets. The cursor stays on the newest packet until the user moves the cursor."""
         capture, ctx, table = self.capture, self.ctx, self.table
         if capture is None or ctx is None:
             return

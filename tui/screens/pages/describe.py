@@ -24,10 +24,10 @@ _LISTED = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.CONFIG, Kind.
 
 
 class DescribePage(InspectPage):
-    """Page that shows everything known about one object, ``location.scope[-1]``.
+    """Page that shows everything known about one Docker object, ``location.scope[-1]``.
 
-    For a container or config, the page also fetches the ``docker inspect`` data. For a config, the copy and save
-    actions use the config's content, not the text of the page.
+    For a container or a Docker config, the page also fetches the ``docker inspect`` data. For a config, the copy and
+    save actions use the config's content, not the text of the page.
     """
 
     TITLE = "describe"

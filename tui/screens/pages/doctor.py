@@ -1,4 +1,4 @@
-"""``:doctor``: diagnoses the networks of the whole swarm. Runs when the page is first opened."""
+"""The ``:doctor`` page, which checks the swarm's networks. The check runs when the page is first opened."""
 
 from __future__ import annotations
 
@@ -40,7 +40,10 @@ _MAX_AGE = 10.0
 
 
 class DoctorPage(ListPage):
-    """The ``:doctor`` page: lists the network problems found, then the passed checks if there is room."""
+    """The page of ``:doctor``, the swarm network check.
+
+    It lists the problems found, then the passed checks if there is room.
+    """
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, doctor_table(lambda: self._result), "doctor")
@@ -97,7 +100,10 @@ class DoctorPage(ListPage):
     # Running the checks
 
     def _start_checks(self) -> None:
-        """Starts the checks once nodes, services, tasks and networks have loaded."""
+        """Starts the swarm network checks, if nodes, services, tasks and networks have loaded.
+
+        They also start if the engine cannot list these objects, for example because it is not a manager.
+        """
         self.close()
         snapshot = self.ui.cluster.snapshot
         if snapshot.listed.keys() >= _NEEDS or snapshot.manager_problem:
@@ -159,7 +165,7 @@ class DoctorPage(ListPage):
         return ((f"{faults}, {len(report.passed)} checks passed, {report.seconds:.1f} s", ""),)
 
     def _activate(self) -> None:
-        """Focuses the detail pane, which shows the evidence for the selected finding."""
+        """Focuses the detail pane, which shows what was observed about the selected network problem."""
         if not self.has_detail or self.ui.detail_size == "normal":
             self.ui.call("detail-size")
         self.detail.focus()
@@ -180,7 +186,7 @@ class DoctorPage(ListPage):
             self.ui.hint("no affected pair of containers found")
 
     def _save(self, arguments: Sequence[str]) -> None:
-        """Saves the whole report as text."""
+        """Saves the whole report of the swarm network check to a text file."""
         result, ctx = self._result, self.ctx
         if result is None or ctx is None:
             self.ui.hint("there is no report yet")
@@ -194,12 +200,12 @@ class DoctorPage(ListPage):
 
 
 def _affected_pair(fault: NetworkFault, snapshot: Snapshot) -> tuple[Key, str] | None:
-    """Picks a source and a target for a network trace that would demonstrate ``fault``.
+    """Picks a source and a destination for a connectivity trace that would show the network problem ``fault``.
 
-    If the fault names a source and a target, those are used. If it names only nodes, picks two running tasks on those
-    nodes that share a network.
+    If ``fault`` names both, those are used. If it names only nodes, picks two running tasks on those nodes that share a
+    network.
 
-    Returns (key of the source, name of the target), or ``None`` if there is no suitable pair.
+    Returns (key of the source, name of the destination), or ``None`` if there is no suitable pair.
     """
     index = relations(snapshot)
     nodes = {name: id for id, name in index.node_names.items()}

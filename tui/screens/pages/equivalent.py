@@ -1,4 +1,4 @@
-"""Builds and copies the Docker command that recreates an object.
+"""Builds the docker command that recreates an object, and copies it to the clipboard.
 
 The object is inspected first, because the list API omits most settings.
 """

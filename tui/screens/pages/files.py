@@ -42,7 +42,7 @@ _UP = Entry("..", S_IFDIR | 0o755)
 class FilesPage(ListPage):
     """Page that lists a directory in a container.
 
-    The listing is loaded when the page opens, and again after each change made from this page.
+    The directory is read when the page opens, and again whenever the user modifies files from this page.
     """
 
     def __init__(self, location: Location) -> None:
@@ -74,7 +74,10 @@ class FilesPage(ListPage):
         return self._content[1] if self._content is not None and self._content[0] == entry.name else None
 
     def _below(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        """Returns the lines below the file list: notes, such as whether changes persist, and the progress of copies."""
+        """Returns the lines below the file list: notes, and the progress of running file copies.
+
+        A note says, for example, which volume the current directory is on.
+        """
         rows = [((text, "muted"),) for text in self._notes(ctx)]
         return (*(cut_line(row, cells) for row in rows), *self.ui.copies.rows(ctx.now, cells))
 

@@ -1,4 +1,7 @@
-"""``:journal``: the local journal of changes; each can be copied, repeated and undone."""
+"""The ``:journal`` page: a log of the docker commands that dnet-tui has sent from this machine.
+
+The user can copy, repeat or undo each command.
+"""
 
 from __future__ import annotations
 
@@ -51,7 +54,7 @@ class JournalPage(ListPage):
         self.show_all()
 
     def tick(self, now: float) -> bool:
-        """Reloads the journal and redraws if it has new entries. Returns whether anything was redrawn."""
+        """Reloads the log of changes and redraws if it has new entries. Returns whether anything was redrawn."""
         moved = super().tick(now)
         if self.ctx is None or not self._read():
             return moved
@@ -81,7 +84,7 @@ class JournalPage(ListPage):
         self._repeat()
 
     def _repeat(self) -> None:
-        """Prepares to run the selected change log entry's command again, and shows a preview of the change.
+        """Previews the docker command of the selected history entry, so that the user can run it again.
 
         A ``cp`` command, or one with redacted secrets, opens at the ``:`` prompt for editing instead.
         """
@@ -116,10 +119,10 @@ class JournalPage(ListPage):
             self._run_if_same_cluster(entry, entry.undo, "undo it", lambda: self._plan(entry, entry.undo, entry.keys))
 
     def _run_if_same_cluster(self, entry: JournalEntry, line: str, what: str, go: Callable[[], None]) -> None:
-        """Calls ``go`` only if the journal entry was recorded in the current cluster.
+        """Calls ``go`` only if ``entry``, from the log of changes, was recorded in the current cluster.
 
-        Old entries do not record their cluster. For those, the user is shown the command ``line`` and asked to confirm.
-        ``what`` names the action in messages, such as ``undo it``.
+        Entries from older dnet-tui versions do not name their cluster. For those, the user is shown the command
+        ``line`` and asked to confirm. ``what`` names the action in messages, such as ``undo it``.
         """
         screen = self.ui
         snapshot, context = screen.cluster.snapshot, screen.change_flow.changer.context
@@ -150,9 +153,10 @@ class JournalPage(ListPage):
             screen.show_message(f"This change was made in {entry.context}: connect there to {what}.", bad=True)
 
     def _plan(self, entry: JournalEntry, line: str, targets: Sequence[Key]) -> None:
-        """Plans the docker command ``line`` and asks the user to confirm it. ``line`` repeats or undoes ``entry``.
+        """Prepares the docker command ``line`` and asks the user to confirm it.
 
-        If the original change was made on another node's engine, the command is sent to that engine too.
+        ``line`` repeats or undoes ``entry``, an earlier command from the log of changes. If that command ran on another
+        node's engine, ``line`` is sent to the same engine.
         """
         screen = self.ui
         request = request_of(line, screen.cluster.engine.api_version)

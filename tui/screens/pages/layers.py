@@ -19,7 +19,10 @@ from tui.text.span import Line
 
 
 class LayersPage(InspectPage):
-    """Shows the layers of an image. The image's key is the last item of ``location.scope``."""
+    """Page that shows the layers of an image, like ``docker history``.
+
+    ``location.scope`` lists the objects through which the user navigated here. The last one is the image.
+    """
 
     TITLE = "layers"
 

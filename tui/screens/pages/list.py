@@ -1,4 +1,4 @@
-"""The page used for every list view. It has a table, details of the selected row, and the latest events."""
+"""The page for any list, such as services or nodes: a table, the selected row's details and recent events."""
 
 from __future__ import annotations
 
@@ -312,10 +312,10 @@ class ListPage(Page):
         self.call_after_refresh(self.show_all)
 
     def table_for(self, location: Location) -> TableSpec[Any]:
-        """Returns the definition of the table to show at ``location``.
+        """Returns the definition of the table to show at ``location``, such as the list of services.
 
-        The generic ``list`` page looks it up for each location. A page that has only one table, such as the alarms
-        page, returns ``self.spec``.
+        Most tables share the page named ``list``, which looks up the table for each location. Other pages, such as the
+        alarms page, always show ``self.spec``.
         """
         return self.ui.table_of(location) if self.page_id == "list" else self.spec
 
@@ -360,7 +360,7 @@ class ListPage(Page):
 
     @property
     def skipped_note(self) -> str:
-        """Message about marked rows that are skipped because the filter hides them."""
+        """A warning that a bulk action skips the selected rows that the filter hides; empty if there are none."""
         count = self.table.hidden_marks
         rows = "1 marked row is hidden" if count == 1 else f"{count} marked rows are hidden"
         return f"{rows} and will not be changed." if count else ""

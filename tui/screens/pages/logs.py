@@ -80,9 +80,9 @@ class LogsPage(TextPage):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Opens the logs of the objects in ``location``, and searches them for ``location.filter``.
+        """Opens the logs of the services or containers that ``location`` names.
 
-        Log streams that are already open for the same objects are reused.
+        The logs are searched for ``location.filter``. If the same logs are already open, their streams are reused.
         """
         previous = self.location
         changed = (location.scope, location.others, location.since) != (
@@ -289,7 +289,10 @@ class LogsPage(TextPage):
         self._paint()
 
     def _hide(self) -> None:
-        """Hides the lines of unselected replicas. Replacement tasks of a selected replica remain visible."""
+        """Hides the log lines of replicas that the user has not selected.
+
+        If a selected replica's task is replaced, the new task's lines are shown too.
+        """
         snapshot, hidden = self.ui.cluster.snapshot, frozenset[str]()
         if self.selected_replicas:
             hidden = frozenset(

@@ -1,4 +1,4 @@
-"""The overview: findings that need attention, a summary of the swarm, and the latest events."""
+"""The overview page: problems that need attention, a summary of the swarm, and the latest events."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ class OverviewPage(ListPage):
 
     @property
     def has_detail(self) -> bool:
-        """Always false: the overview has no detail pane, because each finding shows its details in the list."""
+        """Always false: the overview has no detail pane, because each problem is explained in the list itself."""
         return False
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
@@ -104,7 +104,7 @@ class OverviewPage(ListPage):
         return self.body.lines != before
 
     async def _recheck(self) -> None:
-        """Runs the network checks of ``:doctor`` again, to see whether the reported faults still exist."""
+        """Runs the swarm network checks (``:doctor``) again, to see whether the reported problems still exist."""
         from backends.doctor.examine import examine
 
         await examine(self.ui.cluster)

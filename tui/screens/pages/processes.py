@@ -32,7 +32,10 @@ _MAX_FILES = 5000
 
 
 class ContainerProcessesPage(InspectPage):
-    """Shows a container's processes and changed files. The container is the last item of ``location.scope``."""
+    """Page that shows the selected container's processes and changed files.
+
+    The container's key is the last item of the breadcrumb path, ``location.scope``.
+    """
 
     TITLE = "inside"
     NEEDS = frozenset({Kind.CONTAINER})

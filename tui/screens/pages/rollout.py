@@ -140,9 +140,9 @@ class RolloutPage(ListPage):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Shows the rolling update of the service in ``location``.
+        """Shows the rolling update of the service that the user has navigated to (``location``).
 
-        If ``location`` selects no row, the cursor goes to the first failed replica, or else to the first one being
+        If ``location.cursor`` is unset, the cursor goes to the first failed replica, or else to the first one being
         updated.
         """
         if location.scope != self.location.scope:

@@ -38,7 +38,7 @@ FORM_ROWS = 18
 
 
 class SshSettingsPage(OwnKeysPage):
-    """Form for the SSH settings of the node in ``location.scope``. Unsaved edits are kept until the program exits."""
+    """Form for the SSH settings of the selected node. Unsaved edits are kept until dnet-tui exits."""
 
     def __init__(self, location: Location) -> None:
         super().__init__("reach")

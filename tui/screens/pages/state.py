@@ -46,7 +46,7 @@ class StatePage(Page):
     def key(self, key: str) -> bool:
         """Handles a key press, and returns whether it was handled.
 
-        The keys scroll, copy a suggested command, start the demo, retry the connection or quit.
+        There are keys to scroll, copy a suggested command, switch to a simulated swarm, retry the connection and quit.
         """
         screen = self.ui
         copies = self._shown.copies if self._shown else ()

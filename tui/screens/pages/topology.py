@@ -187,7 +187,7 @@ class TopologyPage(Page):
         self._show()
 
     def on_lines_view_clicked(self, message: LinesView.Clicked) -> None:
-        """Moves the cursor to the clicked row of the matrix."""
+        """Moves the cursor to the clicked row of the service-by-network matrix."""
         message.stop()
         rows = self.view.lines
         cursor_index = next(

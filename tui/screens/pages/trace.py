@@ -58,7 +58,7 @@ class TracePage(FactsPage):
             self._start_trace()
 
     def close(self) -> None:
-        """Cancels the network trace. The diagnostic scripts on the nodes exit by themselves."""
+        """Cancels the connectivity test. The diagnostic scripts on the nodes exit by themselves."""
         if self._test is not None:
             self._test.cancel()
             self._test = None
@@ -69,7 +69,7 @@ class TracePage(FactsPage):
             self._start_trace()
 
     def _start_trace(self) -> None:
-        """Starts the network trace, unless the objects needed to identify its source and target are still loading."""
+        """Starts the connectivity trace, unless the Docker objects needed to find its two ends are still loading."""
         self.close()
         self._report, self._problem, self._asking = None, "", False
         snapshot = self.ui.cluster.snapshot
@@ -127,7 +127,10 @@ class TracePage(FactsPage):
         )
 
     def clipboard_text(self) -> str:
-        """Returns the command that fixes the fault found by the trace or, if there is none, the page's text."""
+        """Returns the text to copy: a command that fixes the problem found by the connectivity test.
+
+        If there is no such command, returns the page's text.
+        """
         fault = self._report.fault if self._report is not None else None
         return fault.fix if fault is not None and fault.fix else super().clipboard_text()
 
@@ -157,7 +160,7 @@ class TracePage(FactsPage):
             self.ui.hint("nothing to fix on another node")
 
     def _reverse(self) -> None:
-        """Starts a new trace with the source and target swapped."""
+        """Runs the connectivity test again in the opposite direction, from the destination to the source."""
         snapshot, parsed = self.ui.cluster.snapshot, parse_endpoint(self.location.argument)
         try:
             to = target(snapshot, *parsed) if not isinstance(parsed, str) else parsed

@@ -161,10 +161,10 @@ class TrafficPage(ListPage):
         )
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        """Returns the row counts for the title bar.
+        """Returns the row counts for the title bar, preceded by a ``show unused`` key hint where it applies.
 
-        The swarm-wide traffic page lists unused networks and ports in its detail pane. If that pane is hidden, the
-        counts are preceded by the key that opens it, labelled ``show unused``.
+        The hint appears on the swarm-wide traffic page while the detail pane is hidden. That pane lists the unused
+        networks and ports.
         """
         hidden = not self.has_detail and not self.location.scope
         key = titles.keys((self.ui.keymap.key("pane.detail"), "show unused")) if hidden else ()
