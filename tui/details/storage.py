@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import posixpath
+
 from backends.model import Config, Image, Key, Secret, Snapshot, Volume
 from backends.quoting import command_line
 from backends.state.relations import relations

@@ -9,6 +9,7 @@ import pytest
 from backends.doctor.connectivity import faults
 from backends.doctor.measure import Measurements
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.faults.node import unblock_commands
 from backends.faults.view import NetworkState
 from backends.model import Network, Node, Snapshot
 from backends.probe import responses
@@ -121,3 +122,13 @@ def test_dead_overlay_with_open_ports_is_one_finding() -> None:
     assert [cause_and_location(one) for one in faults(view(), measured({}, silent=frozenset({"two"})))] == [
         (FaultCause.VXLAN_BLOCKED, FaultLocation("two"))
     ]
+
+
+@pytest.mark.parametrize(("source", "expected"), [("10.0.0.10", 1), ("10.0.0.1", 0)])
+def test_a_rule_for_a_longer_address_is_not_deleted(source, expected):
+    assert len(unblock_commands([DROP.replace("10.0.0.1/", "10.0.0.10/")], DATA, source)) == expected
+
+
+@pytest.mark.parametrize("value", ["", "true", "false"])
+def test_an_overlay_is_encrypted_whatever_the_value_of_the_option(value):
+    assert Network(id="n", name="n", options={"encrypted": value}).encrypted
