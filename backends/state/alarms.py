@@ -290,7 +290,7 @@ def _merge(old: Alarm, new: Alarm) -> Alarm:
     recurred = old.resolved_at is not None
     if not recurred and (old.reason, old.error) == (new.reason, new.error):
         return old
-    updates = {name: getattr(new, name) for name in ("key", "name", "why", "error", "resolved_at")}
+    updates = {name: getattr(new, name) for name in ("key", "name", "reason", "error", "resolved_at")}
     return replace(old, times=old.times + recurred * new.times, **updates)
 
 

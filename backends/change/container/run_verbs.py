@@ -19,8 +19,8 @@ _BOTH: Mapping[str, Any] = MappingProxyType(
         "check": run_check.check,
         "undo": run_plan.undo,
         "needs": frozenset({Kind.CONTAINER}),
-        "probe": run_compile.verify_write,
-        "stays": run_compile.describe_leftovers,
+        "check_applied": run_compile.verify_write,
+        "describe_leftovers": run_compile.describe_leftovers,
         "needs_target_node_only": True,
         "interspersed": False,
     }

@@ -61,7 +61,12 @@ async def _exit_codes(
 
 #: Settings shared by the subcommands that act on containers of one node.
 _COMMON: Mapping[str, Any] = MappingProxyType(
-    {"sources": (Source.CONTAINER,), "node": _node, "needs_target_node_only": True, "probe": compile.verify_write}
+    {
+        "sources": (Source.CONTAINER,),
+        "node": _node,
+        "needs_target_node_only": True,
+        "check_applied": compile.verify_write,
+    }
 )
 _PAUSED = frozenset({"paused"})
 _STOPPED = frozenset({"created", "exited", "dead", "removing"})

@@ -30,7 +30,7 @@ def _rotated(what: str) -> Callable[[Request, Compiled], str]:
 
 
 #: Options shared by the commands that change this engine's swarm membership.
-_OWN: Mapping[str, Any] = MappingProxyType({"probe": compile.check_applied, "is_local": lambda *_: True})
+_OWN: Mapping[str, Any] = MappingProxyType({"check_applied": compile.check_applied, "is_local": lambda *_: True})
 
 VERBS = (
     Verb(

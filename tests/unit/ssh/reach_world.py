@@ -75,13 +75,13 @@ def node(number: int) -> Node:
 
 
 def access_status(
-    host: str, phase: LinkPhase, problem: BackendError | None = None, how: str = "", **more: Any
+    host: str, phase: LinkPhase, problem: BackendError | None = None, access_method: str = "", **more: Any
 ) -> NodeAccessStatus:
     """Returns the report of how a host is reached, or why not."""
     login = target(host, **more)
     steps = (LoginStep("connect", True, 0.01, f"{host} port 22 answers"), LoginStep("login", not problem, 0.1, "key"))
     report = LinkReport(login, phase, since=NOW, login="agent key", server="SSH-2.0-OpenSSH_9.2p1", fingerprint=OLD)
-    return NodeAccessStatus((login,), report, how, "", steps, problem)
+    return NodeAccessStatus((login,), report, access_method, "", steps, problem)
 
 
 def link(state: LinkState, problem: str = "", **more: Any) -> Link:
