@@ -39,16 +39,22 @@ class SharedConnection(Protocol):
 
     @property
     def saturation_reason(self) -> str:
-        """The reason why the open connection cannot carry more streams, as a sentence fragment; empty if it can."""
+        """A message saying why the connection has no room for a stream such as ``docker events``; else empty.
+
+        The message is a sentence fragment, such as ``its sshd allows 10 sessions, ...``.
+        """
 
     @property
     def received(self) -> int:
-        """Bytes received, including partial responses; 0 if unknown."""
+        """Total bytes received over this connection so far; 0 if unknown.
+
+        It grows even while a response is incomplete, which shows that a slow engine is still alive.
+        """
 
     def starved(self, since: float) -> bool:
-        """Returns whether requests are being held up because all sessions of the SSH connection are in use.
+        """Returns whether short-lived API requests are held up because all SSH sessions are in use.
 
-        True if a short request is waiting now, or if one gave up waiting after ``since`` (monotonic seconds).
+        True if such a request is waiting now, or if one gave up waiting later than the monotonic time ``since``.
         """
 
 
@@ -359,9 +365,9 @@ class EventLog(Protocol):
         """Returns the newest ``count`` events, oldest first."""
 
     def after(self, total: int) -> Sequence[Event]:
-        """Returns the events added since the caller last looked, except those already dropped from the buffer.
+        """Returns the events added after the first ``total`` events. Those no longer stored are left out.
 
-        ``total`` is the value that ``self.total`` had at that time.
+        To get only new events, save ``log.total`` and later call ``log.after(saved_total)``.
         """
 
 
@@ -390,7 +396,10 @@ class Nodes(Protocol):
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
-        """The unanswered SSH prompts, such as for a passphrase, each with the number of logins that wait for it."""
+        """The SSH prompts that the user has not answered yet, such as a request for a key's passphrase.
+
+        Each item is (prompt, number of SSH connections that are waiting for the answer).
+        """
 
     def map(self, mappings: Mapping[str, NodeMapping]) -> None:
         """Replaces the user's per-node SSH settings, effective from the next connection attempt."""
@@ -402,10 +411,10 @@ class Nodes(Protocol):
         """
 
     def access_status(self, node_id: str) -> NodeAccessStatus | None:
-        """Returns how dnet-tui connects to a node, or why it cannot.
+        """Returns the status of the SSH connection to a node, including the reason if it failed.
 
-        Returns ``None`` for a node that has not been contacted yet, and for the node whose engine dnet-tui was started
-        on.
+        Returns ``None`` if the node has not been contacted yet. Also returns ``None`` for the node that dnet-tui
+        connected to at startup.
         """
 
     async def try_again(self, node_id: str) -> None:
@@ -415,13 +424,13 @@ class Nodes(Protocol):
         """
 
     def host_connector(self) -> HostConnector:
-        """Returns the object that opens SSH logins to hosts, including hosts that are not in the swarm.
+        """Returns a ``HostConnector``, which logs in to swarm nodes and to machines that are about to join.
 
-        Raises ``Unreachable``.
+        Raises ``Unreachable`` if SSH is turned off.
         """
 
     async def shell(self, node_id: str, request: ExecRequest) -> ExecSession:
-        """Opens a login shell on the machine, or runs ``request.command`` there. Raises ``BackendError``."""
+        """Opens a login shell on a node's host, or runs ``request.command`` there. Raises ``BackendError``."""
 
     async def run(self, node_id: str, command: str, *, limit: float = 30.0) -> Completed:
         """Runs a command on the host and waits for it to exit."""
@@ -468,7 +477,7 @@ class Cluster(Protocol):
 
     @property
     def inside(self) -> NodeProbePool:
-        """Runs network diagnostics inside the network namespaces of nodes and containers."""
+        """The manager of the diagnostic scripts that run on the nodes and inspect their network namespaces."""
 
     def set_findings(self, findings: tuple[NetworkCheckFault, ...]) -> None:
         """Replaces the network problems in the snapshot with those found by the latest swarm network check."""

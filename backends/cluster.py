@@ -145,7 +145,10 @@ class EngineCluster:
         raise Unreachable("Only its Docker engine is reachable.")
 
     def _may_use_sudo(self, node_id: str) -> bool:
-        """Whether the user has allowed ``sudo -n`` on a node. Always false here; a subclass can override it."""
+        """Returns whether dnet-tui may use ``sudo -n`` on a node: never, unless a subclass overrides this.
+
+        ``SwarmCluster`` overrides it to follow the user's settings.
+        """
         return False
 
     def _name_of(self, address: str) -> str:
@@ -217,7 +220,8 @@ class EngineCluster:
     def feed_retry(self, node_id: str) -> None:
         """Retries the connection to the Docker engine of the node ``node_id`` immediately.
 
-        Does nothing for the engine that dnet-tui was started on.
+        Does nothing for the primary engine, the one that dnet-tui connects to at startup. ``retry`` covers that one
+        too.
         """
         feed = self._others.get(node_id)
         if feed is not None:
@@ -290,7 +294,7 @@ class EngineCluster:
         return self._engine_on(node_id)
 
     async def _ensure_connected(self, node_id: str) -> None:
-        """Connects to a node's engine. Does nothing here; ``SwarmCluster`` overrides it."""
+        """Hook for connecting to a node's engine on demand. Does nothing unless a subclass overrides it."""
 
     async def _wait_for_link(self, node_id: str) -> None:
         """Waits until a node's engine has responded or turned out to be unreachable."""

@@ -68,7 +68,7 @@ class EndpointSpec(NamedTuple):
 
     @property
     def path(self) -> str:
-        """Path of the socket; only for ``unix``."""
+        """The socket's file path, such as ``/var/run/docker.sock``. Valid only for a ``unix://`` URL."""
         return self.url.removeprefix("unix://")
 
     @property

@@ -116,7 +116,8 @@ def disk_use(response: Json, snapshot: Snapshot, node_id: str, clean_up: CleanUp
 def _items(response: Json, name: str, newer: str) -> _Items:
     """Returns the items in one section of a ``/system/df`` response, such as its images.
 
-    The section's key is ``name`` before API 1.52, and ``newer`` from then on.
+    API 1.52 renamed the sections. ``name`` is the old key, such as ``Images``. ``newer`` is the new key, such as
+    ``ImageUsage``.
     """
     return [item for item in nested(response, name) or nested(response, newer, "Items") or () if isinstance(item, dict)]
 

@@ -143,7 +143,10 @@ class _ConfigReader:
 
 
 def credentials(auth: str) -> dict[str, str]:
-    """Decodes an ``auth`` (base64 of ``user:password``) into ``username`` and ``password``. Raises ``ValueError``."""
+    """Decodes a registry's ``auth`` value in Docker's ``config.json`` into ``username`` and ``password``.
+
+    Raises ``ValueError`` unless the value is ``user:password`` in base64.
+    """
     user, colon, password = base64.b64decode(auth, validate=True).decode("utf-8", "replace").partition(":")
     if not user or not colon:
         raise ValueError("it is not user:password")
@@ -151,9 +154,10 @@ def credentials(auth: str) -> dict[str, str]:
 
 
 def parse_first_json(data: bytes) -> object:
-    """Parses the first JSON value in a file, or returns ``None`` if it is empty.
+    """Parses the JSON value at the start of ``data``, and ignores any text after it.
 
-    Raises ``ValueError`` with the line of the error.
+    Returns ``None`` if ``data`` is blank. Raises ``ValueError`` for invalid JSON; for a syntax error, the message
+    includes the line number.
     """
     text = data.decode("utf-8", "replace")
     start = len(text) - len(text.lstrip(" \t\r\n"))

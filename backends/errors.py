@@ -27,7 +27,10 @@ class Unreachable(BackendError):
 
 
 class BadAddress(Unreachable):
-    """The endpoint is invalid (unknown docker context, address without a host), so it is not retried automatically."""
+    """The engine's address is invalid: for example, it lacks a host or names an unknown docker context.
+
+    dnet-tui does not try to reconnect automatically after this error.
+    """
 
 
 class WrongEngine(Unreachable):

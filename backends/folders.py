@@ -52,7 +52,10 @@ def config_file(environ: Mapping[str, str] | None = None) -> str:
 
 
 def state(environ: Mapping[str, str] | None = None) -> str:
-    """Returns the directory for the log of changes, command history and log file, under ``XDG_STATE_HOME``."""
+    """Returns dnet-tui's state directory, by default ``~/.local/state/dnet-tui``.
+
+    It holds files such as the command history and logs. ``XDG_STATE_HOME`` overrides ``~/.local/state``.
+    """
     return _folder("XDG_STATE_HOME", ".local/state", environ)
 
 

@@ -1,7 +1,8 @@
-"""Forwards local loopback ports to containers on any node.
+"""Forwards a port on ``localhost`` to a port of a container on any node.
 
-Normally, the node connects to the container's port, so the image needs no tools. Some ports are reachable only from
-inside the container or over an overlay network. For those, a relay program is run in the container or on its node.
+Normally, dnet-tui opens the connection from the container's node, so nothing needs to be installed in the container.
+Some ports are reachable only from inside the container or over an overlay network. For those, a program such as
+``socat`` relays the data from within the container's network namespace.
 """
 
 from __future__ import annotations
@@ -84,9 +85,10 @@ class RelayPipe:
 
 @dataclass(frozen=True, slots=True)
 class ForwardRoute:
-    """How to connect to a container's port for port forwarding.
+    """How a port forward reaches a container's port: directly, or through a relay program.
 
-    Either the container's node connects to ``address``, or a ``command`` such as socat relays the data.
+    If ``address`` is set, it is the container's IP address, and the container's node connects to it. Otherwise
+    ``command`` starts a relay such as socat. The relay runs in the container, or on its node if ``on_node`` is set.
     """
 
     description: str
@@ -498,7 +500,10 @@ def is_running(snapshot: Snapshot, container: Container) -> bool:
 
 
 def successor(snapshot: Snapshot, container: Container) -> Container:
-    """Returns the container that replaced a task's container, or ``container`` itself if there is none."""
+    """Returns the running container that Swarm started to replace ``container``.
+
+    Returns ``container`` itself if it is still running, is not part of a service, or has no running replacement.
+    """
     current = snapshot.containers.get(container.id)
     slot_name = container.name.removesuffix(f".{container.task_id}")
     if not container.task_id or (current is not None and current.state == "running"):

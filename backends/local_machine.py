@@ -145,13 +145,13 @@ class LocalSession:
 def why_not_local(
     endpoint: str, engine: EngineInfo | None, host: str, needs: HostResource = HostResource.PROCESSES
 ) -> str:
-    """Returns a reason not to treat the engine's host as this machine, or an empty string if there is none.
+    """Checks whether the Docker engine runs on this machine. Returns an empty string if so, else the reason.
 
-    ``host`` is this machine's host name. It is compared with the engine's, because even a unix socket may be forwarded
-    from another machine (``ssh -L``).
+    ``host`` is this machine's host name, which must match the engine's. A unix socket alone proves nothing, because
+    ``ssh -L`` can forward one from another machine.
 
-    If dnet-tui runs in a container, lacking the host access given by ``needs`` is also a reason. An example is access
-    to the host's processes.
+    If dnet-tui runs in a container, the check also fails unless that container can access the host resource ``needs``.
+    For example, ``HostResource.PROCESSES`` means the host's processes.
     """
     if not endpoint.startswith("unix:"):
         return "reached over the network, not over SSH"
@@ -179,7 +179,10 @@ def login_shell() -> str:
 
 
 def _login(command: str) -> tuple[str, list[str]]:
-    """Returns the program and the arguments that start the login shell, or run ``command`` in it."""
+    """Returns (program, argv) for starting the user's login shell.
+
+    If ``command`` is not empty, the shell runs it. If dnet-tui runs in a container, the shell starts on the host.
+    """
     if own_container.inside():
         find = 'SHELL=$(getent passwd "$(id -u)" | cut -d: -f7); [ -x "$SHELL" ] || SHELL=/bin/sh; export SHELL'
         find += "; locale -a 2>/dev/null | grep -qi '^c.utf' || unset LANG"  # the image's is C.UTF-8
@@ -197,7 +200,7 @@ def _home() -> str:
 
 
 class LocalShell:
-    """``ExecSession`` for a local shell on a pseudo-terminal."""
+    """A shell that runs on this machine in a pseudo-terminal. Implements the ``ExecSession`` protocol."""
 
     def __init__(self, master: int, process: subprocess.Process, command: tuple[str, ...]) -> None:
         self._master, self._process, self._command = master, process, command

@@ -36,11 +36,11 @@ _MANY_NODES, _GC_THRESHOLD, _GC_RELAX_SECONDS = 50, 50_000, 5.0
 
 
 class Machines:
-    """Manages the SSH transports to the swarm's nodes, by node ID.
+    """Manages the SSH connections to the Docker engines of the swarm's nodes.
 
-    The ``primary`` attribute is the SSH transport to the engine that dnet-tui was started on. It is ``None`` until
-    ``primary_transport`` creates it. If that engine is reached over SSH, its host is the jump host for nodes that
-    cannot be reached directly.
+    ``primary`` is the connection to the engine that dnet-tui connects to at startup, as in ``-H ssh://manager-1``. It
+    is ``None`` until ``primary_transport`` is called. That machine is also the jump host for nodes that cannot be
+    reached directly.
     """
 
     def __init__(
@@ -172,7 +172,7 @@ class Machines:
         )
 
     def primary_target(self) -> SshTarget | None:
-        """Returns the SSH target of the engine that dnet-tui was started on; ``None`` if it is not reached over SSH."""
+        """Returns the SSH target of the engine that dnet-tui connects to first; ``None`` if it does not use SSH."""
         link = self.primary.link if isinstance(self.primary, SshTransport) else None
         return link.target if link is not None else None
 

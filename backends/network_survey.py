@@ -155,10 +155,10 @@ def _merged(snapshot: Snapshot, by_node: Mapping[str, Mapping[Kind, Sequence[Val
 
 
 def _add(networks: dict[str, Network], network: Network, is_primary: bool) -> None:
-    """Adds a swarm network, as reported by one node, to ``networks``.
+    """Merges one node's view of a network into ``networks``, combining the endpoints that all nodes report.
 
-    If the network is already there, the two lists of endpoints are combined. Its other fields are replaced only if
-    ``is_primary`` is true, which means that the report is from the engine that the user connected to.
+    ``is_primary`` is true for the node that dnet-tui is connected to. If nodes disagree about a network's settings,
+    that node wins.
     """
     before = networks.get(network.id)
     if before is None:

@@ -1,7 +1,7 @@
-"""Detects whether dnet-tui is running in a container, and which host resources that container can access.
+"""Detects whether dnet-tui runs in a container, and what it can access on the host, e.g. the Docker socket.
 
-The image's ``entrypoint.sh`` lists the available resources in ``DNET_TUI_CONTAINER``. Outside the image the variable is
-unset and all resources count as available.
+In the dnet-tui image, ``entrypoint.sh`` lists what is accessible in the environment variable ``DNET_TUI_CONTAINER``. If
+that variable is unset, everything counts as accessible.
 """
 
 from __future__ import annotations
@@ -59,10 +59,10 @@ def hint(part: HostResource) -> str:
 
 
 def config_missing() -> bool:
-    """Returns whether dnet-tui runs in a container that may hide the user's config file on the host.
+    """Returns whether the user may have a config file that dnet-tui cannot see because it runs in a container.
 
-    Returns ``False`` if the file is visible, or if ``DNET_TUI_NO_CONFIG=1`` declares that there is none. Also returns
-    ``False`` if the file would be in the host's home directory and that directory is mounted.
+    Returns ``False`` if the file is visible, or if the user set ``DNET_TUI_NO_CONFIG=1`` to say that there is none.
+    Also returns ``False`` if the file's path is inside the mounted home directory: a file there would be visible.
     """
     path = folders.config_file()
     if not inside() or os.path.exists(path) or os.environ.get("DNET_TUI_NO_CONFIG") == "1":

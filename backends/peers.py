@@ -21,7 +21,10 @@ _ANY = 0xFFFFFFFF
 
 
 def allowed_users() -> frozenset[int]:
-    """Returns the current user ID and, under sudo, the invoking user's ID."""
+    """Returns the IDs of the users who may, by default, connect to a port that dnet-tui forwards on localhost.
+
+    These are the current user and, under sudo, the user who ran sudo.
+    """
     invoker = os.environ.get("SUDO_UID", "") if os.geteuid() == 0 else ""
     return frozenset({os.geteuid(), *([int(invoker)] if invoker.isascii() and invoker.isdigit() else [])})
 
@@ -45,7 +48,11 @@ def peer_user(peer: Address, local: Address) -> int | None:
 
 
 def _from_netlink(peer: Address, local: Address) -> tuple[int, int] | None:
-    """Looks up a socket's UID and inode in constant time. Requires the kernel's ``tcp_diag`` module."""
+    """Returns (owner's UID, inode) of the TCP socket that is connected from ``peer`` to ``local``.
+
+    Asks the kernel over netlink, which avoids scanning all sockets in ``/proc``. Returns ``None`` if there is no such
+    socket, or if the kernel lacks the ``tcp_diag`` module.
+    """
     source, target = (ip_address(host).packed for host in (peer[0], local[0]))
     family = socket.AF_INET if len(source) == 4 else socket.AF_INET6
     ports = struct.pack("!HH", peer[1], local[1])

@@ -14,7 +14,7 @@ _ESCAPED = re.compile(r"[\x01-\x1f\x7f-\x9f'\\]")
 
 
 def quote(argument: str) -> str:
-    """Quotes one argument, using ``$'…'`` if it contains control characters."""
+    """Quotes one argument for a shell command line. Uses Bash's ``$'…'`` form if it has control characters."""
     if not _CONTROL.search(argument):
         return shlex.quote(argument)
     return f"$'{_ESCAPED.sub(_escape, argument)}'"

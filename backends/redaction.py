@@ -207,10 +207,12 @@ def is_secret_name(name: str) -> bool:
 
 
 def redacted_text(text: str, *, is_argument: bool = False) -> str:
-    """Replaces secrets with ``***``.
+    """Replaces the secrets in ``text`` with ``***``.
 
-    Covers values whose name indicates a secret (``a=b``, ``"a": "b"``, ``--a b``), passwords in URLs, join tokens and
-    private keys. With ``is_argument``, the text is a single argument, so a value may contain spaces.
+    Hides passwords in URLs, join tokens and private keys. Also hides values with a telling name, as in ``password=x``,
+    ``"password": "x"`` or ``--password x``.
+
+    Pass ``is_argument`` if ``text`` is a single command-line argument. A space then does not end a secret value.
     """
     for pattern in _BY_FORMAT:
         text = pattern.sub(rf"\1{HIDDEN}", text)
@@ -333,9 +335,10 @@ class _Options:
         self._may_log_in = program in _LOGIN_CLIENTS or (self._may_log_in and word not in _OTHER_COMMANDS)
 
     def attached(self, word: str) -> str:
-        """Returns the option name from an argument that joins an option and a secret; empty for other arguments.
+        """Returns the part of ``word`` before a password, such as ``-p`` for ``-psecret``.
 
-        For example, returns ``-p`` for ``-psecret``, and ``--user=`` for ``--user=name:password``.
+        For ``--user=name:password``, returns ``--user=``. Returns an empty string unless ``word`` is a password option
+        joined to its value.
         """
         if _WHOLE_OPTION.match(word):
             return ""

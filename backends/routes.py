@@ -77,7 +77,7 @@ class RouteSource(Protocol):
 
 
 def machine_of(node_id: str, node: str, table: RouteTable) -> NodeRoutes:
-    """Associates a host's route table with a swarm node."""
+    """Converts a node's IP routing table to ``NodeRoutes``. ``node`` is the node's host name."""
     routes = tuple(SubnetRoute(line.subnet, node, line.interface, node_id, line.direct) for line in table.routes)
     return NodeRoutes(node_id, node, routes, table.interfaces, table.default_interface)
 
@@ -163,7 +163,10 @@ class RouteCache:
         return why or await self._query_over_ssh(node.id, node.name)
 
     async def _query_over_ssh(self, node_id: str, name: str) -> NodeRoutes | str:
-        """Fetches a host's routes over SSH. An empty ``node_id`` means a standalone engine that is reached over SSH."""
+        """Returns a node's IP routes, read over SSH, or a message that says why they could not be read.
+
+        ``node_id`` is empty for a Docker host that is not in a swarm.
+        """
         nodes = self._cluster.nodes
         if nodes is None:
             return "not checked: SSH is off"
@@ -202,6 +205,9 @@ def _skip_reason(link: Link | None, links: Mapping[str, Link]) -> str:
 
 
 def _short(text: str, name: str) -> str:
-    """Turns an error message about node ``name`` into a short note such as ``not checked: host key changed``."""
+    """Turns an error message into a note that says why a node's routing table was not read.
+
+    If ``name`` is ``node1``, then ``node1: Host key changed.`` becomes ``not checked: host key changed``.
+    """
     reason = text.removeprefix(f"{name}: ").strip().rstrip(".")
     return f"not checked: {reason[:1].lower()}{reason[1:]}" if reason else ""

@@ -34,7 +34,7 @@ class HostInterface:
 
 @dataclass(frozen=True, slots=True)
 class RouteLine:
-    """Route to a subnet; never a default route."""
+    """One entry of a host's routing table. Default routes are excluded."""
 
     subnet: str
     interface: str
@@ -99,9 +99,10 @@ def _routes4(text: str) -> tuple[list[RouteLine], str]:
 
 
 def _byte_order(masks: Iterable[str]) -> str:
-    """Infers the kernel's byte order, ``big`` or ``little``, from the hexadecimal netmasks of its routes.
+    """Returns a host's byte order, ``big`` or ``little``, judging by the netmasks in ``/proc/net/route``.
 
-    A netmask consists of ones followed by zeros only if it is read in the correct byte order.
+    For example, 255.255.255.0 appears there as ``FFFFFF00`` on a big-endian host, and as ``00FFFFFF`` on a
+    little-endian one.
     """
     for mask in masks:
         try:

@@ -1,6 +1,6 @@
-"""A ``Cluster`` that also connects to the other nodes' engines over SSH, once the UI needs their data.
+"""A ``Cluster`` that connects to one Docker engine, and on demand to the swarm's other nodes over SSH.
 
-All SSH code is reached through ``backends.machines``. That module is imported only when it is first needed.
+All SSH code is reached through ``backends.machines``, which is imported on first use.
 """
 
 from __future__ import annotations
@@ -90,7 +90,10 @@ class SwarmCluster(EngineCluster):
 
     @property
     def nodes(self) -> SwarmCluster | None:
-        """The interface for SSH access to the nodes, which is this object itself; ``None`` if SSH is turned off."""
+        """Gives SSH access to the swarm's nodes; ``None`` if SSH is turned off.
+
+        This class implements the ``Nodes`` interface itself, so the value is ``self``.
+        """
         return self if self._connect_nodes else None
 
     @property
@@ -356,9 +359,9 @@ def open_swarm(
 ) -> SwarmCluster:
     """Creates the ``SwarmCluster`` for the Docker endpoint ``spec``, without connecting yet.
 
-    ``engine_for`` creates the API client for each node. If ``first`` is given, it creates the client for ``spec``
-    itself. ``sudo`` allows trying ``sudo -n docker`` over SSH. If ``connect_nodes`` is false, only the engine at
-    ``spec`` is ever contacted.
+    ``engine_for`` creates each node's API client. ``first``, if given, is used instead for the node at ``spec``.
+    ``sudo`` allows trying ``sudo -n docker`` over SSH. If ``connect_nodes`` is false, only the node at ``spec`` is
+    contacted.
 
     Raises ``BackendError`` for an invalid endpoint.
     """

@@ -1,4 +1,4 @@
-"""Release numbers of Docker engines."""
+"""Compares Docker Engine versions."""
 
 from __future__ import annotations
 

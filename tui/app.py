@@ -81,8 +81,8 @@ class DnetApp(App[object], inherit_bindings=False):
     ) -> None:
         """Creates the app. ``problems`` are configuration warnings to show at startup.
 
-        In a real terminal, a placeholder screen is drawn while Textual loads. ``takeover`` hands the terminal from that
-        screen to the app. Elsewhere, as in tests, it is ``None``.
+        While Textual loads, dnet-tui draws a temporary screen. ``takeover`` switches the terminal from that screen to
+        this app. ``takeover`` is ``None`` if no such screen was drawn, as in tests.
         """
         self.appearance = appearance or Appearance()
         super().__init__(driver_class=FrameDriver, ansi_color=self.appearance.choice.ansi)
@@ -161,10 +161,10 @@ class DnetApp(App[object], inherit_bindings=False):
             self._driver.write(notification_sequence(text, os.environ))
 
     async def on_load(self) -> None:
-        """Delays the app's first frame briefly, until the app has loaded cluster data.
+        """Waits briefly for cluster data before Textual draws its first frame.
 
-        A startup screen is drawn before Textual loads, and may already show cluster data. Without the delay, the app
-        would replace that data with an empty screen.
+        dnet-tui draws a startup screen while Textual is loading, and that screen may already show cluster data. Without
+        this wait, Textual would replace it with an empty screen.
         """
         if self._takeover is not None:
             await self._takeover.catch_up(self.session.cluster)

@@ -56,7 +56,7 @@ class Composition:
 
     @functools.cached_property
     def mappings(self) -> NodeMappings:
-        """The SSH settings per node (``[nodes.NAME]``) and the configuration file that stores them."""
+        """Each node's SSH settings, from the ``[nodes.NAME]`` sections of the configuration file."""
         from tui.config_nodes import NodeMappings
 
         return NodeMappings(Path(folders.config_file()), self._config.mappings() if self._config.nodes else {})
@@ -70,10 +70,12 @@ class Composition:
         return CommandHistory(None if demo else Path(folders.state(), "history"))
 
     def initial_session(self, responses: FirstRequests | None = None) -> tuple[Session, bool]:
-        """Returns the cluster connection to open at startup, and whether to fall back to a simulated swarm.
+        """Returns ``(session, demo_fallback)`` for the cluster to connect to at startup.
 
-        The fallback applies if no engine responds. ``responses`` holds any API requests that were already sent, to save
-        time, while the UI was loading.
+        If ``demo_fallback`` is true and no engine responds, the app should show a simulated swarm instead.
+
+        To start faster, the first API requests may be sent while the UI is still loading. Pass them as ``responses``,
+        and the session reuses them.
         """
         options = self._options
         if options.demo or options.scene:

@@ -1,8 +1,10 @@
-"""Batches cluster changes into screen updates (frames), and refreshes displayed ages such as ``5s``.
+"""Batches cluster changes into screen redraws, and keeps displayed ages such as ``5s`` up to date.
 
-A change on an idle screen is shown immediately. To keep key presses responsive, there are at most ten frames per
-second, or two over a slow connection. That limit is halved if many frames in a row have several changes each. Above
-``STORM_RATE`` Docker events per second, there is one frame every two seconds.
+A change on an idle screen is shown immediately. Further redraws are limited, to keep key presses responsive:
+
+- By default, there are at most ten per second, or two per second over a slow connection.
+- While changes keep arriving faster than they are drawn, there are half as many.
+- Above ``STORM_RATE`` Docker events per second, there is one every two seconds.
 
 This module does not depend on widgets.
 """
@@ -173,9 +175,10 @@ class Bridge:
         self._tick_next = asyncio.get_running_loop().call_later(self._tick_delay, self._on_tick)
 
     def _reset_tick(self) -> None:
-        """Goes back to refreshing the age columns every second.
+        """Speeds the timer that refreshes the age columns back up to once per second.
 
-        A row that has just changed shows its age in seconds, such as ``3s``, so a slower rate is not enough.
+        The timer slows down while no displayed age changes. A row that has just changed shows an age such as ``3s``,
+        which needs the full rate.
         """
         if self._tick_delay > TICK and self._tick_next is not None:
             self._tick_next.cancel()

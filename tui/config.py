@@ -71,7 +71,7 @@ SLOW_FPS, SLOW_RATE = 2, 7000
 
 
 class ContextSettings(Struct, frozen=True, kw_only=True):
-    """Settings of a docker context, or of the engine at an address."""
+    """One ``[contexts.NAME]`` section of the user's config file. NAME is a docker context or an engine address."""
 
     mark: Mark = ""
     readonly: bool = False
@@ -166,10 +166,10 @@ class Settings:
         }
 
     def effective_readonly(self, requested: bool) -> bool | str:
-        """Returns whether read-only mode is on. ``requested`` is the value of the ``--readonly`` flag.
+        """Returns whether read-only mode is on, by the ``--readonly`` flag (``requested``) or by configuration.
 
-        The configuration file can also turn it on. So can an invalid setting, such as a misspelled ``readonly``. In
-        that case the result is the error message instead of ``True``.
+        An invalid setting that may have been meant to prevent changes, such as a misspelled ``readonly``, also turns it
+        on. The result is then that setting's error message instead of ``True``.
         """
         return self.readonly_reason or requested or self.readonly
 
@@ -333,10 +333,11 @@ def _line_of(text: str, at: _SettingPath) -> int:
 
 
 def _guard(name: str, value: Any) -> str:
-    """Checks whether the unknown setting ``name`` looks like a misspelled safety setting.
+    """Returns the safety setting that the user probably meant by the invalid config entry ``name = value``.
 
-    Returns that setting's correct name, or an empty string. The safety settings are ``readonly`` and ``mark``, which
-    labels a context as production or staging. Settings nested in ``value`` are checked too.
+    The result is ``"readonly"``, ``"mark"`` (which labels a Docker context as production or staging), or ``""`` for
+    neither. For example, ``read_only = true`` gives ``"readonly"``, and ``env = "prod"`` gives ``"mark"``. Entries
+    nested in ``value`` are checked too.
     """
     letters = _letters(name)
     if "readonly" in letters or (isinstance(value, str) and "readonly" in _letters(value)):
@@ -356,12 +357,12 @@ def _letters(name: str) -> str:
 
 
 def _misplaced(name: str, value: Any) -> bool:
-    """Returns whether an entry under ``[keys]`` is really a misplaced ``readonly`` or ``mark`` setting.
+    """Returns whether an entry in the config file's ``[keys]`` table is a setting rather than a key binding.
 
-    This is an easy mistake, since TOML assigns everything below a heading to that table.
+    Detects ``readonly``, and ``mark = "production"``, which labels a Docker context. A user can easily put them there
+    by mistake, because TOML adds every line below ``[keys]`` to that table.
 
-    The setting ``mark = "production"`` labels a Docker context. It is recognized by its value, because ``mark`` is also
-    a valid name for a key binding.
+    A key binding may be named ``mark`` too, so only the value tells the two apart.
     """
     return _guard(name, value) == "readonly" or bool(_guard("", value))
 
@@ -379,10 +380,10 @@ def _is_typo(word: str, correct: str) -> bool:
 
 
 def _same_name(word: str, correct: str) -> bool:
-    """Returns whether ``word`` is a misspelling of the Docker context name ``correct``.
+    """Returns whether ``word`` is probably a typo for the Docker context name ``correct``.
 
-    Only letters in the wrong order count, as in ``prdo`` for ``prod``. A name with a different letter, such as
-    ``prod2``, may be another context. The exception is ``default``, for which any one-letter typo counts.
+    One misplaced letter counts as a typo: ``prdo`` for ``prod``. An extra, missing or wrong letter does not, because
+    ``prod2`` may be a real context. Those count only if ``correct`` is ``default``. The first letter must always match.
     """
     return _is_typo(word, correct) and (correct == "default" or sorted(word) == sorted(correct))
 

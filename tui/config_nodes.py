@@ -24,7 +24,7 @@ class NodeMappings:
         self._mappings = dict(mappings)
 
     def all(self) -> dict[str, NodeMapping]:
-        """Returns the SSH settings by node hostname, ID or name pattern."""
+        """Returns the SSH settings of all nodes. Each key is a hostname, a node ID or a pattern such as ``web-*``."""
         return dict(self._mappings)
 
     def save(self, name: str, mapping: NodeMapping, values: Mapping[str, str | int | bool]) -> dict[str, NodeMapping]:
@@ -111,7 +111,11 @@ def _edit(path: Path, heading: str, edit: Callable[[Any], None]) -> None:
 
 
 def _replace(real: Path, text: str, display_path: Path) -> None:
-    """Replaces the file atomically, keeping its mode; a new file is readable only by its owner."""
+    """Atomically writes ``text`` to the file ``real``, a path whose symlinks are already resolved.
+
+    An existing file keeps its permissions, and a new one gets ``0600``. On failure, raises a ``ConfigWriteError`` that
+    names ``display_path``.
+    """
     try:
         real.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         mode = real.stat().st_mode & 0o7777 if real.exists() else 0o600

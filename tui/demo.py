@@ -42,9 +42,9 @@ class DemoTransport:
         return await asyncio.to_thread(self._server.engine_of, node)
 
     def program(self, node_id: str, command: str) -> ExecSession:
-        """Returns a simulation of a helper program that dnet-tui runs on a node.
+        """Simulates running one of dnet-tui's helper scripts on a node of the demo swarm.
 
-        Depending on ``command``, this is the metrics collector or the network inspection script.
+        ``command`` selects the script: one reports resource usage, and one diagnoses network problems.
         """
         from backends.fake.probe import FakeInside
         from backends.fake.watcher import FakeWatcher
@@ -67,7 +67,7 @@ class DemoTransport:
 
 
 class DemoNode:
-    """A transport to another node's simulated engine."""
+    """Connects to the simulated Docker engine of one node in the demo swarm."""
 
     shared = None
 
@@ -84,7 +84,11 @@ class DemoNode:
 
 
 class DemoCluster(EngineCluster):
-    """The simulated swarm. Other nodes' engines are connected when their data is first needed."""
+    """The simulated swarm used in demo mode.
+
+    At first it connects to only one node's engine. It connects to the rest when the UI first needs per-node data, such
+    as volumes.
+    """
 
     def __init__(self, demo: DemoTransport, engine_for: Callable[..., Engine], **options: Any) -> None:
         super().__init__(engine_for(demo), **options)
@@ -109,7 +113,8 @@ class DemoCluster(EngineCluster):
     async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
         """Starts a command in a simulated container.
 
-        Setting ``request.tools`` asks for a debug shell, which can also run the programs installed on the node.
+        If ``request.tools`` is not ``None``, the command can also use programs that are installed only on the node. The
+        command then defaults to ``bash``.
         """
         from backends.fake.routes.execs import NODE_TOOLS
 

@@ -44,7 +44,10 @@ _read_part = msgspec.json.Decoder(Part).decode
 
 
 def interest(snapshot: Snapshot) -> Interest:
-    """Returns which objects a packet capture needs loaded, to find its containers and to name IP addresses."""
+    """Returns which cluster data must be kept up to date during a packet capture.
+
+    The capture uses this data to find the containers to capture from, and to show names for IP addresses.
+    """
     networks = frozenset(network.id for network in snapshot.networks.values() if network.is_swarm)
     return Interest(frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NETWORK, Kind.NODE}), networks=networks)
 
@@ -162,9 +165,10 @@ class Capture:
     # Names
 
     def _refresh(self) -> list[tuple[str, list[str]]]:
-        """Finds containers whose packets should be captured but are not yet, such as a new replica.
+        """Adds newly started containers, such as a new replica, to the list of containers to capture packets from.
 
-        Returns (node ID, container IDs) pairs. Also clears the cached names of IP addresses.
+        Returns the containers on which the caller must start capturing, as (node ID, container IDs) pairs. Also clears
+        the cached names of IP addresses.
         """
         snapshot, self._refreshed_at = self._cluster.snapshot, time.monotonic()
         self._owners, self._names = Owners(snapshot, tasks=True), {}

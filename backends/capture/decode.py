@@ -57,7 +57,7 @@ def _address(data: bytes) -> str:
 
 
 def parse_headers(data: bytes) -> PacketHeaders | None:
-    """Returns the headers, or ``None`` if the data is truncated or not an IP packet."""
+    """Parses a captured packet's IP and TCP or UDP headers; ``None`` if it is truncated or not an IP packet."""
     try:
         if data[0] >> 4 == 4:
             size, ident, fragment, _, number = unpack_from("!HHHBB", data, 2)

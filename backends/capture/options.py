@@ -34,7 +34,10 @@ class CaptureOptions:
 
     @classmethod
     def parse(cls, args: Sequence[str]) -> tuple[list[str], CaptureOptions]:
-        """Parses ``web db --port 3306 --bytes 200`` into names and options. Raises ``ValueError``."""
+        """Parses the arguments of a packet capture command into (names of the objects to capture, options).
+
+        For example, ``web db --port 3306`` gives the names ``web`` and ``db``. Raises ``ValueError`` for a bad option.
+        """
         names, values = list[str](), {"--port": "", "--bytes": ""}
         rest = [part for word in args for part in (word.split("=", 1) if word.startswith("--") else (word,))]
         while rest:

@@ -144,7 +144,10 @@ class PacketLog:
         """Maps container ID to (time of the latest gap in its capture, number of that gap's log entry)."""
 
     def record(self, captured: CapturedPacket) -> None:
-        """Queues a captured packet. It is added to the log later, by ``settle()``."""
+        """Queues a captured packet, which ``settle()`` later adds to the packet log.
+
+        The queue puts packets from different nodes in time order.
+        """
         head = parse_headers(captured.data)
         if head is not None and self.accepts(
             captured.container_id, head.target if captured.direction == 1 else head.source
@@ -175,12 +178,13 @@ class PacketLog:
             self._add(Packet(number=number, time=now, source=name, target="", what="missed", text=text))
 
     def settle(self, until: float) -> bool:
-        """Moves the queued packets that were captured up to time ``until`` into the log.
+        """Adds the queued packets captured up to time ``until`` to the log, and marks undelivered packets.
 
-        Packets that were sent but never seen at their destination are marked as lost. Call this only after every node
-        has reported its packets up to ``until``.
+        Call it only after every node has reported its packets up to ``until``. Otherwise a packet that did arrive could
+        be marked as lost.
 
-        Returns ``False`` if it stopped early to let other asyncio tasks run.
+        Handles one batch per call, so that other asyncio tasks can run. Returns ``False`` if it must be called again to
+        finish.
         """
         for _ in range(_BATCH_SIZE):
             if not self._waiting or self._waiting[0][0] > until:
@@ -306,10 +310,10 @@ class PacketLog:
         )
 
     def _mark_arrived(self, captured: CapturedPacket, head: PacketHeaders, pending: list[_Sent]) -> None:
-        """Marks as arrived the sent packets whose data is in the received packet ``captured``.
+        """Records that sent packets reached their destination, now that ``captured`` was received there.
 
-        ``pending`` holds the sent packets that may match. Several can match, because TCP data may be split or merged in
-        transit.
+        ``pending`` lists the sent packets that may match it. TCP data can be merged or split in transit, so one
+        received packet can deliver several sent packets, or only part of one.
         """
         at, rest = head.sequence, head.span or 1
         while pending:

@@ -14,9 +14,10 @@ _RECORD = struct.Struct("<IIII")
 
 
 class PcapFile:
-    """New pcap file, readable only by its owner; ``-`` is standard output.
+    """Writes captured packets to a new pcap file, or to standard output if ``path`` is ``-``.
 
-    Raises ``BackendError`` if it cannot be written.
+    Only the file's owner can read it. ``limit`` is its maximum size in bytes. Raises ``BackendError`` if the file
+    already exists or cannot be written.
     """
 
     def __init__(self, path: str, limit: int) -> None:

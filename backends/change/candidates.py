@@ -122,7 +122,7 @@ def _containers(context: CompletionContext) -> Iterator[Candidate]:
 
 
 def _nodes(context: CompletionContext) -> Iterator[Candidate]:
-    """Returns host names, or node IDs where a host name is ambiguous."""
+    """Returns completions for a node argument: each node's host name, or its ID if the name is not unique."""
     nodes = context.snapshot.nodes.values()
     names = Counter(node.hostname for node in nodes)
     return _sorted(

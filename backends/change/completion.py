@@ -165,11 +165,15 @@ def _value(flag: Flag, prefix: str, typed: str, context: CompletionContext) -> C
 def _split_value(
     flag: Flag, typed: str, context: CompletionContext
 ) -> tuple[str, str, Iterable[Candidate], Source, bool]:
-    """Splits a partly typed flag value for completion, and finds candidates for its last part.
+    """Returns completions for the last part of a flag value such as ``type=bind,source=/ho``.
 
-    Returns a tuple. For ``type=bind,source=/ho``, it holds the finished text (``type=bind,source=``), the part being
-    typed (``/ho``), the candidates, the kind of candidates (``Source.FILE``), and whether more comma-separated fields
-    may follow.
+    The result is a tuple of:
+
+    - the text to keep (``type=bind,source=``)
+    - the text to complete (``/ho``)
+    - the suggestions
+    - the kind of value expected (``Source.FILE``)
+    - whether more comma-separated fields may follow
     """
     keys = _FIELDS.get(flag.type.name)
     done, comma, field = typed.rpartition(",")

@@ -1,4 +1,7 @@
-"""Finds the requested settings that Docker silently ignores because a network or volume already exists."""
+"""Compares an existing network or volume with the settings that a stack or service asks for.
+
+Docker reuses the existing one and silently ignores the requested settings, so dnet-tui reports the differences.
+"""
 
 from __future__ import annotations
 
@@ -62,10 +65,11 @@ def _driver(noun: str, name: str, wanted: str) -> list[str]:
 
 
 def _entries(noun: str, existing: Spec, wanted: Spec, removable: set[str]) -> Iterator[str]:
-    """Yields a phrase for each difference between two sets of labels or options, such as ``no label env``.
+    """Yields a phrase for each way that the labels or options in ``existing`` differ from those in ``wanted``.
 
-    ``noun`` is the word to use, such as ``label``. A key that is in ``existing`` but not in ``wanted`` is ignored,
-    unless it is in ``removable``.
+    ``noun`` is ``label`` or ``option``. For example, a missing label ``env`` gives ``no label env``.
+
+    An extra key in ``existing`` is reported only if it is listed in ``removable``.
     """
     for key in sorted(wanted.keys() | removable):
         if key not in existing:

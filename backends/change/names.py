@@ -49,7 +49,10 @@ def _named(objects: Iterable[_Object], text: str) -> list[_Object]:
 
 
 def _own_id(obj: Findable) -> str:
-    """Returns the ID as the engine displays it."""
+    """Returns the ID that the docker CLI shows for ``obj``.
+
+    For an image, this is the hash without ``sha256:``. ``Image.id`` would not do, because it starts with a node ID.
+    """
     return obj.image_id.removeprefix("sha256:") if isinstance(obj, Image) else obj.id
 
 
@@ -84,9 +87,9 @@ find_volume, find_image = _finder(Kind.VOLUME, Volume), _finder(Kind.IMAGE, Imag
 
 
 def unlisted_nodes(snapshot: Snapshot, kind: Kind) -> list[str]:
-    """Returns the names of the other nodes whose objects of ``kind`` are not in the snapshot yet.
+    """Returns the names of the nodes whose containers, volumes or images (``kind``) are not loaded yet.
 
-    ``kind`` is containers, volumes or images.
+    The node that dnet-tui was started on is never included.
     """
     others = (node for node in snapshot.nodes.values() if node.id != snapshot.node_id)
     return sorted(node.name for node in others if (kind, node.id) not in snapshot.listed_on)

@@ -238,10 +238,10 @@ def preview(
 
 
 def _limit_undo(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
-    """Adjusts an undo command if the original command has ``effects`` that cannot be reversed.
+    """Returns ``undo``, the way to revert a docker command, corrected for what cannot be restored.
 
-    For example, the data in a deleted anonymous volume cannot be restored. The undo command then gets a note that says
-    so. It is dropped if it would be useless, as for a removed container.
+    ``effects`` are the docker command's predicted effects. If it deletes an anonymous volume, the result has a note
+    that the data is not restored. If it removes a container, the result has no undo command, only a note that says why.
     """
     if effects and all(effect.missing for effect in effects):
         return Undo()
@@ -263,8 +263,8 @@ async def compile_request(
 ) -> Compiled | tuple[FlagError, ...]:
     """Translates the docker command ``request`` into the API calls that the docker CLI would make.
 
-    Read-only calls are sent at once. The others are returned without being sent. Raises ``BackendError`` if the engine
-    cannot be queried.
+    Sends only the GET calls. Calls that change something are returned unsent, so that the user can review them. If the
+    command is invalid, returns its errors instead. Raises ``BackendError`` if the engine cannot be queried.
     """
     recorder = Recorder(lookup)
     try:

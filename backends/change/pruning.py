@@ -1,4 +1,8 @@
-"""Filters of ``docker … prune``, interpreted as the CLI and the engine do. When in doubt, an object is kept."""
+"""Parses and applies the ``--filter`` options of ``docker … prune``.
+
+Follows Docker's rules, but errs on the side of keeping objects. For example, ``until=24h`` keeps an object whose
+creation time is unknown.
+"""
 
 from __future__ import annotations
 
@@ -68,12 +72,11 @@ class Prune(Request):
         return PruneFilter(by_name.get("label", ()), by_name.get("label!", ()), until)
 
     def required_keys(self, label: str, snapshot: Snapshot) -> tuple[str, ...]:
-        """Returns the label keys that an object must have for ``--filter label!=LABEL`` to prune it.
+        """Returns the label keys that an object needs in order to be pruned under ``--filter label!=<label>``.
 
-        Normally there are none: ``label!=env=prod`` also prunes objects that have no ``env`` label.
-
-        Images in the containerd image store are the exception. There, that filter keeps images without an ``env``
-        label, so the subclass for images returns ``("env",)``.
+        Take the filter ``label!=env=prod`` and an object with no ``env`` label. Docker normally prunes it, so the
+        result is ``()``. The containerd image store keeps such an image, so there the subclass for images returns
+        ``("env",)``.
         """
         return ()
 
@@ -200,19 +203,19 @@ def with_default_filters(request: P, environ: Mapping[str, str]) -> P:
 
 
 def default_matcher(snapshot: Snapshot) -> Callable[[Container | Image | Network | Volume], bool]:
-    """Returns a function that tells whether ``pruneFilters`` in docker's config allows removing an object.
+    """Returns a function that tests an object against the ``pruneFilters`` in docker's ``config.json``.
 
-    dnet-tui's cleanup dialogs need this, because they remove objects without running ``docker … prune``. Raises
-    ``BadCommand`` if a filter is invalid.
+    The function returns true if the filters allow removing the object. dnet-tui's network prune dialog needs it,
+    because the dialog does not run ``docker network prune``. Raises ``BadCommand`` if a filter is invalid.
     """
     return with_default_filters(Prune(), os.environ).validate(snapshot).matches
 
 
 async def fetch_inputs(request: P, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment) -> tuple[P, Snapshot]:
-    """Adds the ``pruneFilters`` from Docker's ``config.json`` to a prune command, and validates its filters.
+    """Returns ``request`` with the ``pruneFilters`` of Docker's ``config.json`` added, and ``snapshot`` as is.
 
-    The engine never sees the filters, because dnet-tui deletes the objects one by one instead of calling the prune
-    endpoint. Raises ``BadCommand`` for an invalid filter.
+    Raises ``BadCommand`` for an invalid filter. The filters are checked here because most prunes delete objects one by
+    one, so the engine gets no filters to check.
     """
     request = with_default_filters(request, env.environ)
     request.validate(snapshot)
@@ -220,7 +223,10 @@ async def fetch_inputs(request: P, snapshot: Snapshot, lookup: Lookup, env: Comm
 
 
 def prune_query(request: Prune, **more: str) -> str:
-    """Returns the URL query string with a prune's filters and those in ``more``, as the docker CLI sends it."""
+    """Returns the URL query string for a prune command's ``--filter`` options, as the docker CLI sends it.
+
+    Each keyword argument adds one more filter, such as ``dangling="true"``.
+    """
     by_name = {name: list(values) for name, values in request.filters.items()}
     for name, value in more.items():
         by_name.setdefault(name, []).append(value)
@@ -230,12 +236,12 @@ def prune_query(request: Prune, **more: str) -> str:
 def prunes(
     collection: str, more: Callable[[Request], Mapping[str, str]] = lambda _: {}
 ) -> Callable[[Prune, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns a function that plans a prune command, by queuing a request such as ``POST /volumes/prune``.
+    """Returns a function that adds a placeholder such as ``POST /volumes/prune`` to a prune command's plan.
 
-    That request is only a placeholder and is never sent. ``delete_each`` later replaces it with one ``DELETE`` per
-    object, so that only the objects shown to the user are removed.
+    The placeholder is never sent. ``delete_each`` replaces it with one ``DELETE`` per object, so that only the objects
+    shown to the user are removed.
 
-    ``more`` is a function that returns extra filters for the request.
+    ``more`` takes the parsed command and returns extra filters, such as ``{"all": "true"}`` for ``volume prune --all``.
     """
 
     async def compile(request: Prune, recorder: Recorder, env: CommandEnvironment) -> None:
@@ -247,10 +253,12 @@ def prunes(
 def delete_each(
     collection: str, names: Callable[[Any, Snapshot], Iterable[str]]
 ) -> Callable[[Any, Snapshot], tuple[ApiCall, ...]]:
-    """Returns a function that builds the API calls for a prune: one ``DELETE`` per object in the preview.
+    """Returns a function that builds a prune's API calls: one ``DELETE /{collection}/{name}`` per object.
 
-    Docker's own prune endpoint would remove too much. It also removes images needed for a rollback, networks of stopped
-    containers, and objects that became unused after the user saw the preview.
+    ``names`` returns the names or IDs of the objects to delete.
+
+    Docker's prune endpoint is avoided because it could delete more than the user confirmed: images needed for a
+    rollback, networks of stopped containers, and objects that have become unused in the meantime.
     """
     return lambda request, snapshot: tuple(
         ApiCall("DELETE", f"/{collection}/{image_segments(name)}", missing_ok=True) for name in names(request, snapshot)

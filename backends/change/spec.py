@@ -46,7 +46,10 @@ def mapping(texts: Iterable[str]) -> dict[str, str]:
 
 
 def replicas(spec: Any) -> int | None:
-    """Returns the number of tasks in a service's spec; ``None`` for global services."""
+    """Returns the replica count that a service spec asks for; ``None`` for a global service or global job.
+
+    For a replicated job, this is its ``TotalCompletions``.
+    """
     for name, field in (("Replicated", "Replicas"), ("ReplicatedJob", "TotalCompletions")):
         mode = nested(as_object(spec), "Mode", name)
         if isinstance(mode, dict):

@@ -1,4 +1,7 @@
-"""Types for the Engine API calls of a docker command. ``Recorder`` queues such calls without sending them."""
+"""Types that describe the Engine API requests needed to carry out a docker command.
+
+``Recorder`` collects these requests so that the user can review them before anything is changed.
+"""
 
 from __future__ import annotations
 
@@ -181,7 +184,7 @@ class Compiled:
 
     @property
     def changed(self) -> tuple[SpecChange, ...]:
-        """The entries of ``self.targets`` whose new spec differs from the old one."""
+        """The spec updates in this docker command that change something: the new spec differs from the old one."""
         return tuple(target for target in self.targets if target.before != target.after)
 
     @property
@@ -249,16 +252,19 @@ class Recorder:
         return response
 
     async def list(self, path: str) -> list[Any]:
-        """Sends ``GET path`` now, adds the call to ``steps``, and returns the JSON list. Raises ``BackendError``."""
+        """Sends a GET request and returns the JSON list in the response. Raises ``BackendError``.
+
+        The request is also added to ``self.steps``, the docker command's list of API calls.
+        """
         response = await self.fetch(path)
         if not isinstance(response, list | None):
             raise _unexpected_response(path, response)
         return response or []
 
     async def fetch(self, path: str, headers: Mapping[str, str] | None = None, timeout: float | None = None) -> Any:
-        """Sends a GET request and returns the response, which may be any JSON value. Raises ``BackendError``.
+        """Sends a GET request now, and returns the decoded JSON, whatever its type. Raises ``BackendError``.
 
-        The request is also added to ``self.steps``, the docker command's list of API calls.
+        Also records the request in ``self.steps``, so that the user can review it.
         """
         self.steps.append(ApiCall("GET", path, None, dict(headers or {})))
         response = await self._lookup.call("GET", path, headers=headers or None, timeout=timeout)
@@ -293,9 +299,10 @@ class Recorder:
         self._targets.append(SpecChange(kind, id, name, 0, before, after))
 
     async def peek(self, path: str) -> dict[str, Any]:
-        """Fetches a JSON object from the engine, without listing the GET among the docker command's API calls.
+        """Sends a GET request to the engine and returns the JSON object. Raises ``BackendError``.
 
-        Use it for lookups that the docker CLI would not make. Raises ``BackendError``.
+        Unlike ``fetch``, it does not add the request to ``self.steps``, the list of API calls that the docker CLI would
+        make. Use it for lookups that only dnet-tui needs.
         """
         return as_object(await self._lookup.call("GET", path))
 

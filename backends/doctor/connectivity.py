@@ -72,9 +72,9 @@ def _names(view: NetworkState, source: str, target: str) -> tuple[str, str]:
 
 
 def _where(view: NetworkState, source: str, target: str) -> FaultLocation:
-    """Returns where a connectivity problem lies: between the nodes ``source`` and ``target``.
+    """Returns the node, or pair of nodes, to show as the location of a connectivity problem.
 
-    An empty string stands for "all other nodes". The result then names only the node that was given.
+    If a node cannot reach any other node, pass an empty ``target``. If no node can reach it, pass an empty ``source``.
     """
     if source and target:
         return FaultLocation("", view.name(source), view.name(target))
@@ -82,7 +82,10 @@ def _where(view: NetworkState, source: str, target: str) -> FaultLocation:
 
 
 def _unreachable_fault(view: NetworkState, measured: Measurements, source: str, target: str) -> NetworkFault:
-    """Describes the problem that node ``source`` cannot reach any of the swarm's ports on node ``target``."""
+    """Returns the problem to report when node ``source`` cannot reach any Swarm port on node ``target``.
+
+    An empty ``source`` or ``target`` stands for all other nodes.
+    """
     a, b = _names(view, source, target)
     address = view.address(target)
     reachable = any(result == "ok" for (_, to, _), result in measured.port_checks.items() if to == target)
@@ -137,12 +140,13 @@ def _blocked_port_fault(
 
 
 def _fix_command(view: NetworkState, source: str, target: str, ports: Iterable[str], *, arrived: bool) -> str:
-    """Returns shell commands that open ``ports`` in the firewall of the node ``target``.
+    """Returns iptables commands that let the node ``source`` reach ``ports`` on the node ``target``.
 
-    The commands delete the rules that block the ports. If there are no such rules, they add ACCEPT rules.
+    Set ``arrived`` if test packets reached ``target`` but were dropped there.
 
-    ``arrived`` says whether the test packets reached the node. Returns an empty string if the node's firewall does not
-    seem to be the cause.
+    If firewall rules block the ports, the commands delete those rules. Otherwise they add ACCEPT rules, provided that
+    ``arrived`` is true or the INPUT policy is DROP. In all other cases the firewall is not the cause, and the result is
+    empty.
     """
     node, address = view.nodes.get(target), view.address(source) if source else ""
     return allow_command(node.rules if node is not None else (), address, *ports, arrived=arrived)
@@ -174,10 +178,12 @@ def _overlay_faults(
 
 
 def _grouped_undirected(bad: set[Pair], pairs: set[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
-    """Groups the node pairs whose pings failed (``bad``), so that a broken node is reported only once.
+    """Groups failed pings between nodes, so that a broken node is reported once instead of once per peer.
 
-    ``pairs`` has all the tested pairs. (a, b) and (b, a) count as the same pair. Yields (source, target, pairs in the
-    group), where an empty source or target means all other nodes.
+    ``pairs`` holds all tested node pairs, and ``bad`` the ones that failed. Direction is ignored: (a, b) equals (b, a).
+
+    Yields (source node, target node, failed pairs) per group. An empty name means every peer: ``("", "n1", ...)`` says
+    that no node reaches ``n1``.
     """
     both = bad | {(b, a) for a, b in bad}
     reported: set[frozenset[str]] = set()

@@ -59,9 +59,10 @@ def _read(path: Path | None) -> dict[str, list[Run]]:
 
 
 def first_seen(message: str, runs: Sequence[Run]) -> float | None:
-    """Returns since when the swarm network check has reported the problem ``message`` in every run.
+    """Returns the time at which ``dnet-tui doctor`` began to report the problem ``message``.
 
-    ``runs`` are the past runs, newest first. Returns ``None`` if the latest run did not report the problem.
+    ``runs`` are its past runs, newest first. If the problem went away and came back, returns when it came back. Returns
+    ``None`` if the latest run did not report it.
     """
     since = None
     for run in runs:

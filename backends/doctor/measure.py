@@ -1,4 +1,7 @@
-"""Tests connectivity between all nodes concurrently: ports, overlays, and DNS in containers."""
+"""Tests the swarm's network: open ports between nodes, pings over overlay networks, and DNS in containers.
+
+The tests run concurrently.
+"""
 
 from __future__ import annotations
 
@@ -44,9 +47,10 @@ class Measurements:
 
 
 async def measure(cluster: Cluster, view: NetworkState, pairs: Collection[frozenset[str]] = ()) -> Measurements:
-    """Runs all connectivity tests between the nodes in ``view``. Never raises ``BackendError``.
+    """Tests Swarm's ports, overlay networks and DNS on the nodes in ``view``. Never raises ``BackendError``.
 
-    ``pairs`` lists pairs of nodes whose path MTU should also be measured.
+    ``pairs`` holds pairs of node IDs. Between these nodes, extra pings of several sizes measure the path MTU. If
+    ``pairs`` is not empty, the port tests also wait longer and repeat their UDP and IPsec packets.
     """
     port_checks, pings, names = await asyncio.gather(
         ports_between(cluster, view, retry=bool(pairs)), _overlays(cluster, view, pairs), _names(cluster, view)
@@ -67,10 +71,13 @@ async def _request(cluster: Cluster, node: str, kind: type[_Response], do: str, 
 
 
 async def ports_between(cluster: Cluster, view: NetworkState, *, retry: bool) -> dict[PortCheck, str]:
-    """Tests the ports that Swarm needs between every pair of nodes.
+    """Tests whether the nodes can reach each other on the ports that Swarm needs.
 
-    TCP ports are tested by connecting. UDP ports and ESP (IPsec) are tested by sending recognizable packets while the
-    receiving node captures its traffic.
+    Returns results such as ``{(from_node_id, to_node_id, "7946 udp"): "ok"}``. ``Measurements.port_checks`` lists the
+    possible values.
+
+    TCP is tested by connecting. UDP and ESP (IPsec) are tested by sending packets and capturing them on the receiving
+    node. With ``retry``, each packet is sent three times.
     """
     ready = [one.id for one in view.snapshot.nodes.values() if one.state == "ready"]
     ends = {id: a for id in ready if (a := view.address(id)) and ":" not in a}
@@ -165,7 +172,12 @@ def _ping_targets(view: NetworkState) -> dict[tuple[str, str], dict[str, str]]:
 async def _overlays(
     cluster: Cluster, view: NetworkState, pairs: Collection[frozenset[str]]
 ) -> dict[tuple[str, str, str], tuple[responses.PingResult, ...]]:
-    """Tests the overlay networks by sending small and full-size pings between the nodes' load balancer endpoints."""
+    """Tests the overlay networks by pinging between nodes, with small and MTU-sized packets.
+
+    The pings run between the load balancer endpoints that Docker creates on each node for an overlay network. Node
+    pairs listed in ``pairs`` are also tested with sizes in between. Returns the results by (source node ID, target node
+    ID, network ID).
+    """
 
     async def ping_from(node: str, network: Network, to: dict[str, str]) -> Iterator[tuple[str, responses.PingResult]]:
         full = balancer_address(view, node, network)[1]

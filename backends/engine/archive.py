@@ -53,7 +53,11 @@ class _ArchiveConnection(HTTPConnection):
     def send_head(
         self, method: str, container_id: str, path: str, headers: Mapping[str, str], over_folders: bool = False
     ) -> None:
-        """Sends the HTTP request line and headers for the archive at ``path`` in a container."""
+        """Sends the request line and headers of a request to ``/containers/ID/archive``, the API of ``docker cp``.
+
+        ``path`` is a file or directory in the container. ``over_folders`` lets an upload replace a directory with a
+        file, or a file with a directory.
+        """
         defaults, query = self._engine.defaults, f"path={quote(path, errors='surrogateescape')}"
         query += "" if over_folders else "&noOverwriteDirNonDir=true"
         self.putrequest(

@@ -122,8 +122,9 @@ class Frames:
         """Stream name and remaining bytes of the current frame, if it exceeds ``FRAME_LIMIT``."""
 
     def feed(self, data: bytes) -> list[tuple[str, bytes]]:
-        """Adds received bytes and returns (stream name, payload) for each frame that is now complete. Raises
-        ``BadResponse`` for a malformed header.
+        """Parses the next bytes of a container's output. Returns a (stream name, payload) pair per complete frame.
+
+        A frame larger than ``FRAME_LIMIT`` is split or truncated. Raises ``BadResponse`` for a malformed header.
         """
         if self._rest:
             data = self._rest + data

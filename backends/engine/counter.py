@@ -40,19 +40,20 @@ class Counter:
             self._bytes += size
 
     def arrived(self, since: float, size: int) -> None:
-        """Records that ``size`` bytes of a response arrived, after waiting since ``since`` (monotonic time).
+        """Adds the time spent receiving ``size`` bytes to ``self.arriving``, which request timeouts do not count.
 
-        Time spent receiving data does not count towards request timeouts. It is summed in ``self.arriving``, up to
-        ``size / _MIN_RATE`` seconds per call. Overlapping waits of several requests count only once.
+        ``since`` is the ``time.monotonic()`` value at which the wait for these bytes began. At most ``size /
+        _MIN_RATE`` seconds are added, so that a stalled engine still causes a timeout. Time that parallel requests
+        share counts only once.
         """
         self._parts += 1
         self._add_transfer_time(since, size / _MIN_RATE)
 
     def slow(self, since: float) -> None:
-        """Records that all the time from ``since`` until now was spent receiving responses.
+        """Stops the time from ``since`` (monotonic) until now from counting towards request timeouts.
 
-        Request timeouts do not count time spent receiving, so that a slow connection is not mistaken for a dead one.
-        Call this if a request timed out although its data was still arriving.
+        Call this if a request timed out while data was still arriving from the engine. It keeps a slow connection from
+        being mistaken for a dead one.
         """
         self._add_transfer_time(since, float("inf"))
 

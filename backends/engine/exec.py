@@ -227,9 +227,8 @@ class HijackedExec:
     async def wait(self) -> int:
         """Waits for the command to exit and returns its exit code.
 
-        Raises ``ContainerGone`` if the exit code is permanently unavailable. Raises ``Disconnected`` if the output
-        ended but the command is still running, which means that the session's connection was lost, even if the engine
-        is reachable again.
+        Raises ``ContainerGone`` if the container stopped or was removed before the exit code could be read. Raises
+        ``Disconnected`` if the connection to the command was lost while the command is still running.
         """
         pause, waited = 0.01, 0.0
         while self._code is None:
@@ -301,7 +300,10 @@ class HijackedExec:
 
 
 class AttachedContainer(HijackedExec):
-    """Session attached, without a TTY, to a container that this program created. Closing it removes the container."""
+    """Connection to the stdin, stdout and stderr of a temporary container, like ``docker attach``.
+
+    There is no TTY. Closing the connection removes the container.
+    """
 
     def __init__(self, engine: Caller, id: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         super().__init__(engine, id, (), False, reader, writer)
@@ -351,10 +353,12 @@ async def start(engine: Caller, container_id: str, request: ExecRequest) -> Hija
 
 
 async def _start_shell_directly(engine: Caller, container_id: str, request: ExecRequest) -> HijackedExec | None:
-    """Opens the best available shell in a container, with a single exec that both finds and starts it.
+    """Starts a shell in a container with one exec, saving the separate exec that ``find_shell`` needs.
 
-    The exec runs an ``sh`` script. Returns ``None`` if the script fails. Also returns ``None`` if an environment
-    variable has a name such as ``node.role``, because ``sh`` may be dash, which drops such variables.
+    The exec runs an ``sh`` script that replaces itself with the first of bash, ash and sh that works.
+
+    Returns ``None`` if the script fails. Also returns ``None``, without trying, if ``sh`` might lose one of the
+    environment variables. For example, dash drops names with a dot, such as ``node.role``.
     """
     try:
         container = await engine.call("GET", f"/containers/{segment(container_id)}/json")

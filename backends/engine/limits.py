@@ -27,8 +27,9 @@ class Timeouts(Struct, frozen=True):
     """Timeout for a pull's headers, which the engine sends once the registry has responded."""
 
     def header(self, what: str) -> float:
-        """Returns the seconds to wait for the response headers of a stream. ``what`` is ``events``, ``log``,
-        ``statistics`` or ``progress``.
+        """Returns how many seconds to wait for the HTTP headers of a streaming response.
+
+        ``what`` names the stream: ``events``, ``log``, ``statistics``, or ``progress`` for an image pull.
         """
         if what == "progress":
             return self.progress
@@ -36,9 +37,10 @@ class Timeouts(Struct, frozen=True):
 
 
 class Deadline:
-    """A deadline ``limit`` seconds from now, with a clock that can be paused.
+    """A deadline ``limit`` seconds from now, extended by any time that should not count against it.
 
-    ``excluded_time()`` returns a running total of seconds that do not count, such as time spent receiving data.
+    ``excluded_time`` is a callback that returns the total of such time so far, such as the seconds spent receiving
+    data. When that total grows by 2 seconds, the deadline moves 2 seconds later.
     """
 
     __slots__ = ("_end", "_excluded_time")

@@ -34,8 +34,8 @@ CUT = f" [line cut at {LINE_LIMIT // 1024} KiB]"
 class LogParser:
     """Parses the byte stream of a container, task or service log into ``LogLine`` values.
 
-    Set ``details`` if each line starts with ``key=value`` attributes, as in service and task logs. These attributes are
-    removed from the line's text. With ``keep_details``, only those that Swarm adds are removed.
+    Set ``details`` for service and task logs, whose lines start with ``key=value`` attributes. The parser then strips
+    all attributes from the text. Also set ``keep_details`` to strip only ``com.docker.swarm.*`` and keep the rest.
     """
 
     def __init__(self, source: str = "", *, details: bool = False, keep_details: bool = False) -> None:
@@ -54,7 +54,8 @@ class LogParser:
     def feed(self, data: bytes, ends: Sequence[int] = ()) -> list[LogLine]:
         """Parses the next bytes of a log stream, and returns the log lines that are now complete.
 
-        ``ends`` are the offsets in ``data`` at which HTTP chunks end.
+        ``ends`` lists the offsets in ``data`` where an HTTP chunk ends. They help to separate the messages of a
+        container with a TTY, whose log has no frame headers.
         """
         if not self._started:
             if not data:
@@ -107,10 +108,11 @@ class LogParser:
             self._continued = self._flush(False, lines)
 
     def _flush(self, whole: bool, lines: list[LogLine]) -> _PartialLine | None:
-        """Parses the buffered bytes, which contain no newline, as one log message.
+        """Parses the bytes buffered since the last newline, and empties the buffer.
 
-        If the message completes a log line, the line is appended to ``lines``. If the line continues in a later
-        message, the part so far is returned. Set ``whole`` to treat the line as complete, as at the end of the stream.
+        If they finish a log line, the line is appended to ``lines``. Otherwise the unfinished line is returned: Docker
+        sends a long line in several pieces. Set ``whole`` to count the line as finished in any case, as at the end of
+        the log.
         """
         if not self._raw:
             self._continued = None
@@ -122,8 +124,9 @@ class LogParser:
     def _parse_message(self, stream: str, message: bytes, whole: bool, lines: list[LogLine]) -> _PartialLine | None:
         """Parses one log message from the engine and appends its complete lines to ``lines``.
 
-        ``whole`` is true if the message ended with a newline. If not, returns the unfinished line, which the next
-        message continues.
+        Docker splits a line longer than 16 KiB into several messages. If this message leaves a line unfinished, returns
+        that line so far; otherwise ``None``. Pass ``whole=True`` if the line is known to end here, for example at a
+        newline.
         """
         pending, self._continued = self._continued, None
         if pending is not None:
@@ -149,7 +152,11 @@ class LogParser:
         return None if whole else pending
 
     def _stamp(self, message: bytes) -> tuple[float | None, int, bytes]:
-        """Splits a message into (seconds since the epoch, nanoseconds of that second, rest)."""
+        """Splits the leading timestamp off a log message.
+
+        Returns (Unix time, its fractional part in nanoseconds, rest of the message). Without a valid timestamp, returns
+        ``(None, 0, message)``.
+        """
         match = _STAMP.match(message)
         if match is None:
             return None, 0, message
@@ -194,10 +201,12 @@ class _PartialLine:
         """
 
     def add(self, data: bytes, whole: bool) -> list[LogLine]:
-        """Appends part of a log message, and returns the lines that are now complete or exceed ``LINE_LIMIT``.
+        """Appends a chunk of a log message, and returns the lines that are now ready to show.
 
-        ``whole`` is true for the message's last part. One message can contain several lines, because some log drivers
-        keep newlines.
+        A line is ready when it ends. A line longer than ``LINE_LIMIT`` bytes is returned early, split or truncated.
+
+        ``whole`` is true if this is the message's last chunk. One message can contain several lines, because some log
+        drivers keep newlines.
         """
         texts: list[str] = []
         parts = data.split(b"\n") if b"\n" in data else [data]  # much faster than splitting
@@ -250,7 +259,11 @@ def _decode(text: bytes) -> str:
 
 
 def _parse_details(attributes: bytes) -> tuple[str, str, str]:
-    """Parses URL-encoded ``key=value,…`` into (task ID, node ID, the other attributes)."""
+    """Returns (task ID, node ID, extra attributes) from the prefix that ``--details`` adds to a log line.
+
+    ``attributes`` is URL-encoded ``key=value,…`` text. The extra attributes are the pairs whose key does not start with
+    ``com.docker.swarm.``, decoded and joined with commas.
+    """
     task = node = ""
     extra = []
     for pair in attributes.decode("utf-8", "replace").split(","):

@@ -70,7 +70,10 @@ def inspection(key: Key) -> str:
 
 
 def logs(key: Key) -> str:
-    """Returns the path of an object's log. Raises ``Unsupported`` for kinds without one."""
+    """Returns the Engine API path for an object's logs, such as ``/services/ID/logs``.
+
+    Raises ``Unsupported`` unless the object is a container, task or service.
+    """
     if key.kind not in _LOGS:
         raise Unsupported(f"A {key.kind.value} has no logs: only containers, tasks and services do.")
     return _LOGS[key.kind].format(segment(key.id))

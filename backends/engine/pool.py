@@ -1,4 +1,8 @@
-"""Runs one engine's blocking calls, a few at a time, on threads shared by all engines."""
+"""Runs blocking Docker API calls on background threads.
+
+All Docker engines share the threads. Each engine may run only a few calls at once, so a hung engine cannot take them
+all.
+"""
 
 from __future__ import annotations
 
@@ -38,8 +42,8 @@ class CallPool:
     ) -> None:
         """Creates a pool that runs at most ``size`` calls at once on ``threads``.
 
-        ``excluded_time()`` returns a running total of seconds that do not count towards a call's timeout, such as the
-        time spent receiving data.
+        ``excluded_time`` pauses the calls' timeouts, for example while a response is downloading. It must return the
+        total number of seconds paused so far.
         """
         self._size, self._threads, self._excluded_time = size, threads, excluded_time
         self._jobs: deque[_Job] = deque()

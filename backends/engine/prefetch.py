@@ -74,7 +74,10 @@ class Prefetch:
         return self._responses[path].body or b""
 
     def has(self, path: str) -> bool:
-        """Returns whether ``path`` was requested and its response has not been consumed yet."""
+        """Returns whether a request for ``path`` was sent at startup and ``take`` has not yet used its response.
+
+        The response may not have arrived yet.
+        """
         return path in self._responses
 
     def take_small(self, path: str) -> bytes | None:
@@ -142,7 +145,11 @@ def _fetch(
 
 
 def get(socket_path: str, defaults: RequestDefaults, path: str, timeout: float) -> bytes:
-    """Sends one ``GET`` over a unix socket. Raises ``OSError``, or ``ValueError`` for anything but a complete 200."""
+    """Sends one HTTP ``GET`` over a unix socket and returns the response body.
+
+    Raises ``OSError`` if the connection fails or times out. Raises ``ValueError`` if the status is not 200 or the
+    response is incomplete.
+    """
     deadline = time.monotonic() + timeout
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
         _set_timeout(connection, timeout)

@@ -95,10 +95,10 @@ def plain_json(body: bytes) -> Json:
 
 
 def json_or_text(response: EngineResponse) -> Json:
-    """Decodes a response body as JSON.
+    """Returns a response's body as parsed JSON, or as text if its content type is not JSON.
 
-    Returns several JSON documents as a list, an empty body as ``None``, and other text unchanged. Raises
-    ``BadResponse``.
+    A body with several JSON documents, one per line, gives a list. An empty body gives ``None``. Raises ``BadResponse``
+    for invalid JSON.
     """
     if not response.body.strip():
         return None

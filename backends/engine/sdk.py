@@ -73,7 +73,10 @@ class HttpSession:
     """HTTP session on one unix socket. Thread-safe."""
 
     def __init__(self, socket_path: str, defaults: RequestDefaults, counter: Counter) -> None:
-        """``counter`` is updated as response data arrives."""
+        """Creates a session that records in ``counter`` how much time is spent receiving response data.
+
+        That time does not count towards request timeouts.
+        """
         self._deadline = functools.partial(Deadline, excluded_time=lambda: counter.arriving)
         self._http = _pool_class()(socket_path, counter)
         self._prefix = defaults.prefix
@@ -192,8 +195,7 @@ class TransferAwareSocket(socket.socket):
 def _read_all(response: BaseHTTPResponse, deadline: Deadline, what: str) -> bytes:
     """Reads a whole response body. Raises ``TimedOut`` if ``deadline`` passes.
 
-    A fixed socket timeout would not be enough, because it restarts with every byte received. ``deadline`` may exclude
-    some time, such as time spent receiving data; see ``Deadline``.
+    A fixed socket timeout would not be enough, because it restarts with every byte received.
     """
     parts: list[bytes] = []
     connection, compressed = _socket_of(response), is_compressed(response.headers)
@@ -267,7 +269,7 @@ class ResponseStream:
             return None
 
     def shutdown(self) -> None:
-        """Interrupts a ``read`` in another thread."""
+        """Shuts down the socket, so that another thread that is blocked in ``read`` wakes up."""
         if self._socket is not None:
             with contextlib.suppress(OSError):
                 self._socket.shutdown(socket.SHUT_RDWR)

@@ -31,7 +31,7 @@ CHANNEL_BYTES = 16 * 1024 * 1024
 
 
 class Overflow(Exception):
-    """Raised when a ``Channel``, the queue of items read from a stream, is full and may not drop any."""
+    """Raised when a ``Channel`` queue is full and was created with ``dropping=False``."""
 
 
 def _log_bytes(items: Iterable[object]) -> int:
@@ -144,7 +144,7 @@ class EventParser:
             return [event for line in whole.split(b"\n") if line.strip() for event in self._parse_line(line)]
 
     def finish(self) -> list[Event]:
-        """Discards an incomplete last line."""
+        """Returns no events when the stream ends. An incomplete last line is ignored."""
         return []
 
     def _parse_line(self, line: bytes) -> list[Event]:
@@ -182,7 +182,7 @@ class SampleParser:
             raise BadResponse("The engine sent a line that is not JSON.", original=str(error)) from error
 
     def finish(self) -> list[Json]:
-        """Returns no items at the end of the stream: an incomplete last line is discarded."""
+        """Handles the end of the stream. Always returns an empty list, because an incomplete last line is dropped."""
         return []
 
 
@@ -212,8 +212,8 @@ STATS_CAPACITY = 60
 class ReadThrottle:
     """Limits how often the engine's event stream is read, so that events are handled in batches.
 
-    After a very large read, the next one follows almost at once. Such a read suggests that the socket buffer was full,
-    and the engine drops events if a client reads too slowly.
+    The engine drops events if a client reads too slowly. So if a read suggests that the socket buffer was full, the
+    next read is allowed almost at once.
     """
 
     def __init__(self) -> None:
@@ -237,9 +237,10 @@ class Parser(Protocol[_P]):
     """Incrementally parses a response body into items."""
 
     def feed(self, data: bytes, ends: Sequence[int] = ()) -> Sequence[_P]:
-        """Adds received bytes and returns the items that are now complete.
+        """Parses the next bytes of the response body, and returns the items they complete, such as log lines.
 
-        ``ends`` lists the offsets in ``data`` at which HTTP chunks end.
+        ``ends`` lists the offsets in ``data`` at which HTTP chunks end. They help to separate the log messages of a
+        container with a TTY.
         """
 
     def finish(self) -> Sequence[_P]:
@@ -386,7 +387,10 @@ class Reader(Generic[_T]):
         self._call_in_loop(self._done.set)
 
     def _read(self, response: ResponseStream) -> None:
-        """Reads to the end of the stream; raises ``Disconnected`` if the end is unexpected."""
+        """Reads the response to its end. Raises ``Disconnected`` if it is cut short.
+
+        Also raises ``Disconnected`` if the engine ends a stream that should never end.
+        """
         keep_reading = self._finish() if self._left == 0 else True
         while keep_reading:
             keep_reading = self._handle_data(response.read())
@@ -437,10 +441,12 @@ class Reader(Generic[_T]):
 
 
 class Batches(Generic[_T, _B]):
-    """Async iterator that yields the items of a ``Channel`` (a queue filled by a reader thread) in batches.
+    """Async iterator that reads a ``Channel`` (a queue filled by a thread) in batches.
 
-    The first item is yielded at once. Items that arrive in the next ``BATCH_INTERVAL`` seconds are yielded together.
-    ``shape(items, number_dropped)`` builds each batch.
+    The first batch is not delayed. Later batches are at least ``BATCH_INTERVAL`` seconds apart.
+
+    Each batch is yielded as ``shape(items, dropped)``. ``dropped`` is the number of items lost because the queue was
+    full.
     """
 
     def __init__(self, channel: Channel[_T], shape: Callable[[list[_T], int], _B]) -> None:

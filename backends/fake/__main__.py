@@ -29,7 +29,7 @@ async def _main(options: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    """Serves until interrupted. Prints the socket path once the server is listening."""
+    """Runs a simulated Docker Engine until interrupted. Prints its socket path once it is listening."""
     text = "\n".join(f"  {name:10} {what}" for name, what in SCENARIOS.items())
     parser = argparse.ArgumentParser(
         prog="python -m backends.fake",

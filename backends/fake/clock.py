@@ -29,9 +29,9 @@ class FixedClock:
 
 
 class Schedule:
-    """Schedule of callbacks, timed in seconds since the start.
+    """Runs the simulated swarm's delayed callbacks. Times are in seconds since the simulation started.
 
-    A server runs the schedule in real time; tests call ``advance`` instead of waiting.
+    ``run`` calls them in real time. Tests call ``advance`` to skip ahead without waiting.
     """
 
     def __init__(self) -> None:

@@ -1,4 +1,4 @@
-"""Address ownership and name resolution on the simulated swarm's networks."""
+"""Looks up containers, services and load balancers by IP address or DNS name in the simulated swarm."""
 
 from __future__ import annotations
 

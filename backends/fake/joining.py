@@ -22,9 +22,9 @@ Rule = tuple[str, str, str, int]
 
 
 class FakeNet:
-    """Simulated network for the port tests that run before a machine joins the swarm.
+    """Simulated network for testing a machine's swarm ports before the machine joins.
 
-    It tracks the test programs that listen on each machine, and which traffic is blocked.
+    It records which traffic is blocked, and the ``FakeAgent`` port listeners that run on each machine.
     """
 
     def __init__(self) -> None:

@@ -163,7 +163,10 @@ def process_of(container: Obj) -> str:
 
 
 def published(world: World, host: FakeHost) -> Iterator[tuple[str, int, str, int]]:
-    """Yields (protocol, port, target address, target port) for each published port of a node."""
+    """Yields each port that a simulated node publishes, and where it forwards that port's traffic.
+
+    Each item is (protocol, published port, destination address, destination port).
+    """
     for service in world.services.values() if host.node_id else ():
         for entry in service["Endpoint"].get("Ports") or ():
             if entry.get("PublishMode", "ingress") == "ingress":
@@ -183,9 +186,9 @@ def published(world: World, host: FakeHost) -> Iterator[tuple[str, int, str, int
 
 
 def is_open(world: World, endpoint: FakeEndpoint, protocol: str, port: int, *, inside: bool) -> bool:
-    """Returns whether an endpoint accepts traffic on a port.
+    """Returns whether ``endpoint``, such as a simulated container or node, accepts traffic on ``port``.
 
-    Set ``inside`` if the client is in the endpoint's network namespace, where loopback listeners are reachable too.
+    Set ``inside`` if the client runs in that same container or node. Ports bound to 127.0.0.1 then count as open too.
     """
     if endpoint.address == OUTSIDE:
         return port in (80, 443)

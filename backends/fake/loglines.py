@@ -16,7 +16,10 @@ _URL_PATHS = ("/", "/courses", "/index.php", "/healthz", "/static/app.css", "/st
 
 @dataclass(frozen=True)
 class Line:
-    """A log line without its newline. ``number`` is its index since the container started."""
+    """One line of a simulated container's log.
+
+    ``number`` is its index among all lines since the container started. ``text`` never includes the final newline.
+    """
 
     number: int
     time: float
@@ -154,7 +157,11 @@ class Log:
         return max(0, int((until - self.start) / self.pace)) if until > self.start else 0
 
     def line(self, number: int, at: float | None = None) -> Line:
-        """Returns line ``number`` (0-based), timestamped with ``at`` or else its scheduled time."""
+        """Generates line ``number`` (0-based) of the simulated container's log.
+
+        Its timestamp is ``at``, if given. By default, lines are ``pace`` seconds apart, counted from the container's
+        start.
+        """
         r = random.Random(f"{self._container['Id']}/{number}")
         stream, text = self._make(r, number)
         last = self._failed and self.end is not None and number == self.count(self.end) - 1

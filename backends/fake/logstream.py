@@ -1,4 +1,4 @@
-"""The simulated engine's log responses, with the options ``timestamps``, ``details``, ``tail``, ``follow``."""
+"""Simulates the Docker engine's responses to ``docker logs`` and ``docker service logs``."""
 
 from __future__ import annotations
 
@@ -19,7 +19,11 @@ from backends.wire import rfc3339
 
 @dataclass(frozen=True)
 class LogSource:
-    """A container whose log is streamed; ``details`` are the attributes that the engine adds to each line."""
+    """A container whose log the fake engine streams.
+
+    ``details`` is the text that ``docker service logs --details`` adds to each line, such as
+    ``com.docker.swarm.node.id=…``.
+    """
 
     container: Obj
     details: str = ""
@@ -138,9 +142,10 @@ class _LogFlood:
         return b"".join(pieces)
 
     def _line(self, number: int) -> tuple[int, bytes]:
-        """Returns a log line as (stream number, text without timestamp).
+        """Returns the stream and the text of a log line. The text has no timestamp.
 
-        The stream number is 1 for stdout, 2 for stderr, or 0 if the client did not request the line's stream.
+        The stream is 1 for stdout or 2 for stderr. It is 0 if the line must not be sent, such as a stderr line when the
+        client asked only for stdout.
         """
         source, log = self._logs[number % len(self._logs)]
         line = log.line(number)

@@ -28,26 +28,28 @@ def apply_faults(world: World, do: str, host: FakeHost, response: Obj) -> Obj:
 
 
 def delivery_stages(world: World, source: FakeHost, target: FakeHost, port: str, size: int = 84) -> tuple[str, ...]:
-    """Returns the stages of delivery that a packet from ``source`` to ``target`` completes despite network faults.
+    """Returns how far a simulated packet gets on its way from ``source`` to ``target``.
 
-    The result is ``()`` if the packet is lost, ``("arrived",)`` if the target's firewall drops it, and otherwise
-    ``DELIVERED``. ``port`` is a string such as ``4789 udp``, ``ESP`` or ``icmp``.
+    - ``()``: it is lost.
+    - ``("arrived",)``: it reaches the target, whose firewall drops it.
+    - ``("arrived", "passed")``: it is delivered.
+
+    ``port`` is a string such as ``4789 udp``, ``ESP`` or ``icmp``.
     """
     packet = {"to": target.name, "port": port, "size": size, "way": DELIVERED}
     return DELIVERED if source is target else tuple(apply_faults(world, "packet", source, packet)["way"])
 
 
 def arrives(world: World, source: FakeHost, target: FakeHost, port: str, size: int = 84) -> bool:
-    """Returns whether a packet from one node reaches processes on another."""
+    """Returns whether a packet from ``source`` reaches ``target`` and passes its firewall."""
     return delivery_stages(world, source, target, port, size) == DELIVERED
 
 
 def overlay_stages(world: World, source: FakeHost, target: FakeHost, network: Obj, size: int = 84) -> tuple[str, ...]:
-    """Returns how far a container's packet on ``network`` gets on its way from ``source`` to ``target``.
+    """Simulates sending a container's packet between two hosts, and returns the stages that it completes.
 
-    The result is ``()`` if the packet is lost, ``("arrived",)`` if the target's firewall drops it, and otherwise
-    ``DELIVERED``. Only packets on overlay networks can fail. They travel as VXLAN, or as ESP if the network is
-    encrypted.
+    The result is ``()`` if the packet is lost, ``("arrived",)`` if the firewall of ``target`` drops it, and
+    ``("arrived", "passed")`` if it is delivered. Packets are always delivered unless ``network`` is an overlay.
     """
     port = "ESP" if "encrypted" in network["Options"] else "4789 udp"
     return DELIVERED if network["Driver"] != "overlay" else delivery_stages(world, source, target, port, size)
@@ -68,9 +70,9 @@ def lost(source: str, target: str, port: str = "", above: int = 0) -> NetworkFau
 
 
 def dropped(source: str, address: str, target: str, port: int) -> NetworkFault:
-    """Returns a fault in which ``target``'s firewall drops UDP packets to ``port`` from the node ``source``.
+    """Simulates a firewall on the node ``target`` that drops UDP packets from the node ``source`` to ``port``.
 
-    ``address`` is the IP address of ``source``.
+    Returns a function to add to ``World.network_faults``. ``address`` is the IP address of ``source``.
     """
     rule = f"filter [9120:1185600] -A INPUT -s {address}/32 -p udp -m udp --dport {port} -j DROP"
 

@@ -90,9 +90,10 @@ def captured(world: World, container_id: str, since: float, until: float) -> Ite
 
 
 def encode_capture(world: World, request: Obj, since: float, until: float) -> str:
-    """Returns the simulated packets between ``since`` and ``until``, encoded as a real node would send them.
+    """Returns a simulated packet capture for the time from ``since`` to ``until``.
 
-    Each packet gets a ``RECORD`` header. The whole batch is compressed with zlib and encoded in base64.
+    The format is the same as in a capture from a real node. Each packet follows a binary header (the ``RECORD``
+    struct). The whole capture is compressed with zlib and encoded in base64.
     """
     records = list[bytes]()
     for number, container_id in enumerate(request["namespaces"]):

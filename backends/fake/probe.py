@@ -48,10 +48,10 @@ _STATES = {1: "open", _CONNECTING: "connecting", _CLOSED: "closed"}
 
 @dataclass(eq=False)
 class Sniffer:
-    """A simulated packet capture on one node, which counts packets.
+    """A simulated packet capture that counts packets on one node.
 
-    If ``marks`` is 0, it counts ordinary overlay traffic. Otherwise it counts only the test packets that dnet-tui
-    sends, and ``marks`` is how many of them to wait for.
+    By default, it counts ordinary overlay traffic. With ``marks=3``, it instead counts only dnet-tui's own test
+    packets, and waits for three of them.
     """
 
     marks: int = 0
@@ -129,7 +129,10 @@ class FakeInside:
         return {"packets": [[*key, count] for key, count in sniffer.captured.items()]}
 
     async def _capture(self, request: Obj) -> Obj:
-        """Streams simulated packets until the capture times out. The client's ``hold`` requests extend the timeout."""
+        """Simulates a packet capture: streams fake packets until a deadline passes.
+
+        The client keeps the capture running by sending ``hold`` requests, each of which sets a new deadline.
+        """
         last = time.time()
         while time.monotonic() < self._held[request["name"]]:
             last = await self._send_packets(request, last)
@@ -184,9 +187,9 @@ def _host(world: World, node_id: str) -> FakeHost:
 
 @dataclass(frozen=True)
 class _Namespace:
-    """The simulated network namespace in which a diagnostic, such as a ping, runs.
+    """A simulated network namespace in which to run a diagnostic, such as a ping.
 
-    It belongs to a node, to a container, or to Docker itself, like ``ingress_sbox``.
+    It can be a node's namespace, a container's, or one of Docker's internal ones, such as ``ingress_sbox``.
     """
 
     world: World
@@ -220,7 +223,11 @@ class _Namespace:
         raise OSError("this node is not on that network")
 
     def reach(self, address: str) -> tuple[Nic | None, FakeEndpoint | None]:
-        """Returns the outgoing interface for an address, and the endpoint that responds there."""
+        """Simulates routing a packet from this network namespace to the IP ``address``.
+
+        Returns (outgoing interface, container or host that receives the packet). The receiver is ``None`` if nothing
+        has that address. Both are ``None`` if there is no route.
+        """
         nic, gateway = route_to(self.interfaces, address)
         if nic is None:
             return None, None
@@ -270,9 +277,10 @@ def _notify_sniffers(
 
 
 def _mark(namespace: _Namespace, request: Obj) -> Obj:
-    """Simulates the diagnostic script's ``mark`` request, which sends labelled test packets to other nodes.
+    """Simulates sending test packets to other nodes, to check whether the packets get through.
 
-    Each packet carries a text that identifies it. Packet sniffers on the receiving node record that text.
+    ``request["to"]`` lists (address, UDP port, payload) for each packet. Port 0 means ESP (IPsec). Simulated packet
+    sniffers recognize each packet by its payload.
     """
     for address, port, text in request["to"]:
         target = next((one for one in namespace.world.hosts.values() if one.address == address), namespace.host)
@@ -441,9 +449,10 @@ def _connect(namespace: _Namespace, request: Obj) -> Obj:
 
 
 def _mesh_delivers(world: World, entry: FakeHost, protocol: str, port: int) -> bool:
-    """Returns whether the routing mesh delivers a connection to ``port`` on the node ``entry`` to a task.
+    """Returns whether the simulated routing mesh lets a connection reach a task.
 
-    Also returns true if the port is not published through the mesh.
+    The connection arrives at ``port`` on the node ``entry``. If the mesh does not publish that port, it cannot block
+    the connection, so the result is ``True``.
     """
     for (network, address), service in endpoint_index(world).virtual.items():
         ports = service["Endpoint"].get("Ports") or () if world.networks[network]["Ingress"] else ()
@@ -509,9 +518,9 @@ def _resolve(namespace: _Namespace, request: Obj) -> Obj:
 
 
 def _dials(namespace: _Namespace, request: Obj) -> Obj:
-    """Returns simulated counts of a container's outgoing connection attempts, by address and port.
+    """Simulates counting a container's outgoing connection attempts for ``request["limit"]`` seconds.
 
-    The counts cover a period of ``request["limit"]`` seconds. They are estimated from the last minute's connections.
+    Returns counts per destination address and port. They are extrapolated from the last minute's simulated connections.
     """
     container, listens = (
         namespace.container,

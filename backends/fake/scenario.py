@@ -1,4 +1,7 @@
-"""Registry of the simulation's scenarios, such as ``demo``. The functions in ``scenes`` create their objects."""
+"""Lists and builds the simulated clusters, such as ``demo`` and ``no-quorum``.
+
+The nodes, services and containers of each cluster are defined in the ``scenes`` package.
+"""
 
 from __future__ import annotations
 

@@ -130,7 +130,10 @@ class FakeServer:
         self._server = await asyncio.start_unix_server(self._serve, self._path, limit=1 << 20)
 
     async def hang_up(self) -> None:
-        """Drops all connections and refuses new ones until ``listen``. Events are still buffered for replay."""
+        """Simulates an outage: drops all connections and refuses new ones until ``listen`` is called.
+
+        Docker events are still recorded, so a client can catch up afterwards with ``GET /events?since=``.
+        """
         if self._server is not None:
             self._server.close()
             self._server = None
@@ -168,7 +171,10 @@ class FakeServer:
             self._folder = None
 
     async def engine_of(self, node: str) -> str:
-        """Returns the socket of another node's engine, starting it on first use."""
+        """Returns the socket path of a simulated engine for the swarm node with the host name ``node``.
+
+        Starts that engine on first use. It simulates the same swarm as this server.
+        """
         if (node, "") not in self.child_servers:
             self.child_servers[node, ""] = FakeServer(self.scene, node=node)
             await self.child_servers[node, ""].start()

@@ -95,9 +95,9 @@ class FakeConnection(NamedTuple):
 
 
 def sockets(world: World, node_id: str, now: float) -> dict[str, SocketChanges]:
-    """Returns a simulated node's sockets by container ID, as dnet-tui's monitoring script on a node reports them.
+    """Returns the listening sockets and connections of each running container on a simulated node.
 
-    All connections are listed in ``SocketChanges.new``.
+    The keys are short container IDs, and ``""`` for the node itself. Every call reports all connections as new.
     """
     host = world.host_of(node_id)
     if host is None:
@@ -134,7 +134,10 @@ def _cached_connections(world: World, changes: int, now: int) -> dict[str, list[
 
 
 def listens(world: World, container: Obj) -> tuple[int, ...]:
-    """Returns the TCP ports that a container listens on. A loopback-only port is negated, such as ``-8080``."""
+    """Returns the TCP ports that a simulated container listens on.
+
+    A negative number means loopback only: ``-8080`` stands for ``127.0.0.1:8080``.
+    """
     image = container["Config"]["Image"].partition("@")[0].partition(":")[0]
     if image in _LISTENS:
         return _LISTENS[image]
@@ -150,9 +153,9 @@ def bridge_address(container_id: str) -> str:
 
 
 def _connections(world: World, flow: _SimulatedFlow, first: int, now: int) -> Iterator[FakeConnection]:
-    """Yields the simulated TCP connections of ``flow``, once for the client's end and once for the server's.
+    """Yields simulated TCP connections between the client and the server named in ``flow``.
 
-    Source ports start at ``first``.
+    Each item is one end of a connection, as one container sees it. Client port numbers start at ``first``.
     """
     network = next((key for key, one in world.networks.items() if one["Name"] == flow.network), "")
     callers, callees = _task_endpoints(world, flow.caller, network), _task_endpoints(world, flow.callee, network)
@@ -222,7 +225,10 @@ def _reachable(world: World, network: str, caller: str, target: _TaskEndpoint) -
 
 
 def _replaced(world: World, name: str, network: str) -> list[_TaskEndpoint]:
-    """Returns the old IP addresses of the tasks that the service's ongoing rolling update has replaced."""
+    """Returns the IP addresses that the service ``name`` has given up in its current rolling update.
+
+    They belonged to tasks on ``network`` that the update has shut down. Addresses that are in use again are left out.
+    """
     service = next((one for one in world.services.values() if one["Spec"]["Name"] == name), {})
     update, taken = service.get("UpdateStatus") or {}, world.taken(network) if service else set()
     by_slot = {}

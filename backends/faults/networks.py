@@ -72,9 +72,10 @@ def _routes(view: NetworkState) -> list[SubnetRoute]:
 
 
 def _without_subnet(view: NetworkState, network: Network) -> NetworkFault:
-    """Returns the fault for an overlay network that Swarm allocated no subnet to.
+    """Returns the problem to report when Swarm has given an overlay network no subnet.
 
-    Docker reports no reason, so the cause is inferred from whether the address pools still have a free subnet.
+    Docker does not say why. If the swarm's address pools still have a free subnet, the requested subnet is assumed to
+    overlap another network. Otherwise, the pools are reported as exhausted.
     """
     available = free_subnets(used_subnets(view.snapshot), pools(view.snapshot, True))
     if available:

@@ -105,9 +105,9 @@ def gossip_lost(view: NetworkState, node_id: str, other_id: str, network: Networ
 
 
 def wrong_advertise_address(view: NetworkState, node_id: str, callers: str, evidence: str) -> NetworkFault:
-    """Returns the problem report for a node that other nodes cannot reach at its advertised address.
+    """Returns the problem report for a node that cannot be reached at the address it advertises.
 
-    ``callers`` names those other nodes. ``evidence`` describes the test that failed.
+    ``callers`` is text that names the nodes that failed to reach it. ``evidence`` describes the failed test.
     """
     name, address, observed = view.name(node_id), view.address(node_id), view.seen_at(node_id)
     return NetworkFault(
@@ -137,9 +137,9 @@ def mac_address(view: NetworkState, network_id: str, node_id: str, address: str)
 def stale_entries(
     view: NetworkState, network: Network, node_id: str, other_id: str, address: str
 ) -> Iterator[NetworkFault]:
-    """Reports a problem if a node's ARP or VXLAN forwarding entry for a remote container is missing or wrong.
+    """Yields a fault if the node ``node_id`` has a missing or wrong ARP or VXLAN entry for a container.
 
-    The container has the IP ``address`` on ``network`` and runs on the node ``other_id``.
+    The container runs on a different node, ``other_id``. Its IP on ``network`` is ``address``.
     """
     overlay = view.overlays[node_id, network.id]
     name, other, other_address = view.name(node_id), view.name(other_id), view.address(other_id)

@@ -1,4 +1,4 @@
-"""Point-in-time network state of nodes, networks and containers."""
+"""Collects the current network state of nodes and containers, from which network problems are detected."""
 
 from __future__ import annotations
 
@@ -124,10 +124,13 @@ async def read(
     containers: Iterable[tuple[str, str]] = (),
     env_terms: Collection[str] = (),
 ) -> NetworkState:
-    """Collects the network state of ``nodes`` (node IDs), of ``networks`` on each node, and of ``containers``.
+    """Collects the nodes' network state, for diagnosing network problems.
 
-    ``containers`` are (node ID, container ID) pairs. A container's environment variable is included only if its value
-    contains one of the strings in ``env_terms``.
+    Inspects each node in ``nodes`` (node IDs), and each overlay in ``networks`` on each of those nodes. Also inspects
+    ``containers``, given as (node ID, container ID) pairs.
+
+    The result includes a container's environment variables whose values contain a string from ``env_terms``, such as a
+    service name.
 
     Sends no test packets and never raises ``BackendError``.
     """

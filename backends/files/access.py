@@ -104,7 +104,7 @@ class ContainerFiles:
         return files
 
     def mount_of(self, path: str) -> ContainerMount:
-        """Returns the container's mount that contains ``path``, whose symlinks must already be resolved."""
+        """Returns the container's mount that contains ``path``. Resolve any symlinks in ``path`` first."""
         return self.mounts[max((point for point in self.mounts if is_below(path, point)), key=len)]
 
     def is_runtime_mount(self, path: str) -> bool:

@@ -95,7 +95,8 @@ async def _download(
 ) -> None:
     """Downloads a container's file or directory to a temporary directory, then moves it to ``destination``.
 
-    With ``merge``, ``confirm`` is called before the move if any existing files would be replaced.
+    With ``merge``, the files are added to the existing directory ``destination``. If that would overwrite any files,
+    ``confirm`` is called first.
     """
     copy = StagedCopy(destination, progress, merge=merge)
     try:

@@ -1,4 +1,4 @@
-"""Pure functions that describe how copying files changes the owner and mode of those it overwrites."""
+"""Builds the message that tells the user when a copy changes the owner or mode of an existing file."""
 
 from __future__ import annotations
 

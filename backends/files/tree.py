@@ -61,9 +61,10 @@ def kind_of(mode: int) -> str:
 
 
 def not_replaced(path: object, old: str, new: str) -> Conflict:
-    """Returns the error for a copy whose destination ``path`` exists and must not be replaced.
+    """Returns the "already exists" error for a copy that is not allowed to overwrite ``path``.
 
-    ``old`` and ``new`` are the existing and the incoming file type. Only a regular file may replace a regular file.
+    ``old`` is the type of what is at ``path``, such as ``a directory``. ``new`` is the type of what is being copied. A
+    copy may only overwrite a regular file with a regular file.
     """
     hint = "Use another name, or remove it first."
     if old == new == FOLDER:
@@ -124,7 +125,11 @@ def scan(source: str, progress: CopyProgress) -> list[Item]:
 
 
 def pack(out: BinaryIO, entries: Iterable[tuple[tarfile.TarInfo, Item | None]], progress: CopyProgress) -> None:
-    """Writes ``entries`` to ``out`` as a tar stream. Each entry is (tar header, the ``Item`` with its content)."""
+    """Writes ``entries`` to ``out`` as a tar stream.
+
+    Each entry pairs a tar header with the ``Item`` that supplies the file's content. If the item is ``None``, only the
+    header is written.
+    """
     with tarfile.open(fileobj=out, mode="w|", bufsize=BLOCK, format=tarfile.PAX_FORMAT, encoding="utf-8") as tar:
         tar.copybufsize = BLOCK  # type: ignore[attr-defined]
         for header, item in entries:
@@ -271,8 +276,8 @@ class StagedCopy:
     def commit(self) -> None:
         """Moves the copied files from the temporary directory to their destination.
 
-        First checks again that the move is allowed, because the destination may have changed while the user was being
-        asked to confirm. Raises ``BackendError`` or ``OSError``.
+        The destination may have changed while the user was confirming the copy, so it is checked again first. For
+        example, a file must not replace a directory. Raises ``BackendError`` or ``OSError``.
         """
         moves = _moves(self._part, self._target, merge=self._merge)
         for part in (part for part, path in moves if path.exists()):
@@ -296,7 +301,7 @@ class StagedCopy:
 
 
 def _unpack(tar: tarfile.TarFile, part: Path, progress: CopyProgress) -> tuple[dict[Path, tarfile.TarInfo], list[str]]:
-    """Extracts ``tar`` to the staging path ``part``.
+    """Extracts ``tar`` to the temporary path ``part``, from which the caller moves the files into place.
 
     Returns the tar header of each extracted directory, and a message for each skipped entry.
     """
@@ -355,9 +360,10 @@ def _set_metadata(path: Path, member: tarfile.TarInfo) -> None:
 
 
 def _moves(part: Path, target: Path, *, merge: bool) -> list[tuple[Path, Path]]:
-    """Returns the (source, destination) renames that move the temporary copy ``part`` to ``target``.
+    """Plans how to move ``part``, a temporary copy of a file or directory, to its final path ``target``.
 
-    Raises ``BackendError`` if one is not allowed, for example because a file would replace a directory.
+    Returns a (source, destination) pair for each rename that is needed. Raises ``BackendError`` if a rename is not
+    allowed, for example because a file would replace a directory.
     """
     old, new = _kind_at(target), _kind_at(part)
     if merge and old == new == FOLDER:

@@ -1,11 +1,11 @@
 """Writes files into a container without risking damage to existing files.
 
-The data is first uploaded to a temporary staging directory on the destination's file system. The container's own ``mv``
-then moves it into place.
+The files are first uploaded to a temporary directory on the destination's file system. Running ``mv`` in the container
+then moves them into place.
 
-``mv`` cannot be used if the container is stopped, has no ``mv``, or has dropped root's Linux capabilities. ``mv`` also
-cannot merge directories. In those cases, a second tar archive is uploaded, which contains only hard links to the staged
-files. The engine extracts it over the old files, which takes no extra disk space.
+That does not work if the container is stopped, has no ``mv``, or has dropped root's Linux capabilities. Nor can ``mv``
+merge directories. In those cases, Docker is sent a tar archive of hard links to the uploaded files. Extracting it
+replaces the old files without using extra disk space.
 """
 
 from __future__ import annotations
@@ -81,10 +81,10 @@ Confirm = Callable[[Overwrite], Awaitable[None]]
 
 
 async def refuse_risk(overwrite: Overwrite) -> None:
-    """Raises ``Declined`` if a copy must overwrite a file in place, where a failure would destroy the file.
+    """Allows a file copy to overwrite files without asking, unless a failed copy would destroy them.
 
-    This applies to a bind-mounted file, for example. All other overwrites are allowed without asking. This is the
-    default ``confirm`` callback of the functions that copy files.
+    Raises ``Declined`` if a file must be overwritten in place, as a bind-mounted file must. This is the default
+    ``confirm`` callback of the functions that copy files.
     """
     if overwrite.risk:
         raise Declined(overwrite.risk)
@@ -284,10 +284,10 @@ class _Upload:
         return posixpath.join(self._stage_of(path), "new", posixpath.relpath(path, self._base))
 
     def _header(self, path: str, name: str, link_to: str = "") -> tarfile.TarInfo:
-        """Returns the tar header for the uploaded file whose final path in the container is ``path``.
+        """Returns the tar header that uploads one file into a container.
 
-        ``name`` is where the tar entry is extracted: ``path`` itself, or a temporary path. If ``link_to`` is given, the
-        entry is a hard link to that path.
+        ``path`` is the file's final path in the container. ``name`` is the path to extract it to, which may be a
+        temporary one. If ``link_to`` is given, the header describes a hard link to that path.
         """
         header = copy.copy(self._items[path].header)
         header.name = posixpath.relpath(name, self._base)
@@ -330,10 +330,10 @@ class _Upload:
     # Moving the staged files into place
 
     async def _commit(self) -> bool:
-        """Moves the uploaded files from their temporary directory in the container to their destinations.
+        """Finishes an upload by moving the files from a temporary directory in the container to their final paths.
 
-        Uses ``mv`` if possible, and hard links otherwise. If hard links are needed but the file system does not support
-        them, changes nothing and returns ``False``.
+        Runs ``mv`` in the container if possible. Otherwise, has the engine create hard links at the final paths.
+        Returns ``False`` if the file system does not support hard links. The final paths are then untouched.
         """
         if not self._stages or (not self._merge and await self._rename()):
             return True

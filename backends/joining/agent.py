@@ -111,10 +111,11 @@ class Agent:
             self.datagrams.add((port, data[:200].decode("ascii", "replace")))
 
     def connect(self, request: Dict[str, Any]) -> Dict[str, Any]:
-        """Tries a TCP connection to each (host, port) in ``request["to"]``.
+        """Tests whether each (host, port) in ``request["to"]`` accepts a TCP connection.
 
-        Reports ``[host, port, result]`` for each. The result is ``open``, ``refused``, ``timed out``, an error message,
-        or ``ours`` if this same script answered on the other host.
+        Returns ``{"results": [[host, port, result], ...]}``. A result is ``open``, ``ours``, ``refused``, ``timed out``
+        or an error message. ``ours`` means that the port is open, and that the listener is the copy of this script on
+        that host.
         """
         results: List[List[Any]] = []
 
@@ -142,9 +143,10 @@ class Agent:
             sock.close()
 
     def send(self, request: Dict[str, Any]) -> Dict[str, Any]:
-        """Sends the request's ``text`` by UDP to each (host, port), three times in case of loss.
+        """Sends ``request["text"]`` by UDP to each (host, port) in ``request["to"]``.
 
-        Returns ``[host, port, result]`` for each; the result is ``ok`` or an error message.
+        Sends it three times, because packets can get lost. Reports ``[host, port, result]`` for each destination. The
+        result is an error message, or ``ok`` if the text was sent. ``ok`` does not mean that it arrived.
         """
         text = str(request["text"]).encode()
         results: List[List[Any]] = []
@@ -162,9 +164,9 @@ class Agent:
         return {"results": results}
 
     def received(self, request: Dict[str, Any]) -> Dict[str, Any]:
-        """Returns ``[port, text]`` for each UDP datagram of the port test that has arrived so far.
+        """Returns the UDP test packets received so far, as ``{"datagrams": [(port, text), ...]}``.
 
-        A datagram belongs to the test if it starts with the nonce that was passed to ``listen``.
+        Only packets that start with the nonce passed to ``listen`` are included.
         """
         return {"datagrams": sorted(self.datagrams)}
 
@@ -180,7 +182,10 @@ class Agent:
         return {}
 
     def handle(self, line: str) -> None:
-        """Runs the port test operation requested in the JSON ``line``, such as ``listen``, and writes the response."""
+        """Handles one JSON request and writes the JSON response to stdout.
+
+        The request's ``do`` field names the method to call, such as ``listen`` or ``connect``.
+        """
         request = json.loads(line)
         handler = {
             "listen": self.listen,

@@ -95,14 +95,14 @@ class JoinQueue:
 
     @property
     def pending(self) -> tuple[JoinCandidate, ...]:
-        """The machines that are still waiting for their join to complete, and may yet succeed."""
+        """The machines whose ``swarm join`` has no result yet, and whose engines keep trying in the background."""
         return tuple(row for row in self.rows if row.status == "pending")
 
     def row(self, id: int) -> JoinCandidate | None:
         return next((row for row in self.rows if row.id == id), None)
 
     def known_hosts(self) -> tuple[str, ...]:
-        """Returns the hosts in ssh_config."""
+        """Returns the host names in ``~/.ssh/config`` (not ``known_hosts``), to suggest as machines to join."""
         return self._connector.known_hosts()
 
     @property
@@ -111,9 +111,10 @@ class JoinQueue:
         return tuple(self._targets[row.id].login for row in self._rows.values() if row.checking)
 
     def add(self, text: str, role: str = "worker") -> int:
-        """Adds a machine, starts its checks and returns its ID. A machine that is already queued is rechecked.
+        """Queues a machine to join the swarm, starts its pre-join checks and returns its ID in the queue.
 
-        Raises ``Unreachable`` if ``text`` is not an address.
+        ``text`` is an SSH destination such as ``user@host``; raises ``Unreachable`` if it is invalid. A machine that is
+        already queued is only checked again.
         """
         text = text.strip()
         for row in self._rows.values():
@@ -149,9 +150,10 @@ class JoinQueue:
             await target.close()
 
     def check(self, id: int, *, again: bool = True) -> None:
-        """Reruns the checks of whether a machine can join the swarm.
+        """Starts checking in the background whether the queued machine ``id`` can join the swarm.
 
-        Set ``again`` if the user asked for the retry. An SSH login that was refused is then tried again too.
+        With ``again=True``, an SSH login that was refused earlier is retried. Use that only when the user asks for a
+        retry.
         """
         row = self._rows.get(id)
         if row is None or row.status in ("joining", "pending", "gave up"):
@@ -180,7 +182,7 @@ class JoinQueue:
             self._start_task(id, self._abort(joining))
 
     async def aclose(self) -> None:
-        """Closes the connections to all machines."""
+        """Cancels the queue's background tasks and closes the connections to the queued machines."""
         for task in self._tasks.values():
             task.cancel()
         await asyncio.gather(*(target.close() for target in self._targets.values()), return_exceptions=True)

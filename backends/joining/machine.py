@@ -78,9 +78,10 @@ export PATH=$PATH:/sbin:/usr/sbin
 
 
 async def fetch_facts(machine: Machine, *, towards: str = "") -> Facts:
-    """Returns a machine's system information and clock offset. Raises ``BackendError``.
+    """Returns a remote machine's system information, including how far its clock is ahead of ours.
 
-    If ``towards`` is an IP address, the result includes the source address that the machine uses to reach it.
+    If ``towards`` is an IP address, the result includes the source address that the machine uses to reach it. Raises
+    ``BackendError``.
     """
     script = _SCRIPT.replace("MODULES", " ".join(MODULES)).replace("TO", towards if _is_shell_safe(towards) else "")
     done = await machine.run(f"sh -c {shlex.quote(script)}", limit=_TIMEOUT)

@@ -78,7 +78,7 @@ async def run_preflight(
 
 
 def nodes_to_try(snapshot: Snapshot) -> tuple[Node, ...]:
-    """Returns the swarm nodes against which to test the ports of a machine that is about to join.
+    """Returns the swarm nodes to use for testing a new machine's ports before it joins the swarm.
 
     Picks up to ``MAX_NODES`` ready nodes. The node that dnet-tui is directly connected to comes first, then managers,
     then workers.

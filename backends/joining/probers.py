@@ -22,9 +22,10 @@ _ListenResults = dict[str, dict[int, str]]
 
 
 class Prober:
-    """Base class for running port tests on one machine.
+    """Base class for testing, from one machine, whether Swarm's ports are open.
 
-    This class itself runs no tests. It is used where testing is impossible, and ``reason`` says why.
+    The base class runs no tests. It serves as a placeholder for a machine that cannot run them. ``reason`` says why,
+    such as ``neither python3 nor bash is installed``.
     """
 
     def __init__(self, reason: str) -> None:
@@ -32,17 +33,21 @@ class Prober:
         """Why this prober cannot connect or send; empty if it can."""
 
     async def listen(self, nonce: str, *, tcp: Sequence[int] = (), udp: Sequence[int] = ()) -> _ListenResults:
-        """Starts listening on the ports ``tcp`` and ``udp``. Returns ``ok`` or an error message for each port.
+        """Starts listening on the given TCP and UDP ports. Returns ``ok`` or an error message for each port.
 
-        Example result: ``{"tcp": {2377: "ok"}, "udp": {4789: "ok"}}``.
+        Example result: ``{"tcp": {2377: "ok"}, "udp": {4789: "ok"}}``. ``nonce`` is a token that tells this test's
+        traffic apart from unrelated traffic.
+
+        This base class cannot listen, so it returns ``self.problem`` for every port.
         """
         return {"tcp": dict.fromkeys(tcp, self.problem), "udp": dict.fromkeys(udp, self.problem)}
 
     async def connect(self, to: Sequence[tuple[str, int]]) -> dict[tuple[str, int], str]:
-        """Tries a TCP connection to each (host, port), and returns the result for each.
+        """Tests whether this machine can connect to each (host, port) by TCP. Returns a result for each.
 
-        A result is ``open``, ``refused``, ``timed out``, an error message or ``ours``. ``ours`` means that the listener
-        that dnet-tui started for this test answered. Connections that could not be tried are omitted.
+        If the connection succeeds, the result is ``ours`` when dnet-tui's own test listener answered, and ``open``
+        otherwise. If it fails, the result is ``refused``, ``timed out`` or an error message. Addresses that could not
+        be tested are omitted.
         """
         return {}
 

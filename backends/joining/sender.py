@@ -1,4 +1,7 @@
-"""Runs Docker commands against another machine's engine, and records them in dnet-tui's log of changes."""
+"""Sends docker commands, such as ``swarm join``, to an engine other than the one dnet-tui was started on.
+
+Each command is recorded in the journal, dnet-tui's log of the changes that it has made.
+"""
 
 from __future__ import annotations
 

@@ -43,7 +43,7 @@ class Load(msgspec.Struct, frozen=True, gc=False, array_like=True):
 
     @property
     def network(self) -> float:
-        """Bytes per second received and sent; negative if the network counters could not be read."""
+        """Bytes received plus bytes sent, per second; negative if the network counters could not be read."""
         return self.received + self.sent
 
     @property
@@ -55,8 +55,8 @@ class Load(msgspec.Struct, frozen=True, gc=False, array_like=True):
     def is_active(self) -> bool:
         """True if the CPU, throttling, network or disk rate is above zero.
 
-        An active container's rates must be recomputed even if its counters have not changed. Otherwise they would never
-        drop to zero.
+        When a busy container goes idle, its usage counters stop changing. Callers must still recompute its rates while
+        this is true, or the rates would never drop to zero.
         """
         return self.cpu > 0 or self.throttled > 0 or self.network > 0 or self.disk > 0
 

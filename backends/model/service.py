@@ -39,14 +39,17 @@ class VirtualIP(Value, frozen=True, kw_only=True):
 
 
 class ServiceNetwork(Value, frozen=True, kw_only=True):
-    """Network that a service's tasks are attached to. ``target`` is an ID, or a name in old stack specs."""
+    """Network that a service's tasks are attached to.
+
+    ``target`` is the network's ID. In old stack specs, it may be the network's name instead.
+    """
 
     target: str
     aliases: tuple[str, ...] = ()
 
 
 class MountSpec(Value, frozen=True, kw_only=True):
-    """Mount of a service's tasks."""
+    """One mount of a service or container, such as a volume or a bind mount."""
 
     type: str = "volume"
     source: str = ""

@@ -1,4 +1,4 @@
-"""The swarm as a whole, and the ``docker info`` of one engine."""
+"""Data classes for swarm-wide settings and for one engine's ``docker info``."""
 
 from __future__ import annotations
 

@@ -40,7 +40,7 @@ class NameState(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class NameComparison:
-    """A service, container or host, with the DNS answers for all its names."""
+    """The result of checking that DNS resolves the names of one service, container or host correctly."""
 
     entry: NameEntry
     state: NameState
@@ -69,10 +69,12 @@ class Comparer:
     def compare(
         self, entries: Sequence[NameEntry], named: Mapping[str, responses.LookupResult]
     ) -> tuple[NameComparison, ...]:
-        """Compares the addresses that each DNS name should resolve to with the answers that a container got.
+        """Checks the DNS answers that a container got against the expected addresses.
 
-        ``entries`` holds the expected addresses, and ``named`` maps each name to its answer. The result lists names
-        with problems first. Ties go to names that appear in the container's configuration.
+        ``entries`` holds the names to check, with their expected addresses. ``named`` maps each name to its DNS answer.
+
+        Returns one comparison per entry, those with problems first. Within each of the two groups, names that the
+        container's configuration mentions come first, such as ``db`` in ``DB_HOST=db``.
         """
         owners: dict[str, list[NameEntry]] = {}
         for entry in entries:
@@ -98,9 +100,9 @@ class Comparer:
         return NameComparison(entry, state, results, fault, expected)
 
     def _balancer_fault(self, entry: NameEntry, addresses: ExpectedAddresses) -> NetworkFault | None:
-        """Returns an already detected IPVS fault that breaks the virtual IP of ``entry``; ``None`` if there is none.
+        """Returns a known load balancer (IPVS) fault that breaks a service's virtual IP, or ``None``.
 
-        Only faults on the node where the DNS lookup ran are considered.
+        ``entry`` is the service whose name a container looked up in DNS. Only faults on that container's node count.
         """
         node = self.view.name(self.endpoint.node_id)
         for fault in self.rules:
@@ -155,11 +157,12 @@ class Comparer:
         return (NameState.WARNING if "." in entry.name else NameState.WRONG), fault
 
     def _idle(self, entry: NameEntry) -> tuple[NameState, NetworkFault | None]:
-        """Decides whether a failed DNS lookup of a service without running tasks is a problem.
+        """Decides whether it is a problem that a service with no running tasks does not resolve in DNS.
 
-        Returns the name's state, and the problem or ``None``. It is a problem only if the client container's
-        configuration mentions the service, as in ``DB_HOST=db``. It is never a problem while a task of the service is
-        starting or stopping.
+        It is a problem only if the container that made the lookup is configured to use the service, as in
+        ``DB_HOST=db``. It is never a problem while a task of the service is starting or stopping.
+
+        Returns (state of the DNS name, problem or ``None``).
         """
         if any(place.changing for place in entry.networks):
             return NameState.CHANGING, None

@@ -46,10 +46,10 @@ class NameEntry:
 
     @property
     def query_names(self) -> tuple[str, ...]:
-        """All DNS names to look up for this service, container or host, such as ``web`` and ``tasks.web``.
+        """The DNS names to look up for this entry, such as ``web``, its aliases and ``tasks.web``.
 
-        The lookups run inside a client container. A name that appears in the client's settings, such as ``db`` in
-        ``DB_HOST=db``, comes first.
+        If the container that does the lookups is configured with one of them, as in ``DB_HOST=db``, that name comes
+        first.
         """
         used = (self.host.name,) if self.host is not None else ()
         tasks = (f"tasks.{self.name}",) if any(place.virtual_ip for place in self.networks) else ()
@@ -83,11 +83,13 @@ def expected_names(
 
 
 def _caller(endpoint: TraceEndpoint, own: Service | None, environment: Mapping[str, str]) -> Service:
-    """Describes the container ``endpoint`` as a ``Service``, so that ``mentions.hosts`` can scan its settings.
+    """Returns a stand-in ``Service`` that holds a container's settings, to be searched for host names.
 
-    ``mentions.hosts`` finds host names, such as ``db`` in ``DB_HOST=db``, but accepts only services. If the container
-    belongs to a service, pass that as ``own``. The result is then a copy of ``own`` with ``environment`` added. Only
-    the stack label is kept, because host names in labels are meant for other tools.
+    The search, ``mentions.hosts``, finds ``db`` in ``DB_HOST=db``, but accepts only services.
+
+    ``endpoint`` is the container, and ``environment`` holds its environment variables. ``own`` is the service that it
+    belongs to, if any. That service's settings are included, except for its labels: host names in labels are meant for
+    tools such as a reverse proxy. Only the label that names the stack is kept.
     """
     env = tuple(f"{name}={value}" for name, value in environment.items())
     if own is None:
@@ -141,7 +143,11 @@ def expected_addresses(service: Service, network: Network, view: NetworkState) -
 
 
 def _tasks(service: Service, network: Network, view: NetworkState) -> Iterator[tuple[str, str]]:
-    """Yields the address and name of each of the service's tasks on ``network``, recently stopped tasks first."""
+    """Yields (IP address, task name) for each of the service's tasks on ``network``.
+
+    Tasks that stopped a few seconds ago are included, because DNS may still list them. They come first, so that in a
+    dict of the results a running task wins if it has reused a stopped task's address.
+    """
     index = relations(view.snapshot)
     tasks = [one for one in index.tasks_of(service.id) if not one.is_over or view.age(one) < 2 * SETTLE_TIME]
     for task in sorted(tasks, key=lambda one: not one.is_over):

@@ -1,4 +1,4 @@
-"""Resolves all DNS names available to a container, using that container's own resolver."""
+"""Checks DNS inside a container by looking up every name that should resolve there."""
 
 from __future__ import annotations
 
@@ -53,8 +53,8 @@ class DnsReport:
 def replicas_of(snapshot: Snapshot, key: Key) -> tuple[TraceEnd, tuple[TraceEndpoint, ...]]:
     """Finds the containers in which to run DNS lookups for the service, task or container ``key``.
 
-    Returns a description of ``key`` and a tuple of the containers. If ``key`` is one replica of a service, the tuple
-    starts with that replica and continues with the service's other replicas.
+    Returns a pair: ``key`` as a ``TraceEnd``, and at most ``MAX_REPLICAS`` containers. For a replica such as ``web.2``,
+    its own container comes first, followed by the other replicas of ``web``.
     """
     among = {Kind.SERVICE: snapshot.services, Kind.TASK: snapshot.tasks}.get(key.kind, snapshot.containers)
     if key.id not in among:

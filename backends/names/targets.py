@@ -1,4 +1,7 @@
-"""Finds the task addresses to which each node's load balancer forwards a virtual IP or published port."""
+"""Finds and pings the tasks behind a service's virtual IP or published port.
+
+Each node has its own load balancer, so the results are per node.
+"""
 
 from __future__ import annotations
 
@@ -34,11 +37,14 @@ class BackendSet:
     """Ping result by node and address."""
 
     def state(self, view: NetworkState, node_id: str, address: str) -> str:
-        """Returns the status of the task with the IP ``address``, as seen from a node's load balancer.
+        """Returns whether a node's load balancer reaches the task at ``address``, as a status such as ``OK``.
 
-        This is normally the result of pinging the task from that node. It is ``UNLISTED`` if the node's IPVS table
-        lacks the address. If the task is starting or stopping, a missing entry or failed ping gives ``CHANGING``
-        instead.
+        The status is the first of these that applies:
+
+        - ``CHANGING``: the task is starting or stopping, and its ping failed or the node's IPVS table lacks it.
+        - ``UNLISTED``: the node's IPVS table lacks the task.
+        - ``UNKNOWN``: there is no ping result.
+        - The result of pinging the task from the node, such as ``OK`` or ``timed out``.
         """
         balancer = view.balancers[node_id, self.addresses.network.id]
         result = self.pinged.get((node_id, address), UNKNOWN)
@@ -48,9 +54,10 @@ class BackendSet:
 
 
 def backend_sets(row: NameComparison, view: NetworkState) -> Iterator[BackendSet]:
-    """Yields the sets of tasks to which connections to the DNS name in ``row`` are load-balanced.
+    """Yields the load balancer backends (task addresses) for the DNS name in ``row``.
 
-    The first set is for the name itself. For a service, one more set follows for each published ingress port.
+    For a service that publishes the ingress port 443, it yields two sets: the backends of the service's name, then the
+    backends of port 443.
     """
     addresses, key = row.addresses, row.entry.key
     if addresses is not None and (addresses.tasks or addresses.changing):
@@ -73,9 +80,9 @@ def _nodes(view: NetworkState, addresses: ExpectedAddresses) -> tuple[str, ...]:
 
 
 async def ping_backends(cluster: Cluster, sets: Sequence[BackendSet]) -> dict[tuple[str, str], str]:
-    """Pings the tasks behind a virtual IP or published port from the load balancer of each node.
+    """Checks whether each node's load balancer can ping the tasks that it forwards traffic to.
 
-    Returns the results by (node ID, task address).
+    ``sets`` lists the tasks behind a virtual IP or published port. Returns the ping results by (node ID, task address).
     """
 
     async def ping_from(node_id: str, addresses: ExpectedAddresses) -> dict[tuple[str, str], str]:

@@ -108,12 +108,12 @@ async def run_in_network(engine: Engine, image: str, network: str, request: Exec
 async def _run(
     engine: Engine, image: str, command: tuple[str, ...], host: dict[str, Json]
 ) -> tuple[str, EngineSession]:
-    """Starts a temporary container and returns its ID and the session attached to it.
+    """Starts a temporary container. Returns its ID and a session attached to its stdin and output.
 
-    The container exits and is removed when the session closes.
+    Closing the session ends and removes the container. ``host`` holds its ``HostConfig`` settings.
 
-    ``image`` must exist on the node. The exception is dnet-tui's own image, ``IMAGE``, which is created on demand. A
-    container of that image runs programs installed on the node, whose file system it mounts read-only.
+    ``image`` is never pulled. If it is dnet-tui's helper image (``IMAGE``), it is created when missing. That image
+    contains no programs, so the node's file system is mounted read-only to provide them.
     """
     if image == IMAGE:
         mount: dict[str, Json] = {"Type": "bind", "ReadOnly": True}

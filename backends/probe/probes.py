@@ -58,7 +58,7 @@ class NodeAccess:
 
     @property
     def reason(self) -> str:
-        """Why dnet-tui cannot inspect the node's network as root, followed by a suggested fix, as full sentences."""
+        """A message for the user: why dnet-tui cannot get root on the node, and how to fix that."""
         return f"{self.problem}. {self.hint}".strip()
 
 

@@ -44,7 +44,10 @@ class KernelRoute(Value, frozen=True, kw_only=True):
 
 
 class Socket(Value, frozen=True, kw_only=True):
-    """A listening socket, or ``count`` connections that differ only in their local port."""
+    """A listening socket, or a group of connections that differ only in their local port.
+
+    ``count`` is the number of sockets in the group.
+    """
 
     protocol: str
     local: str
@@ -205,7 +208,10 @@ class RouteResults(Value, frozen=True, kw_only=True):
 
 
 class Rules(Value, frozen=True, kw_only=True):
-    """The iptables rules of one network namespace, in the same format as ``NodeNetState.rules``."""
+    """The iptables rules and chain policies of one network namespace.
+
+    Each item is a table name followed by a line of ``iptables-save -c``, such as ``filter [3:180] -A INPUT -j DROP``.
+    """
 
     rules: tuple[str, ...] = ()
 

@@ -43,11 +43,12 @@ async def start(cluster: Cluster, key: Key, request: ExecRequest) -> ExecSession
     """Runs a command in the network namespace of a container, task or node.
 
     If ``request.tools`` names an image, the command runs in a temporary container of that image. Otherwise it runs as
-    root with the node's own binaries. If the user is not root and cannot use ``sudo``, this takes a privileged
-    container.
+    root on the node, using the programs installed there. If dnet-tui has neither a root login nor ``sudo`` on the node,
+    the command runs in a temporary container of ``helper.IMAGE`` instead. In that case, dnet-tui first starts a
+    privileged container to inspect the node.
 
-    Raises ``NeedsHelper`` if the user has not allowed that privileged container, and ``BackendError`` for other
-    failures.
+    Raises ``NeedsHelper`` if that privileged container is needed but the user has not allowed it. Raises
+    ``BackendError`` for other failures.
     """
     node_id, container = locate(cluster.snapshot, key)
     if not request.tools:

@@ -1,4 +1,4 @@
-"""Finds the services with a recent rollout, and the start times of rollbacks."""
+"""Finds recently created or updated services, and the time at which a service's last rollback began."""
 
 from __future__ import annotations
 

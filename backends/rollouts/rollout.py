@@ -83,11 +83,7 @@ class Replica:
 
 @dataclass(frozen=True, slots=True)
 class Rollout:
-    """The state of a service's latest rolling update.
-
-    Some changes, such as scaling, need no rolling update. If the service's latest change was of that kind, this
-    describes the progress of that change.
-    """
+    """The progress of the latest change to a service: a rolling update, or a simpler change such as scaling."""
 
     service: Service
     phase: Phase
@@ -133,10 +129,10 @@ def policy(service: Service, *, rollback: bool = False) -> RolloutConfig:
 
 
 def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float | None = None) -> Rollout:
-    """Computes the state of a service's latest rolling update or rollback.
+    """Returns the state of a service's latest rolling update or rollback.
 
-    ``rolled_at`` is the start time of the rollback, if a Docker event reported it. It is needed to tell the tasks of
-    the update from those of the rollback when both use the same image.
+    ``rolled_at`` is when the rollback started, if a Docker event reported it. If the update did not change the image,
+    only this time shows whether a task was created by the update or by the rollback.
     """
     tasks = listed_tasks(service, snapshot)
     parts = sides(service, tasks or (), rolled_at)
@@ -171,10 +167,10 @@ def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float |
 
 
 def _evaluate(service: Service, tasks: Sequence[Task], parts: TaskClassifier, snapshot: Snapshot) -> Convergence:
-    """Returns the progress of a service's rolling update, judging only by the service's current state.
+    """Returns the progress of a service's rolling update, judging only by ``snapshot``.
 
-    ``evaluate_convergence`` normally waits a while to see that the new tasks keep running. That wait is skipped here,
-    because dnet-tui did not watch this update from its start.
+    Normally, an update counts as finished only after its new tasks have kept running for a while. That condition is
+    waived here, because one snapshot cannot show it.
     """
     old = frozenset(task.id for task in tasks if (task.created or 0.0) < parts.started)
     started = None if service.update is None else 0.0
@@ -257,11 +253,12 @@ def _replica(slot: SlotHealth, parts: TaskClassifier, phase: Phase, config: Roll
 
 
 def _first(tasks: Sequence[Task], parts: TaskClassifier) -> float:
-    """Returns a cutoff time: only ``tasks`` created after it belong to the current rollout.
+    """Returns the time up to which a replica's failed tasks are ignored as leftovers of earlier updates.
 
-    A cutoff is needed only for a manual rollback to a different image, and is otherwise 0. In a rollback from v2 to v1,
-    the new tasks are recognized by their image, v1. Without a cutoff, the tasks from when v1 was first deployed would
-    match too.
+    Needed only for a manual rollback that changes the image, say from v2 to v1. Returns 0 otherwise.
+
+    In such a rollback, the failed update's tasks are recognized by their image, v2. That would also match earlier
+    attempts to deploy v2. To exclude them, returns the creation time of the last v1 task from before the rollback.
     """
     if not (parts.manual and parts.images_differ):
         return 0.0

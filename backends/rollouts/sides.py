@@ -15,7 +15,7 @@ from backends.model import Service, Task
 
 @dataclass(frozen=True, slots=True)
 class TaskClassifier:
-    """Tells the tasks that a service update created from those that existed before it."""
+    """Decides whether a task was created by a service update or existed before the update."""
 
     image: str
     """Image of the service's current spec."""
@@ -37,10 +37,11 @@ class TaskClassifier:
         return bool(self.other) and self.other != self.image
 
     def is_new(self, task: Task) -> bool:
-        """Returns whether the service update created ``task``.
+        """Returns whether ``task`` was created by the service's latest update.
 
-        If the update was rolled back, this is true for the tasks of the abandoned update, not for those that the
-        rollback created.
+        After a rollback, "new" means the tasks of the update that was undone. Those are recognized by their image, or
+        by being created before an automatic rollback began. If neither is possible, the rollback's own tasks count as
+        new.
         """
         if not self.is_rollback:
             return (task.created or 0.0) >= self.started

@@ -54,7 +54,11 @@ class Attempt:
         on_prompt: Callable[[bool], None],
         quick: bool = False,
     ) -> None:
-        """``on_prompt`` is called with ``True`` when the user is prompted, and with ``False`` afterwards."""
+        """Prepares the attempt without connecting.
+
+        When the login needs user input, such as a password, ``on_prompt(True)`` is called. ``on_prompt(False)`` is
+        called when that prompt ends.
+        """
         self._target, self._known_hosts, self._lookups = target, known_hosts, lookups
         self._gate, self._on_prompt, self._quick = gate, on_prompt, quick
         self._holding = False
@@ -68,7 +72,7 @@ class Attempt:
         self.steps: list[LoginStep] = []
 
     async def connect(self, tunnel: SSHClientConnection | None) -> SSHClientConnection:
-        """Connects and logs in.
+        """Connects to the SSH host and logs in. ``tunnel`` is the connection to the jump host, if there is one.
 
         Raises ``InputRequired`` if the user must answer a prompt first, and ``BackendError`` on failure.
         """

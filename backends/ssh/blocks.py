@@ -26,10 +26,12 @@ _LINE = re.compile(r"\s*(\w+)(?:\s*=\s*|\s+)(.*?)\s*\Z")
 
 
 class HostBlocks:
-    """The ``Host`` lines of all SSH config files. Hosts that match the same lines can share cached settings.
+    """Finds which ``Host`` lines of the SSH config match a host, so that SSH settings can be cached.
 
-    Every ``Include`` is read, even one inside a ``Host`` block, which ssh would apply only to some hosts. The extra
-    lines are harmless: at worst, two hosts with identical settings are cached separately.
+    Hosts that match the same lines share one cache entry.
+
+    Unlike ssh, this class follows every ``Include``, even one in a ``Host`` block that does not match. At worst, two
+    hosts with identical settings then get separate cache entries.
     """
 
     def __init__(self, home: Path, file: Path | None) -> None:
@@ -46,9 +48,10 @@ class HostBlocks:
             self._read(path, base, 0)
 
     def signature(self, host: str) -> tuple[bool, ...] | None:
-        """Returns which ``Host`` lines match ``host``, for use as a cache key for its SSH settings.
+        """Returns a cache key for the SSH settings of ``host``: for each ``Host`` line, whether it matches.
 
-        Returns ``None`` if the settings may depend on more than these lines, such as on a ``Match`` block.
+        Hosts with equal keys can share cached settings. Returns ``None`` if sharing is unsafe, for example because the
+        SSH config has a ``Match`` block.
         """
         if not self._reliable or host.lower() in self._hostnames:
             return None

@@ -111,12 +111,13 @@ async def open_session(
 ) -> SSHClientChannel[bytes]:
     """Opens an SSH session channel that runs ``command``, or the login shell if ``command`` is ``None``.
 
-    The server allows only ``MaxSessions`` sessions at once, so this waits for a free slot and passes it to ``on_slot``.
-    One slot is reserved for short-lived requests (``SessionUse.SHORT``).
+    sshd limits the sessions per connection (``MaxSessions``), so this first waits until it can reserve one. ``on_slot``
+    is called with the reservation.
 
-    Raises ``TimedOut`` if no slot becomes free, and ``asyncssh.ChannelOpenError`` if the server allows no sessions at
-    all. An optional stream (``SessionUse.SPARE``) does not wait: ``Unreachable`` is raised if only the reserved slot is
-    left.
+    Some sessions are kept free for short requests (``SessionUse.SHORT``). An optional stream such as Docker events
+    (``SessionUse.SPARE``) raises ``Unreachable`` at once if it would need one of them.
+
+    Raises ``TimedOut`` if the wait takes too long, and ``asyncssh.ChannelOpenError`` if sshd allows no sessions at all.
     """
     import asyncssh
 

@@ -74,12 +74,13 @@ class SshSettings:
 
 
 class SshConfig:
-    """Reads SSH settings and caches them per (host, user, port) until ``forget``."""
+    """Looks up a host's settings in the SSH config. Results are cached until ``forget()`` is called."""
 
     def __init__(self, *, home: Path | None = None, file: Path | None = None, program: str | None = None) -> None:
-        """``file`` replaces ``~/.ssh/config`` and the system-wide file.
+        """``file`` is an SSH config file to read instead of the default ones, as with ``ssh -F``.
 
-        ``program`` is the path of ``ssh``; pass ``""`` to avoid running ``ssh``.
+        ``program`` is the path of the ``ssh`` executable, which is run to look up settings. By default it is searched
+        for on ``PATH``. Pass ``""`` to parse the config file in Python instead.
         """
         self._home = home or Path(folders.home())
         self._file = file
@@ -213,10 +214,10 @@ def _ssh_home(home: Path) -> Path:
 
 
 def _is_host_independent(settings: SshSettings, host: str) -> bool:
-    """Returns whether the SSH settings resolved for ``host`` can be reused for other hosts.
+    """Returns whether ``settings``, the output of ``ssh -G`` for ``host``, can be reused for other hosts.
 
-    They can if nothing in them is specific to ``host``. So ``HostName`` must not redirect to another name. No other
-    option may contain the host's name, or the hash that ssh substitutes for ``%C``.
+    Returns false if ``HostName`` differs from ``host``. Also returns false if an option such as ``ControlPath``
+    contains the host's name, or the per-host hash that ssh substitutes for ``%C``.
     """
     name = host.lower()
     own = settings.get("hostname") == name

@@ -96,7 +96,7 @@ class _ChannelHttpConnection(ChannelSession):
     ) -> None:
         """Reads the whole response body and passes it to ``on_data`` piece by piece.
 
-        Afterwards, clears ``busy`` if the connection can be reused for another request.
+        Then sets ``self.busy`` to ``False``, unless the connection cannot be reused for another request.
         """
         chunks = Chunked() if headers.get("transfer-encoding", "").lower() == "chunked" else None
         left = int(headers["content-length"]) if chunks is None and "content-length" in headers else None
@@ -162,9 +162,10 @@ class DirectClient:
     async def follow(
         self, request: bytes, what: str, limit: float, counter: Counter, on_data: Callable[[bytes], object]
     ) -> asyncio.Task[None]:
-        """Opens a streaming response and returns the task that passes its body to ``on_data``.
+        """Sends an HTTP request and streams the response body to ``on_data`` in the background.
 
-        The headers must arrive within ``limit`` seconds. Raises ``BackendError``.
+        Returns the asyncio task that reads the body. The response headers must arrive within ``limit`` seconds. Raises
+        ``BackendError`` on failure.
         """
         async with _request_timeout(what, limit, counter):
             connection = await self._acquire()
@@ -213,9 +214,9 @@ class DirectClient:
 
 
 def _abandon(opening: asyncio.Task[_ChannelHttpConnection]) -> None:
-    """Closes an SSH channel that finished opening after its request was cancelled.
+    """Closes an SSH channel that was opened for an HTTP request that has since been cancelled.
 
-    Cancelling the open itself would leak the channel.
+    ``opening`` must be left to finish first, because cancelling it would leak the channel.
     """
     if not opening.cancelled() and opening.exception() is None:
         opening.result().close()

@@ -57,7 +57,11 @@ class _HostFacts:
 
 
 def facts_command(socket: str) -> str:
-    """Returns a shell command that prints the remote user, groups, docker endpoint and socket owner in five lines."""
+    """Returns a shell command that reports how the user on an SSH host can access Docker.
+
+    The command prints five lines: the user name, the user's groups, ``$DOCKER_HOST``, the endpoint that the host's
+    docker CLI is configured to use, and the owner and mode of ``socket``.
+    """
     return f"sh -c {shlex.quote(_FACTS)} {shlex.quote(socket)}"
 
 

@@ -30,10 +30,12 @@ _LONG_LIVED = (
 
 
 def classify_request(data: bytes) -> SessionUse | None:
-    """Classifies an HTTP request by how it uses its SSH session. ``data`` is the start of the request.
+    """Returns the priority that an HTTP request has when SSH sessions run out.
 
-    A request is short, long-lived, or an optional stream that may be dropped, such as ``/events``. Data that is not
-    HTTP counts as long-lived. Returns ``None`` if the request's first line is still incomplete.
+    The result is ``SHORT`` for an ordinary request, ``LONG`` for a long-lived one such as ``docker logs -f``, or
+    ``SPARE`` for a stream that may be dropped, such as ``/events``. Data that is not HTTP counts as ``LONG``.
+
+    ``data`` is the start of the request. Returns ``None`` if its first line is still incomplete.
     """
     line, end, _ = data.partition(b"\r\n")
     if not end:

@@ -63,8 +63,8 @@ class HostKeyEntry:
 class Trust:
     """What the known_hosts files say about one host.
 
-    ``own`` holds (line, key) for the lines that match both the host and its port. The key is ``None`` if it cannot be
-    parsed. Only these lines can prove that the host's key has changed.
+    ``own`` holds a (known_hosts line, public key) pair for each line that matches both the host and its port. The key
+    is ``None`` if it cannot be parsed. A "host key changed" error is based only on these lines.
 
     ``unread`` lists the known_hosts files that could not be read, each with the reason.
     """
@@ -114,7 +114,11 @@ class _File:
                     self._plain.setdefault(name, []).append(entry)
 
     def candidates(self, host: str) -> list[HostKeyEntry]:
-        """Returns all lines that may match a host, in file order."""
+        """Returns the ``known_hosts`` entries that might apply to ``host``, in file order.
+
+        Entries with a pattern, such as ``*.example.com``, are always included. The caller must check whether they
+        match.
+        """
         name = host.lower().encode()
         hashed = [entry for is_match, entry in self._hashed if is_match(name)]
         return sorted([*self._plain.get(host.lower(), ()), *hashed, *self._others], key=lambda entry: entry.line)

@@ -146,8 +146,9 @@ def _load_identity(path: str) -> Identity | None:
 
 
 def _permissions_warning(path: str, status: os.stat_result) -> str:
-    """Returns a warning if other users can access the key, like OpenSSH's ``sshkey_perm_ok``. Files owned by other
-    users are not checked.
+    """Returns a warning if the SSH key file is accessible to group or others, else ``""``.
+
+    Like OpenSSH's ``sshkey_perm_ok``, it only checks files that the current user owns.
     """
     if status.st_uid != os.getuid() or not status.st_mode & 0o077:
         return ""
@@ -246,7 +247,10 @@ Sign = Callable[[bytes, bytes], Awaitable[bytes]]
 
 
 def offer(public: SSHKey, certificate: SSHCertificate | None, sign: Sign) -> SSHKeyPair:
-    """Creates a key pair that presents ``public`` to the server, and calls ``sign`` only if the server accepts it."""
+    """Returns an asyncssh key pair for logging in with ``public``, without loading its private key.
+
+    ``sign`` is called only if the server accepts the key. So the user is not asked for a rejected key's passphrase.
+    """
     return _pair_class()(public, certificate, sign)
 
 

@@ -42,9 +42,10 @@ class Login:
     def __init__(
         self, target: SshTarget, answers: Answers, keyring: KeyRing, pause: Pause, on_start: Callable[[], None]
     ) -> None:
-        """``pause`` suspends the connection attempt's timeout while the user types.
+        """Prepares one SSH login to ``target``.
 
-        ``on_start`` is called when the server starts authentication.
+        ``pause()`` must return an async context manager that suspends the connection timeout. It is entered while
+        waiting for the user to answer a prompt. ``on_start`` is called when authentication begins.
         """
         self._target, self._answers = target, answers
         self._pause, self._on_start = pause, on_start
@@ -114,7 +115,10 @@ class Login:
             self.record.used = "no auth"
 
     async def public_key_auth_requested(self) -> list[SSHKeyPair] | None:
-        """Returns all key pairs on the first call, agent keys first, and ``None`` on later calls."""
+        """Returns the keys to try for the SSH login, those from ssh-agent first.
+
+        Later calls return ``None``, so that the keys are tried only once.
+        """
         self._record_method("publickey")
         if self._keys_offered or "publickey" not in self._target.methods:
             return None
@@ -139,10 +143,10 @@ class Login:
         return NotImplemented
 
     def password_changed(self) -> None:
-        """Never called, since password changes are declined."""
+        """Does nothing. asyncssh calls this after an SSH password change, but dnet-tui never changes passwords."""
 
     def password_change_failed(self) -> None:
-        """Never called by asyncssh, because dnet-tui declines a server's request to change the password."""
+        """Does nothing. asyncssh never calls this, because dnet-tui never tries to change a password."""
 
     def kbdint_auth_requested(self) -> str | None:
         """Returns ``""`` to try keyboard-interactive, ``None`` to skip it."""
@@ -177,10 +181,10 @@ class Login:
     # -- afterwards -------------------------------------------------------------------------------------
 
     def close(self) -> None:
-        """Closes the ssh-agent connection and cancels any unanswered login prompt.
+        """Cleans up after an SSH login attempt by closing the connection to ssh-agent.
 
-        To keep the prompt open, set ``self.pending`` to ``None`` before the call. The next connection attempt can then
-        use the user's answer.
+        If the user is still being asked for input, such as a one-time code, that prompt is cancelled too. To keep it
+        open for the next login attempt, set ``self.pending`` to ``None`` first.
         """
         self._connection = None
         if self._prompt_future is not None and self.pending is not None:

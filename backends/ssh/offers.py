@@ -74,8 +74,9 @@ class KeyOffers:
             self._agent = None
 
     async def _agent_pairs(self, identities: list[Identity]) -> list[SSHKeyPair]:
-        """Returns the agent's keys. Keys that match the configured key files come first, since servers allow only a few
-        attempts.
+        """Returns the keys in the user's ssh-agent, in the order to try them.
+
+        Keys that match a configured key file (``identities``) come first, because servers allow only a few attempts.
         """
         if not self._target.agent:
             return []
@@ -110,9 +111,9 @@ class KeyOffers:
         return pairs
 
     def _record_on_sign(self, pair: SSHKeyPair, label: str) -> SSHKeyPair:
-        """Patches the key pair to record ``label`` as the key that was used for the login.
+        """Patches an SSH key pair so that logging in with it records ``label``, such as ``agent key``.
 
-        The label is recorded when the key signs, which happens only if the server has accepted the key.
+        The patch hooks the signing method, because a key is asked to sign only after the server has accepted it.
         """
         sign = pair.sign_async  # type: ignore[attr-defined]
 

@@ -319,7 +319,11 @@ class SshPool:
     """SSH connection pool for one event loop. asyncssh is not imported until the first connection."""
 
     def __init__(self, questions: Questions | None = None, *, max_concurrent: int = MAX_CONCURRENT) -> None:
-        """Without ``questions``, the user is never prompted and logins must be non-interactive."""
+        """Creates an empty pool that makes at most ``max_concurrent`` connection attempts at once.
+
+        ``questions`` prompts the user for input such as a password. If it is ``None``, only logins that need no input
+        work.
+        """
         self.answers = Answers(questions)
         self.keyring = KeyRing(self.answers)
         self.known_hosts = KnownHosts()

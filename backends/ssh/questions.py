@@ -116,7 +116,10 @@ class Answers:
         self._declined.add(key)
 
     def allow(self) -> None:
-        """Allows declined prompts to be shown again. Called when the user retries."""
+        """Forgets which SSH prompts the user declined, such as for a password, so that they can be shown again.
+
+        Called when the user retries a connection.
+        """
         self._declined.clear()
 
     async def get(self, question: Question) -> str | None:

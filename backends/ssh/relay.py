@@ -109,20 +109,23 @@ class Client(asyncio.Protocol):
             self.transport.pause_reading()
 
     def _mark_short(self) -> None:
-        """Stops counting this connection's SSH session as long-lived. Called when it is idle or closing.
+        """Stops counting this connection towards the limit on long-lived SSH sessions, such as log streams.
 
-        The number of long-lived sessions, such as log streams, is limited. The SSH server takes a moment to close a
-        session, and a new log stream should not have to wait for that.
+        Called when the connection becomes idle or starts to close. The SSH server takes a moment to close a session.
+        Without this call, a log stream that has just ended could hold up a new one during that time.
         """
         if self.slot is not None:
             self.use = SessionUse.SHORT
             self.slot.set_use(self.use)
 
     def _track_request(self, data: bytes) -> bool:
-        """Handles bytes that the client on this machine sends. Returns whether they may be forwarded over SSH now.
+        """Classifies the local client's HTTP request in ``data`` as short or long-lived, to ration SSH sessions.
 
-        The first HTTP request opens the SSH channel. Each request is classified as short or long-lived. Short requests
-        have priority, because the SSH server allows only a few sessions at a time.
+        Returns whether the caller may forward ``data`` now. Until the SSH channel is open, buffers ``data`` and returns
+        ``False``. The first request starts opening the channel.
+
+        The SSH server allows only a few sessions, so long-lived ones, such as log streams, are limited. If a later
+        request on this connection would exceed that limit, drops the connection and returns ``False``.
         """
         assert self.exchange is not None
         if self.channel is not None:
@@ -176,9 +179,9 @@ class Client(asyncio.Protocol):
         self._relay.unregister(self)
 
     def on_response_complete(self) -> None:
-        """Closes this connection after a response, if another request is waiting for a free SSH session.
+        """Frees this connection's SSH session after a response, if another request is waiting for a session.
 
-        Each connection occupies one SSH session. The connection stays open if it is not idle.
+        This closes the connection, so it is done only if no further request has arrived on it.
         """
         self._mark_short()
         if self._relay.has_waiters():
@@ -201,7 +204,10 @@ class Client(asyncio.Protocol):
         return True
 
     def drop_if_optional(self) -> bool:
-        """Closes the connection if it streams events or stats, to free its SSH session. Returns whether it did."""
+        """Frees an SSH session by closing this connection, but only if it streams Docker events or stats.
+
+        Returns whether it was closed.
+        """
         if self.use is not SessionUse.SPARE or self.channel is None or self.transport is None:
             return False
         self.drop()
@@ -256,7 +262,7 @@ class _RemoteEnd(ChannelSession):
         self._client.status = -1
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """Closes the local end; bytes already received are still delivered."""
+        """Closes the local client's socket when the SSH channel closes. Buffered data still reaches the client."""
         self._client.channel = None
         if self._client.transport is not None:
             self._client.transport.close()
@@ -272,10 +278,12 @@ class Relay:
         has_waiters: Callable[[], bool] = lambda: False,
         needs_session: Callable[[], bool] = lambda: False,
     ) -> None:
-        """Creates the relay. The two optional callbacks help it to share the server's limited SSH sessions.
+        """Creates a relay that is not listening yet.
 
-        ``has_waiters`` returns whether anything is waiting for a free session. ``needs_session`` returns whether each
-        forwarded connection uses up a session.
+        An SSH server allows only a few sessions at a time (``MaxSessions``). ``needs_session`` returns whether each
+        relayed connection takes up one of them; forwarding straight to a remote socket does not. ``has_waiters``
+        returns whether any request is waiting for a free session. If so, the relay closes a connection as soon as it
+        becomes idle.
         """
         self._opener, self.has_waiters, self._needs_session = opener, has_waiters, needs_session
         self._server: asyncio.AbstractServer | None = None
@@ -283,7 +291,10 @@ class Relay:
         self._tasks: dict[Client, asyncio.Task[None]] = {}
 
     async def listen(self, path: str) -> None:
-        """Starts listening. ``path`` is in a directory that only this user can access."""
+        """Starts listening on the unix socket ``path``.
+
+        The caller must choose a directory that only the current user can access.
+        """
         loop = asyncio.get_running_loop()
         with contextlib.suppress(FileNotFoundError):
             os.unlink(path)
@@ -319,7 +330,10 @@ class Relay:
         return any(client.close_if_idle() for client in tuple(self._clients))
 
     def drop_optional(self) -> bool:
-        """Closes one events or stats stream to free its SSH session; returns whether there was one."""
+        """Frees an SSH session by closing one Docker events or stats stream. Returns whether it closed one.
+
+        The SSH server limits the number of sessions, and dnet-tui can work without these streams.
+        """
         return any(client.drop_if_optional() for client in tuple(self._clients))
 
     def drop_all(self) -> None:

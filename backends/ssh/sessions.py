@@ -33,7 +33,10 @@ class SessionUse(StrEnum):
 
 
 class SessionSlot:
-    """Reservation of one of the sessions that the SSH server allows per connection. ``free`` is idempotent."""
+    """A reservation for one session on an SSH connection, where the server limits the number of sessions.
+
+    ``free`` releases the reservation, and is safe to call more than once.
+    """
 
     def __init__(self, sessions: Sessions, use: SessionUse) -> None:
         self._sessions: Sessions | None = sessions
@@ -130,10 +133,10 @@ class Sessions:
         return use is SessionUse.SHORT or long_lived < self._long_lived_slots
 
     async def take(self, use: SessionUse = SessionUse.SHORT) -> SessionSlot:
-        """Reserves an SSH session. If the server's session limit is reached, waits in line for a free one.
+        """Reserves one of the sessions that the SSH server allows per connection. Waits if none is free.
 
-        Some sessions are kept free for short requests. If an optional stream such as events (``SessionUse.SPARE``)
-        would need one of those, ``Unreachable`` is raised immediately.
+        Long-lived uses, such as shells and streams, must leave one session for short requests. If there is no room for
+        another long-lived use, ``SessionUse.LONG`` waits and ``SessionUse.SPARE`` raises ``Unreachable``.
         """
         while self.used >= self.limit or not self.has_room_for(use):
             if use is SessionUse.SPARE and not self.has_room_for(use):
@@ -157,9 +160,10 @@ class Sessions:
         return SessionSlot(self, use)
 
     def on_use_changed(self, old: SessionUse, new: SessionUse) -> None:
-        """Updates the session counts after an SSH session changed its use, such as from long-lived to short.
+        """Records that an open SSH session now has a new purpose, such as a log stream instead of a short request.
 
-        This may let a request that is waiting for a session proceed.
+        If there are now too many long-lived sessions, an optional stream such as events is closed. A caller that is
+        waiting for a session is woken if there is now room for it.
         """
         self._uses[old] -= 1
         self._uses[new] += 1
@@ -192,9 +196,9 @@ class Sessions:
         self._wake_next()
 
     def _drop_excess(self, max_sessions: int) -> None:
-        """Frees an SSH session if more than ``max_sessions`` long-lived ones are open.
+        """Closes one optional stream, such as Docker events or stats, if too many SSH sessions are in use.
 
-        It does so by closing a stream that dnet-tui can do without, such as events or container stats.
+        ``max_sessions`` is the number of long-lived sessions allowed, including those of optional streams.
         """
         spare = self._uses[SessionUse.SPARE]
         too_many = spare > 0 and self._uses[SessionUse.LONG] + spare > max_sessions
@@ -202,10 +206,10 @@ class Sessions:
             self._dropped_at = asyncio.get_running_loop().time()
 
     def _wake_next(self) -> None:
-        """Wakes the first waiting caller for which an SSH session is now available.
+        """Wakes the first caller waiting in ``take`` that can now have an SSH session.
 
-        Events and stats streams may occupy only some of the sessions. If that quota is used up, a caller that wants
-        such a stream is woken anyway. It then fails instead of waiting forever.
+        A caller that wants an events or stats stream is also woken if too many long-lived sessions are open. ``take``
+        then raises ``Unreachable``, so that this caller does not wait forever.
         """
         for use, waiter in tuple(self._waiters):
             has_room = self.has_room_for(use)

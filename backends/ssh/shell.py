@@ -50,7 +50,7 @@ class Collector(ChannelSession):
         return bytes(self._streams[1])
 
     def data_received(self, data: bytes, datatype: int | None) -> None:
-        """Collects output; ``datatype`` is set for stderr."""
+        """Stores a chunk of the command's output. ``datatype`` is ``None`` for stdout; anything else means stderr."""
         stream = self._streams[0 if datatype is None else 1]
         room = self._cap - len(stream)
         stream += data[:room]
@@ -200,7 +200,10 @@ class SshShell(ChannelSession):
         await self._stack.aclose()
 
     async def start(self, columns: int, rows: int, term: str) -> None:
-        """Opens the channel, without a terminal if ``term`` is empty. Raises ``BackendError``."""
+        """Starts the remote shell or command on a new SSH channel. Raises ``BackendError``.
+
+        ``term`` is the terminal type, such as ``xterm``. If it is empty, no terminal is allocated.
+        """
         import asyncssh
 
         options: dict[str, Any] = {"request_pty": False}

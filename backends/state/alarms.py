@@ -67,7 +67,7 @@ class Rule:
         return "*" in self.off
 
     def excludes(self, name: str) -> bool:
-        """Returns whether the rule is disabled for the object called ``name``."""
+        """Returns whether this alarm rule is turned off for the object, such as a service, called ``name``."""
         return any(fnmatchcase(name, pattern) for pattern in self.off)
 
 
@@ -152,10 +152,10 @@ class Alarms:
 
     @property
     def listed(self) -> tuple[Alarm, ...]:
-        """The alarms to show to the user: resolved ones first, then current ones.
+        """The alarms to show to the user: past ones first, then current ones.
 
-        A current alarm is shown once its problem has lasted for the waiting time that its rule sets. A problem that
-        already existed at startup is shown at once.
+        Each alarm rule sets a delay, and an alarm is shown only once its problem has lasted that long. A problem that
+        already existed when dnet-tui started is shown at once.
         """
         return (*self.past, *(alarm for alarm in self.current.values() if alarm.listed))
 
@@ -279,9 +279,12 @@ def _lacks_metrics(alarm: Alarm, rules: Mapping[str, Rule], snapshot: Snapshot) 
 
 
 def _merge(old: Alarm, new: Alarm) -> Alarm:
-    """Returns the alarm ``old`` updated with the message of ``new``, a later report of the same problem.
+    """Merges two alarms about the same problem: the existing alarm ``old`` and the latest report ``new``.
 
-    If the severity has risen to error, returns ``new`` instead, with the start time and mute state of ``old``.
+    Normally ``old`` is kept and takes the message of ``new``. If the severity has risen to error, ``new`` replaces
+    ``old``, so the alarm can fire again. The start time and mute state are kept in both cases.
+
+    If ``old`` is only a placeholder with no ``reason`` yet, ``new`` is returned unchanged.
     """
     if not old.reason:
         return new
@@ -329,9 +332,9 @@ def _from_findings(
 
 
 def _oldest_failure(key: Key, snapshot: Snapshot, now: float) -> float | None:
-    """Returns the time of a service's oldest known task failure within ``FAILURE_WINDOW``.
+    """Returns when a service's tasks first failed in the last ``FAILURE_WINDOW`` seconds, or ``None``.
 
-    For a service that keeps failing, this is the only indication of when the problem started.
+    Used to estimate when a problem began, if the service was already failing when dnet-tui started.
     """
     tasks = relations(snapshot).tasks_of(key.id)
     failed = [task.since for task in tasks if task.failed and task.since and now - task.since < FAILURE_WINDOW]

@@ -1,4 +1,4 @@
-"""Network drivers and their purpose; log drivers and whether their logs can be read back."""
+"""Facts about Docker drivers: what each network driver does, and which log drivers support ``docker logs``."""
 
 from __future__ import annotations
 

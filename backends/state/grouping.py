@@ -13,13 +13,13 @@ R = TypeVar("R")
 
 
 class Grouping(Generic[V]):
-    """Index that sorts objects into named groups, such as tasks by service ID.
+    """Index for looking up objects by group, such as all tasks of one service.
 
-    Each lookup passes in an immutable map of the objects, such as ``snapshot.tasks``. When a lookup passes a different
-    map than the last one, only the objects that differ are indexed again. They are found by comparing with ``is``,
-    unless they were already reported through the function ``replaced``.
+    Each lookup takes an immutable mapping of IDs to objects, such as ``snapshot.tasks``. The mapping may come from any
+    snapshot, even an older one.
 
-    Maps can be passed in any order: a lookup in an older snapshot still gives the right result.
+    When given a different mapping, the index finds the changed objects by comparing with ``is``, and updates their
+    groups. To avoid that comparison, report the changed IDs beforehand with this module's ``replaced()``.
     """
 
     def __init__(self, names: Callable[[V], Iterable[str]], order: Callable[[V], Any]) -> None:
@@ -38,9 +38,10 @@ class Grouping(Generic[V]):
         _ALL.add(self)
 
     def of(self, source: Mapping[str, V], name: str) -> tuple[V, ...]:
-        """Returns the objects of ``source`` in the group ``name``, sorted: for example, one service's tasks.
+        """Returns the sorted members of the group ``name``, such as the tasks of one service.
 
-        The same tuple object is returned until one of its members changes.
+        ``source`` holds all objects by ID, such as ``snapshot.tasks``. Repeated calls return the same tuple object
+        until the group changes.
         """
         if source is not self._source:
             self._advance(source)
@@ -99,10 +100,12 @@ class Grouping(Generic[V]):
             self._ids.setdefault(name, {})[key] = None
 
     def note(self, old: Mapping[str, V], new: Mapping[str, V], ids: Collection[str]) -> None:
-        """Records that only the objects ``ids`` differ between the maps ``old`` and ``new``.
+        """Records which objects have changed, so that the next lookup only has to regroup those.
 
-        The next lookup then regroups just these objects, instead of all of them. If many changes pile up without a
-        lookup, the cached groups are cleared, so that they do not keep old objects in memory.
+        ``ids`` are the keys at which the map ``new`` differs from the earlier map ``old``.
+
+        If many changes pile up without a lookup, the index is cleared. Otherwise it would keep outdated objects in
+        memory.
         """
         if old is self._newest:
             self._newest = new
@@ -115,9 +118,10 @@ _ALL: WeakSet[Grouping[Any]] = WeakSet()
 
 
 def replaced(old: Mapping[str, Any], new: Mapping[str, Any], ids: Collection[str]) -> None:
-    """Tells every ``Grouping`` index that ``new`` differs from ``old`` only at the keys ``ids``.
+    """Reports which objects changed between two snapshots, so that indexes can update without a full scan.
 
-    The indexes can then be updated without scanning all of ``new``.
+    ``old`` and ``new`` are two versions of one map, such as ``snapshot.tasks``. ``ids`` must include every key that was
+    added, changed or removed. All ``Grouping`` indexes are notified.
     """
     for grouping in _ALL:
         grouping.note(old, new, ids)
@@ -136,7 +140,11 @@ class Memo(Generic[R]):
         self._tick = 0
 
     def get(self, inputs: tuple[object, ...], build: Callable[[], R], tick: int = 0) -> R:
-        """Returns the cached value, or calls ``build`` if the inputs changed."""
+        """Returns the cached value. Calls ``build`` to recompute it first if ``inputs`` or ``tick`` has changed.
+
+        Inputs are compared with ``is``. ``tick`` is a number compared by value: ``int(now // 5)`` expires the cache
+        every 5 seconds.
+        """
         previous = self._inputs
         same = previous is not None and tick == self._tick and len(previous) == len(inputs)
         if not same or previous is None or any(map(is_not, previous, inputs)):

@@ -1,4 +1,4 @@
-"""Resource usage of any object in a snapshot: a container's own, or the sum for a service, task or stack."""
+"""Calculates the resource usage, such as CPU and memory, of a container, task, service, stack or node."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from backends.state.relations import relations
 
 
 def monitored_nodes(snapshot: Snapshot) -> set[str]:
-    """Returns the IDs of the nodes to collect metrics from.
+    """Returns the IDs of the nodes to collect metrics from: all nodes that respond.
 
-    These are the node that dnet-tui is connected to, and all nodes that respond, even if they deny access to their
-    Docker engine.
+    A node counts even if it denies access to its Docker engine. The node that dnet-tui is directly connected to is
+    always included.
     """
     reachable = {id for id, link in snapshot.links.items() if link.state in (LinkState.LIVE, LinkState.DENIED)}
     return {snapshot.node_id, *reachable}
@@ -55,9 +55,9 @@ def load_of(snapshot: Snapshot, key: Key) -> Load | None:
 
 
 def replicas(snapshot: Snapshot, key: Key) -> Iterator[tuple[Task | Container, Load]]:
-    """Yields (replica, resource usage) for each replica of the task, service or stack ``key``.
+    """Yields ``(replica, resource usage)`` for each replica of a service or stack, or for a single task.
 
-    The replica is a ``Task`` if its task is known, and otherwise a ``Container``.
+    ``replica`` is a ``Task``, or a ``Container`` if the snapshot lacks that task. Replicas without metrics are skipped.
     """
     index = relations(snapshot)
     tasks: Iterable[Task] = ()

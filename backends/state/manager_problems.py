@@ -12,9 +12,9 @@ _RPC = re.compile(r"\brpc error: code = \w+ desc = ")
 
 
 def plain_error(error: str) -> str:
-    """Simplifies a swarm error message for display by removing its gRPC prefix.
+    """Returns a swarm error message without its gRPC prefix, ``rpc error: code = … desc =``.
 
-    An error about a missing leader is replaced by the text ``NO_LEADER``.
+    If the error says that the swarm has no leader, returns a plain explanation of the lost quorum instead.
     """
     return NO_LEADER if "does not have a leader" in error else _RPC.sub("", error)
 

@@ -25,7 +25,10 @@ class MentionedHost(Value, frozen=True, kw_only=True):
 
 
 class Mention(Value, frozen=True, kw_only=True):
-    """A service that another service refers to by name."""
+    """A service whose name appears in another service's spec, such as ``db`` in ``DB_HOST=db``.
+
+    ``service`` is the one that is named (``db``). ``host`` says where its name was found.
+    """
 
     service: Service
     host: MentionedHost
@@ -85,9 +88,10 @@ def mentioned(service: Service, snapshot: Snapshot) -> tuple[Mention, ...]:
 
 
 def resolve_host(host: str, caller: Service, snapshot: Snapshot) -> tuple[Service, ...]:
-    """Returns the services that the service ``caller`` means by the host name ``host``.
+    """Returns the services that ``host`` refers to, such as ``db`` in ``DB_HOST=db``.
 
-    There can be several, because services can share a network alias.
+    ``caller`` is the service that uses this host name. Services on its networks are tried first, then those in its
+    stack, then all services. Several can match, because services can share a network alias.
     """
     names = _NAMES.get((snapshot.services,), lambda: _names(snapshot.services.values()))
     host = host.lower().removeprefix("tasks.")
@@ -97,10 +101,14 @@ def resolve_host(host: str, caller: Service, snapshot: Snapshot) -> tuple[Servic
 
 
 def _names(services: Iterable[Service]) -> dict[tuple[str, str], list[Service]]:
-    """Indexes services by each host name that can refer to them. The keys are (scope, lowercase name).
+    """Builds an index for finding the services that a host name, such as ``db``, refers to.
 
-    The scope says where the name is valid. It is a network ID, ``stack NAME`` for one stack, or an empty string for
-    everywhere.
+    Each key is (where the name applies, lowercase name). The service ``shop_db`` in the stack ``shop`` has keys such
+    as:
+
+    - ``(NETWORK_ID, "shop_db")``: on one of its networks.
+    - ``("stack shop", "db")``: within its stack.
+    - ``("", "shop_db")``: anywhere.
     """
     index: dict[tuple[str, str], list[Service]] = {}
     for service in services:

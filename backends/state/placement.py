@@ -77,17 +77,20 @@ class Placement(Struct, frozen=True):
 
     @property
     def unknown(self) -> str:
-        """Names the service's CSI cluster volumes if they might keep its task from being scheduled.
+        """Text naming the CSI volumes that the task needs, such as ``cluster volume data``.
 
-        dnet-tui cannot check whether such a volume is available on a node. The result is empty if some node can
-        definitely run the task.
+        dnet-tui cannot check which nodes have these volumes, so it cannot be sure that the task will be scheduled. The
+        text is empty if the service has no CSI volumes, or if every node is already ruled out.
         """
         open_ = [tuple(t.text for t in v.tests if t.passed is None and t.text) for v in self.nodes if v.fits]
         return "" if () in open_ else listing(sorted({text for texts in open_ for text in texts}))
 
     @property
     def columns(self) -> tuple[str, ...]:
-        """Names of the scheduler checks, in the same order as in each ``NodeVerdict``."""
+        """The names of the checks that a node must pass to run the task, such as ``availability`` or ``ports``.
+
+        They are in the same order as ``NodeVerdict.tests``.
+        """
         return tuple(t.name for t in self.nodes[0].tests) if self.nodes else ()
 
 
@@ -168,7 +171,10 @@ def is_replica(task: Task) -> bool:
 
 
 def reserved(node: Node, index: Relations, count: Callable[[Resources], int]) -> int:
-    """Returns the total amount of one resource reserved by a node's tasks, including tasks that are still stopping."""
+    """Returns how much of one resource, such as memory, a node's tasks have reserved.
+
+    ``count`` picks the resource: ``attrgetter("reserve_memory")``. Tasks that are still stopping are included.
+    """
     services = index.snapshot.services
     amount = 0
     for task in index.tasks_on(node.id):
@@ -319,9 +325,10 @@ def _unmet(tests: Sequence[Test], singular: bool, constraints: Sequence[Constrai
 
 
 def _constraint_phrase(constraints: Sequence[Constraint]) -> str:
-    """Returns the words for "meets the placement constraints" in the explanation of a pending service.
+    """Returns the words that say a node meets a service's placement constraints, such as ``matches``.
 
-    An example is ``has it`` in ``6 nodes lack label disk=ssd; worker-5 has it and is down``.
+    For a single constraint, the words are ``has it`` (``==``) or ``does not have it`` (``!=``). They are used in
+    messages such as ``6 nodes lack label disk=ssd; worker-5 has it and is down``.
     """
     if not constraints:
         return ""
@@ -403,7 +410,7 @@ class Capacity(Struct, frozen=True):
 def capacity(service: Service, snapshot: Snapshot) -> Capacity:
     """Computes how many more tasks of ``service`` the swarm has room for.
 
-    Free CPU and memory are taken into account only once the snapshot contains all of the swarm's tasks.
+    The CPU and memory limits are unknown until the swarm's full task list has been fetched into ``snapshot``.
     """
     index = relations(snapshot)
     result = placement(service, snapshot)

@@ -78,7 +78,7 @@ def _grouped(containers: Iterable[Container]) -> Mapping[str, Project]:
 def _ordered(containers: Iterable[Container]) -> tuple[Container, ...]:
     """Sorts a Compose project's containers so that each comes after its ``depends_on`` services.
 
-    Otherwise they are sorted by name.
+    Containers of the same service are sorted by name. If the dependencies form a cycle, all are sorted by name.
     """
     named = sorted(containers, key=lambda one: (one.name, one.id))
     graph: TopologicalSorter[str] = TopologicalSorter()

@@ -39,10 +39,10 @@ class Users(Struct, frozen=True):
 
 
 class Relations:
-    """Indexed lookups between a snapshot's objects, such as a service's tasks. Get it with ``relations(snapshot)``.
+    """Looks up related objects in a snapshot, such as the tasks of a service.
 
-    Results are tuples of the snapshot's own objects. The same tuple object is returned until one of its members
-    changes.
+    Use ``relations(snapshot)`` to get an instance. Results are cached: a service's tasks, for example, come back as the
+    same tuple object until a task is added, changed or removed.
     """
 
     def __init__(self, snapshot: Snapshot) -> None:
@@ -240,7 +240,10 @@ class Relations:
 
     @property
     def ports(self) -> tuple[PublishedAt, ...]:
-        """All published ports, sorted by number. Each entry notes any conflict with another user of that port."""
+        """All published ports of services and standalone containers, sorted by number.
+
+        If two of them clash over a port, the entry's ``conflict`` field describes the clash.
+        """
         s = self.snapshot
         standalone = _PUBLISHING.of(s.containers, "")
 

@@ -114,10 +114,10 @@ def _failed_at(task: Task) -> float:
 
 
 def slots_of(tasks: Sequence[Task], nodes: Mapping[str, Node], now: float) -> tuple[SlotHealth, ...]:
-    """Groups the tasks of one service by replica, and returns the health of each replica.
+    """Returns the health of each replica of a service, given the service's tasks.
 
-    A replica that was removed by scaling down is omitted, unless it failed recently. If every replica would be omitted,
-    all of them are returned instead.
+    Replicas removed by scaling down are left out, unless they failed recently. If that leaves none, as in a service
+    scaled to 0, the removed replicas are returned after all.
     """
     groups: dict[tuple[int, str], list[Task]] = {}
     for t in tasks:
@@ -143,11 +143,11 @@ def service_health(
     *,
     counts_newer: bool = False,
 ) -> ServiceHealth:
-    """Determines a service's health from its tasks. If ``tasks`` is ``None``, uses the engine's task counts.
+    """Returns a service's health, based on its tasks, or on the engine's task counts if ``tasks`` is ``None``.
 
-    Set ``counts_newer`` if ``service.running``, the engine's count of running tasks, was fetched after ``tasks``. That
-    count is then preferred. The exception is a count that may be higher only because the engine includes tasks on down
-    nodes.
+    Set ``counts_newer`` if ``service.running`` was fetched more recently than ``tasks``. It is then used as the number
+    of running tasks, unless tasks on down nodes could explain the difference. For example, ``service.running`` is 3,
+    but ``tasks`` shows 2 on healthy nodes and 1 on a down node. Then 2 is used.
 
     ``now`` is in seconds since the epoch.
     """
@@ -236,10 +236,10 @@ class ExitLoop(Struct, frozen=True):
 
 
 def restarts_immediately(service: Service) -> bool:
-    """Returns whether the service is meant to run continuously, so that its tasks restart even after exit 0.
+    """Returns whether Swarm restarts the service's tasks soon after they exit, even with exit code 0.
 
-    A service with a restart delay of ``SCHEDULE_DELAY`` seconds or more does not count. It is meant to run
-    periodically.
+    "Soon" means a restart delay below ``SCHEDULE_DELAY`` seconds. A longer delay suggests that the service is meant to
+    run periodically, not continuously.
     """
     return not service.is_job and service.restart.condition == "any" and service.restart.delay < SCHEDULE_DELAY
 
@@ -306,10 +306,9 @@ def _superseded(service: Service, slots: Sequence[SlotHealth]) -> set[str]:
 
 
 def completed_tasks(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node]) -> list[Task]:
-    """Returns the tasks that exited with code 0 and that Swarm will not replace right away.
+    """Returns the tasks that exited with code 0 and that Swarm will restart only after a delay, or never.
 
-    Swarm will either never replace such a task, or do so only after the restart delay. Only each replica's newest task
-    is considered. Not meant for job services.
+    Only each replica's newest task is considered. Not meant for job services.
     """
     always = service.restart.condition == "any"
     if restarts_immediately(service) and not service.restart.max_attempts:
@@ -339,9 +338,10 @@ def _one_shot(base: ServiceHealth, service: Service, done: int) -> ServiceHealth
 
 
 def _recovery_time(slots: Sequence[SlotHealth], failed: Sequence[Task], now: float) -> float | None:
-    """Returns when the replicas that kept failing will count as recovered; ``None`` if none is recovering.
+    """Returns the time at which all of a service's crash-looping replicas will count as recovered.
 
-    A replica has recovered once its current task has run for ``SETTLING`` seconds. The latest such time is returned.
+    A replica counts as recovered once its current task has run for ``SETTLING`` seconds. Returns ``None`` if no replica
+    is in that waiting period.
     """
     # Includes tasks that were not running yet when read: newer counts show that they are.
     ids = {t.id for t in failed}
@@ -396,7 +396,10 @@ def _describe_failures(
 
 
 def _slots_subject(slots: Sequence[SlotHealth], nodes: Mapping[str, Node]) -> str:
-    """Returns the start of a sentence about failing replicas: ``slots 1 and 2 have``, ``on worker-1 it has``."""
+    """Returns the start of a sentence about failing replicas, such as ``slots 1 and 2 have``.
+
+    A global service has no slot numbers, so its nodes are named instead: ``on worker-1 it has``.
+    """
     if not slots:
         return "it has"
     if slots[0].slot:

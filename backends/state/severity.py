@@ -35,7 +35,10 @@ _RANK: dict[str, int] = {"err": 0, "warn": 1, "chg": 2, "ok": 3, "off": 4}
 
 
 def severity(word: str) -> Severity:
-    """Returns the severity that sets a state's colour, such as ``ok`` for ``running``; ``off`` if unknown."""
+    """Returns the severity of a state: for example, ``ok`` for ``running`` and ``err`` for ``failed``.
+
+    The severity decides the state's colour. An unrecognised word gets ``off``, like a stopped object.
+    """
     return SEVERITIES.get(word, "off")
 
 

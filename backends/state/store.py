@@ -37,10 +37,10 @@ class EventRing:
     """In-memory history of the newest ``capacity`` Docker events, without duplicates. Implements ``api.EventLog``."""
 
     def __init__(self, capacity: int = 5000, memory: int = 2048) -> None:
-        """``capacity`` is the number of events to keep.
+        """``capacity`` is the number of events to keep in the history.
 
-        To detect duplicates, at least the last ``memory`` events are remembered. This must exceed the 256 events that
-        an engine replays after a reconnect.
+        ``memory`` is the minimum number of recent events that a new event is compared with, to detect duplicates. It
+        must exceed 256, because an engine resends up to 256 events after a reconnect.
         """
         self._capacity = capacity
         self._total = 0
@@ -99,10 +99,11 @@ class EventRing:
         return self._ordered[-count:] if count > 0 else []
 
     def after(self, total: int) -> Sequence[Event]:
-        """Returns the events added since ``self.total`` had the value ``total``, oldest first.
+        """Returns the events added since an earlier moment, oldest first.
 
-        Events that have already been dropped from the buffer are omitted. An event that arrived late may be older than
-        events returned by a previous call.
+        Pass the value that ``self.total``, the count of all events ever added, had at that moment. Events already
+        dropped from the buffer are omitted. An event that arrived late may be older than those returned by a previous
+        call.
         """
         count = min(self._total - total, len(self._arrived))
         if count <= 0:

@@ -109,9 +109,10 @@ def _summary(draft: TraceReport) -> str:
 
 
 def _impact(draft: TraceReport, evidence: Evidence) -> str:
-    """Returns a note on how widespread the problem behind a failed connectivity test is.
+    """Returns a note on what else is affected by the fault that a connectivity test found.
 
-    The note says which other clients have the same problem, and which ones can reach the destination.
+    For example: ``web.1 and web.2 are all affected; web.3 reaches it``, where "it" is the test's destination. The note
+    is empty if no fault was found.
     """
     fault = draft.fault
     if fault is None:
@@ -134,9 +135,10 @@ def _impact(draft: TraceReport, evidence: Evidence) -> str:
 
 
 def _between(evidence: Evidence, first: TracedPath) -> list[str]:
-    """Returns other connections, such as ``web to db``, that a network problem between two nodes may affect.
+    """Returns the service pairs, such as ``web to db``, that may share a failed connection's network problem.
 
-    ``first`` is the connection that was tested. The two nodes are those of its client and its server.
+    ``first`` is the connection that failed its test. If it goes from node A to node B, each pair is a service on A and
+    a service that it can reach on B.
     """
     index, snapshot = relations(evidence.view.snapshot), evidence.view.snapshot
     source_node = next(

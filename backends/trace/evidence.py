@@ -140,10 +140,10 @@ class Tester:
         self._elsewhere: dict[str, bool] = {}
 
     async def evidence(self) -> Evidence:
-        """Runs the tests of a connectivity trace, and returns their raw results. Never raises ``BackendError``.
+        """Tests whether ``source`` can reach ``target``, and returns the raw results.
 
-        First reads the network state of the source and the destination. Then tests each path between them, and runs
-        further tests on the paths that fail.
+        First reads the network state of the nodes and containers involved. Then tries pings and connections. If any
+        fail, runs further tests to find the cause. Never raises ``BackendError``.
         """
         networks = {one.id: one for end in (self._source, self._target) for one in end.networks}
         networks |= {one.id: one for one in self._cluster.snapshot.networks.values() if one.ingress}
@@ -287,10 +287,10 @@ class Tester:
         await asyncio.gather(self._connect(endpoint, hosts, self._ports), self._ping(endpoint, hosts, sizes, count))
 
     def _hosts(self, endpoint: TraceEndpoint) -> list[str]:
-        """Returns the destination IP addresses that a connectivity test from ``endpoint`` should try.
+        """Returns the IP addresses that a connectivity test should try to reach.
 
-        ``endpoint`` is a container or node. If the destination is a service, its virtual IPs come first, then the
-        addresses of its replicas.
+        ``endpoint`` is the container or node that the test connects from. If the destination is a service, its virtual
+        IPs come first, then the addresses of its replicas.
         """
         target = self._target
         if target.host:
@@ -329,10 +329,10 @@ class Tester:
             )
 
     def _sources_with_failures(self, *, each_minute: bool = False) -> list[TraceEndpoint]:
-        """Returns up to eight client replicas whose kernel counters show failed TCP connection attempts.
+        """Returns up to eight source replicas whose kernel counters show failed TCP connection attempts.
 
-        The clients are the source replicas of this connectivity test. With ``each_minute``, a replica must average at
-        least one failure per minute.
+        In a test from ``web`` to ``db``, the source replicas are those of ``web``. With ``each_minute``, a replica must
+        average at least one failure per minute.
         """
         sources = []
         for endpoint in self._from:
@@ -376,10 +376,10 @@ class Tester:
         self._port_checks = await ports_between(self._cluster, self._view, retry=False)
 
     async def _try_elsewhere(self) -> None:
-        """Connects to the destination from containers other than the connectivity trace's source.
+        """Tests whether more containers have trouble reaching the destination, or only the one being diagnosed.
 
-        This shows whether a node or the destination itself is at fault. Uses only containers that share a network with
-        the destination, and at most one per node.
+        For example, if ``web`` cannot reach ``db``, this connects to ``db`` from other containers on ``db``'s networks,
+        at most one per node. The results show whether the fault is in one node or in ``db`` itself.
         """
         target = next((endpoint for endpoint in self._to if endpoint.id and endpoint.addresses), None)
         tested_ids = {endpoint.id for endpoint in (*self._from, *self._to)}
@@ -405,10 +405,12 @@ class Tester:
         await asyncio.gather(*(connect_from(*args) for args in list(chosen.values())[:_MAX_OTHER_NODES]))
 
     async def _read_again(self, endpoint: TraceEndpoint) -> None:
-        """Reads the destination container's sockets again, after the connection tests have run.
+        """Records the state of the destination container's sockets after the connection tests.
 
-        Connections that are waiting to be accepted may only mean that the server is briefly busy. So if there are any,
-        the sockets are read up to three times.
+        If a listening socket has connections waiting to be accepted, the server may just be briefly busy. The sockets
+        are then read again, up to three times in all.
+
+        If a listening port refused a test connection, the ports are also tested from inside the container.
         """
         for _ in range(3):
             state = self._after[endpoint.id] = await self._request(endpoint, responses.ContainerNetState, "container")
@@ -429,8 +431,8 @@ class Tester:
     async def _retest_and_sniff(self) -> None:
         """Repeats a failed connectivity test while capturing packets, to show where they are lost.
 
-        Only the first client and server whose test failed or lost packets are retested. Packets are captured on the
-        nodes of both.
+        Only one client-server pair is retested: the first that had a failed ping, packet loss or a connection timeout.
+        Packets are captured on the client's node and on the server's node.
         """
         failing = next(
             (
@@ -475,9 +477,10 @@ class Tester:
     async def _request(
         self, endpoint: TraceEndpoint, kind: type[_Response], do: str, *, limit: float = 2.0, **values: object
     ) -> _Response:
-        """Runs the test ``do``, such as a ping, in the network namespace of the container or node ``endpoint``.
+        """Runs one network test from inside the network namespace of ``endpoint``, a container or a node.
 
-        Returns the response as an instance of ``kind``, which is empty if the test could not be run.
+        ``do`` names the test, such as ``"ping"``. ``kind`` is the class of the result, such as ``PingResults``. Returns
+        an empty result if the test could not be run.
         """
         if endpoint.node_id in self._inaccessible:
             return kind()

@@ -21,14 +21,21 @@ _DOCKER_DNS = "127.0.0.11"
 
 
 def check(pair: Pair) -> HopOutcome:
-    """Checks that a connectivity trace's source resolves the destination's name to the right IP addresses."""
+    """Checks the DNS step of a connectivity test.
+
+    For a test from ``web`` to ``db``, the name ``db`` must resolve to the right IP addresses inside ``web``'s
+    container.
+    """
     if pair.target.is_node or not pair.a.id:
         return passed(NAME, "not needed: reached by IP address")
     return check_answer(pair, pair.target.service.name if pair.target.service is not None else pair.target.name)
 
 
 def check_answer(pair: Pair, name: str) -> HopOutcome:
-    """Checks that, inside the client container, the DNS name ``name`` resolves to the destination's addresses."""
+    """Checks that the trace's source container resolves ``name`` to the destination's IP addresses.
+
+    Uses the DNS answer already stored in ``pair.evidence``.
+    """
     answer = pair.evidence.lookups.get((pair.a.name, name))
     if answer is None:
         return unknown(NAME, "could not be queried from its namespace")
@@ -98,7 +105,7 @@ def _unexpected_fault(
 
 
 def _lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> NetworkFault:
-    """Returns the problem that keeps ``name`` from resolving in the container where a connectivity test starts."""
+    """Diagnoses a failed DNS lookup of ``name`` in the container ``pair.a``, and returns the cause."""
     node, inside = pair.node(pair.a), pair.evidence.view.containers.get(pair.a.id)
     servers = inside.servers if inside is not None else ()
     if hung := next(pair.known_faults(FaultCause.ENGINE_HUNG), None):

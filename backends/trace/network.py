@@ -20,7 +20,10 @@ DEFAULT_BRIDGE = "bridge"
 
 
 def check(pair: Pair) -> HopOutcome:
-    """Checks that both ends of a connectivity trace share a network, with working interfaces and routes."""
+    """Checks that the source and destination of a connectivity test share a network.
+
+    Also checks their interfaces and routes for that network.
+    """
     if fault := without_subnet(pair):
         return failed(NETWORK, fault)
     if pair.networks:
@@ -50,7 +53,10 @@ def check(pair: Pair) -> HopOutcome:
 
 
 def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
-    """Returns a network fault if either container of a connectivity test has no working ``network`` interface."""
+    """Checks that both containers in ``pair`` have a working interface on ``network``.
+
+    Returns the first fault found, such as an interface that is down, or ``None``.
+    """
     for endpoint in filter(None, (pair.a, pair.b)):
         container, address = pair.evidence.view.containers.get(endpoint.id), endpoint.addresses.get(network.id)
         if container is None or not container.interfaces or not address:
@@ -106,10 +112,10 @@ def _has_address(interface: responses.NetInterface, address: str) -> bool:
 
 
 def _connect(pair: Pair, networks: list[Network], end: TraceEnd, endpoint: TraceEndpoint | None) -> tuple[str, str]:
-    """Returns (command, node to run it on) for attaching ``end`` to one of ``networks``.
+    """Returns a shell command that attaches the service or container ``end`` to one of ``networks``.
 
-    ``end`` is the service or container at either end of a connectivity trace. Both strings are empty if it cannot join
-    any of the networks.
+    The result is (command, name of the node to run it on). The node name is empty for a service. Both strings are empty
+    if ``end`` cannot join any of the networks.
     """
     for network in networks:
         if end.service is not None and network.is_swarm:
@@ -124,9 +130,10 @@ def _connect(pair: Pair, networks: list[Network], end: TraceEnd, endpoint: Trace
 
 
 def without_subnet(pair: Pair) -> NetworkFault | None:
-    """Diagnoses a destination service that cannot start because one of its networks has no subnet.
+    """Diagnoses one cause of a failed connectivity test: the target service is on a network with no subnet.
 
-    Returns ``None`` if that is not the problem. Swarm reports no error in this case: the tasks just keep waiting.
+    Such a service cannot start. Its tasks keep waiting, and Swarm reports no error. Returns ``None`` if this is not the
+    cause.
     """
     if pair.b is not None or all(network.subnets for network in pair.target.networks):
         return None
@@ -134,10 +141,10 @@ def without_subnet(pair: Pair) -> NetworkFault | None:
 
 
 def _from_node(pair: Pair) -> HopOutcome:
-    """Returns why a node cannot reach a container with which it shares no network.
+    """Returns the failure to report when a node cannot reach a container because they share no network.
 
-    There are two possible reasons. The kernel passes no traffic between a node and its own macvlan or ipvlan
-    containers. Any other container can be reached from the node only through a published port.
+    For a macvlan or ipvlan container on that same node, the cause is that the kernel blocks such traffic. In all other
+    cases, the report says that the node must use a published port.
     """
     if any(one.driver in _ROUTED for one in pair.target.networks) and not pair.cross_node:
         return failed(

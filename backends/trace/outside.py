@@ -1,4 +1,4 @@
-"""The checks of a connectivity test whose destination is a port on a node or an address outside the swarm."""
+"""Connectivity checks for a destination that is a node or a host outside the swarm."""
 
 from __future__ import annotations
 

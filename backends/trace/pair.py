@@ -1,4 +1,4 @@
-"""A source and destination replica between which connectivity is tested, with the test results."""
+"""Defines ``Pair``: one connection test from one service replica to another, and its results."""
 
 from __future__ import annotations
 
@@ -64,9 +64,10 @@ class Pair:
         return tuple(one for one in self.target.networks if one.id in self.a.addresses)
 
     def _name_resolves_elsewhere(self, network: Network) -> bool:
-        """Returns true if no DNS lookup of the destination's name gave one of its addresses on ``network``.
+        """Returns whether the destination's name did not resolve to any of its IP addresses on ``network``.
 
-        Uses the lookups already made from the source container of the connectivity test.
+        A connectivity test has already looked up the name from its source container; this only reads the results. Also
+        true if no lookup was made.
         """
         own = {
             *virtual(self.target.service, [network.id]),
@@ -87,7 +88,7 @@ class Pair:
 
     @property
     def virtual(self) -> tuple[str, ...]:
-        """The destination service's virtual IPs on the networks that it shares with the connection's source."""
+        """The destination service's virtual IPs, on the networks that it shares with the source container."""
         return tuple(virtual(self.target.service, [one.id for one in self.networks]))
 
     @property
@@ -99,7 +100,10 @@ class Pair:
 
     @property
     def connection(self) -> responses.ConnectResult | None:
-        """Result of the test connection to the destination container's own IP address, not its virtual IP."""
+        """Result of the test connection to the destination container's own IP address.
+
+        A connection to the service's virtual IP is not included.
+        """
         return self.evidence.connected.get((self.a.name, self.address, self.port))
 
     @property
@@ -116,7 +120,10 @@ class Pair:
         return self.evidence.view.name(endpoint.node_id)
 
     def where(self, node: str = "") -> FaultLocation:
-        """Returns where a network problem is: the two ends of the tested connection, and ``node`` if known."""
+        """Returns a ``FaultLocation`` that names this connection's source and destination.
+
+        ``node`` is the name of the node that has the fault, if known.
+        """
         return FaultLocation(node, self.a.name, self.b.name if self.b is not None else self.target.name)
 
     def fault(
@@ -131,17 +138,18 @@ class Pair:
     def allow_command(self, node_id: str, source: str, *ports: str, arrived: bool = False) -> str:
         """Returns a shell command that opens a node's firewall for packets from ``source`` to ``ports``.
 
-        ``arrived`` means that the packets were seen to reach the node. The result is empty if the firewall does not
-        seem to block them.
+        Returns ``""`` if nothing suggests that the firewall blocks them. Pass ``arrived=True`` if the packets reached
+        the node but were not delivered. The firewall is then assumed to be the cause, even if no blocking rule is
+        found.
         """
         node, after = self.evidence.view.nodes.get(node_id), self.evidence.rules.get(node_id)
         texts = (after.rules if after is not None else ()) or (node.rules if node is not None else ())
         return allow_command(texts, source, *ports, arrived=arrived)
 
     def overlay_interface_fault(self, address: str) -> NetworkFault | None:
-        """Returns a problem already found in an overlay network's interface that affects traffic to ``address``.
+        """Returns a known fault in an overlay network interface that blocks traffic to ``address``, or ``None``.
 
-        The interface may be down, for example. Returns ``None`` if there is no such problem.
+        Such an interface is either down or detached from its bridge.
         """
         causes = (FaultCause.INTERFACE_DOWN, FaultCause.INTERFACE_TAKEN_OVER)
         return next((one for one in self.known_faults(*causes) if one.networks and one.address in ("", address)), None)

@@ -60,13 +60,12 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
 
 
 def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
-    """Reports a problem if the node where a connectivity test starts cannot reach the node ``id`` at all.
+    """Returns a fault if a connectivity test's source node cannot reach the node ``id``; otherwise ``None``.
 
-    ``id`` defaults to the test's destination node. The report says whether that node is down, or only unreachable from
-    the starting node.
+    ``id`` defaults to the test's destination node. The fault names the cause, such as a firewall or a node that is
+    down.
 
-    Swarm takes half a minute to mark a node as down. So the results of pings and test connections are used in addition
-    to the node's state.
+    Swarm takes half a minute to mark a node as down, so this also uses the results of pings and test connections.
     """
     id = id or (pair.b.node_id if pair.b is not None else "")
     if id in ("", pair.a.node_id):
@@ -116,10 +115,10 @@ def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
 
 
 def _misaddressed(pair: Pair, id: str) -> NetworkFault | None:
-    """Returns a problem report if no other node can connect to the node ``id`` at its advertised address.
+    """Returns a fault if the node ``id`` seems to advertise the wrong IP address; otherwise ``None``.
 
-    A successful ping does not prove that the address is right. An unrelated host with that address would answer the
-    ping, but refuse the connection.
+    The managers must see the node at a different address, and all test connections to the advertised one must have
+    failed. If a ping succeeds, the connection must have been refused: that suggests an unrelated host has the address.
     """
     view, address = pair.evidence.view, pair.evidence.view.address(id)
     calls = {
@@ -184,16 +183,19 @@ def check_gossip(pair: Pair) -> HopOutcome:
 
 
 def _node_responds(pair: Pair) -> bool:
-    """Returns false only if a ping between the nodes at the two ends of a connectivity trace failed."""
+    """Returns whether the destination's node answered a ping from the source's node.
+
+    Also returns ``True`` if there is no ping result.
+    """
     assert pair.b is not None
     host = pair.evidence.pinged.get((pair.node(pair.a), pair.evidence.view.address(pair.b.node_id), SMALL))
     return host is None or host.result == "ok"
 
 
 def check_vxlan(pair: Pair) -> HopOutcome:
-    """Checks that a small ping from the source container reaches the destination of the connectivity test.
+    """Checks that a small ping gets from the source container of a connectivity test to its destination.
 
-    If the two are on different nodes of an overlay network, this tests the VXLAN tunnel.
+    On an overlay network, a ping between containers on different nodes also tests the VXLAN tunnel.
     """
     if not pair.address or pair.b is None:
         return unknown(VXLAN, "no path to test")

@@ -88,9 +88,9 @@ class TraceReport:
 
     @property
     def first(self) -> TracedPath:
-        """The source and destination pair with the worst result in this connectivity test.
+        """The tested path with the worst result; a path without hops if nothing was tested.
 
-        The report shows the individual checks and the problem found for this pair.
+        A path leads from one source, such as a replica, to one target. The report shows the worst path in detail.
         """
         return self.paths[0] if self.paths else TracedPath(self.source, self.target, ())
 

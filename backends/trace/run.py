@@ -16,8 +16,12 @@ from backends.trace.report import TraceReport
 async def trace(cluster: Cluster, source: Key, target: Key | str, port: int = 0, protocol: str = "tcp") -> TraceReport:
     """Tests whether ``source`` can reach ``target``, and reports the result of each step, such as DNS.
 
-    ``target`` is the key of a swarm object, or an external address. If it is an empty string, the published port
-    ``port`` is tested on every node.
+    ``target`` is one of:
+
+    - The key of a service, task or container.
+    - An external address.
+    - The key of a node, to test the published port ``port`` on that node.
+    - An empty string, to test that port on every node.
 
     A step that cannot be tested is reported as unknown. Raises ``LookupError`` if the source or the target no longer
     exists.

@@ -1,4 +1,7 @@
-"""The checks that a connectivity trace runs on its destination: tasks, port and listening socket."""
+"""Checks the destination when dnet-tui diagnoses why a container or node cannot connect to it.
+
+The checks are whether a task is running, whether its port answers, and whether a process listens on that port.
+"""
 
 from __future__ import annotations
 
@@ -100,7 +103,10 @@ def _has_health_check(pair: Pair, task: Task) -> bool:
 
 
 def _start(pair: Pair) -> tuple[str, str]:
-    """Returns (``docker start`` command, node to run it on) for the container that a connectivity test targets."""
+    """Returns the ``docker start`` command for a connectivity test's target container, and its node's name.
+
+    Both are empty if the container is not found.
+    """
     container = pair.snapshot.containers.get(pair.target.key.id) if pair.target.key is not None else None
     return (
         (command_line("docker start", container.name), pair.evidence.view.name(container.node_id))
@@ -174,9 +180,10 @@ def _timeout_fault(pair: Pair) -> NetworkFault:
 
 
 def _counts(sniffed: responses.SniffResult | None, kind: str, pair: Pair) -> dict[str, int]:
-    """Counts the test packets of protocol ``kind`` that were captured on the way from the source to the target.
+    """Counts the packets of a connectivity test that one node saw, such as ``{"arrived": 3, "passed": 1}``.
 
-    Returns one count per stage: sent, arrived, and passed by the firewall.
+    The keys are ``sent``, ``arrived`` (reached the node's interface) and ``passed`` (got through its firewall). Only
+    packets from the source of ``pair`` to its target count. ``kind`` is their protocol, such as ``tcp``.
     """
     ends = f"{kind} {pair.a.addresses.get(pair.networks[0].id) if pair.networks else ''} {pair.address}"
     return {
@@ -185,9 +192,10 @@ def _counts(sniffed: responses.SniffResult | None, kind: str, pair: Pair) -> dic
 
 
 def _container_firewall_fault(pair: Pair) -> NetworkFault | None:
-    """Returns a network fault if a container's firewall blocked or redirected a connectivity test's packets.
+    """Checks whether a firewall rule inside a container blocked or redirected a connectivity test.
 
-    Both the source and the destination container are checked. Docker's own rules for published ports are ignored.
+    Returns a description of the problem, or ``None``. Both the source and the destination container are checked.
+    Docker's own rules for published ports are ignored.
     """
     for endpoint in (pair.b, pair.a):
         firewall = pair.evidence.rules.get(endpoint.id) if endpoint is not None and endpoint.id else None
@@ -215,9 +223,10 @@ def _container_firewall_fault(pair: Pair) -> NetworkFault | None:
 
 
 def _frozen(pair: Pair) -> bool:
-    """Returns whether the target container of a connectivity test has stopped accepting connections.
+    """Returns whether the container that a connectivity test connects to seems to be hung.
 
-    This is so if its processes are suspended, or if connections are waiting in its accept queue.
+    It counts as hung if its processes are suspended, or if it has not accepted connections that are queued on the
+    tested port.
     """
     after = pair.evidence.after.get(pair.b.id) if pair.b is not None else None
     inside = after if after is not None and after.interfaces else pair.inside

@@ -111,10 +111,10 @@ class ConnectionTable:
         self._revision += 1
 
     def resume(self, now: float) -> None:
-        """Records that traffic monitoring has resumed after a pause.
+        """Resets each node's "monitored since" time if traffic monitoring was paused for more than 60 seconds.
 
-        The kernel forgets closed connections after 60 seconds, so some may have been missed during a longer pause.
-        After such a pause, the period that counts as monitored starts anew.
+        Call it when monitoring resumes. The kernel forgets a closed connection after 60 seconds, so connections may
+        have been missed during such a pause.
         """
         if now - self._latest > _TIME_WAIT_SECONDS:
             self._since.clear()
@@ -196,9 +196,10 @@ class ConnectionTable:
 def _update(
     table: ContainerSockets, sockets: SocketChanges, order: str, since: float, now: float, closed_at: float
 ) -> None:
-    """Updates ``table`` with the sockets that a container has opened and closed.
+    """Records a container's newly opened and closed sockets in ``table``, which tracks its connections.
 
-    ``closed_at`` is the time to record for the closed ones.
+    New connections get ``since`` as their start time. Connections that have disappeared get ``closed_at`` as their end
+    time. ``order`` is the node's byte order, such as ``little``.
     """
     if sockets.listens is not None:
         table.listens = {}

@@ -185,10 +185,10 @@ class Owners:
         return self.member(holder.node_id, id[:ID_LENGTH]) if id else None
 
     def called(self, service_id: str, node_id: str = "") -> FlowEndpoint:
-        """Returns the task or service to show as the server end of a connection to a service.
+        """Returns the task that handles connections to a service, or the service itself if the task is unknown.
 
-        If the service has exactly one active task, returns that task. Otherwise returns the service. With ``node_id``,
-        only tasks on that node count.
+        The task is known only if the service has exactly one active task. With ``node_id``, only tasks on that node
+        count.
         """
         tasks = [t for t in self._relations.tasks_of(service_id) if not t.is_over and node_id in ("", t.node_id)]
         member = self._member_of(tasks[0]) if len(tasks) == 1 else None

@@ -45,10 +45,10 @@ class Lifetime(NamedTuple):
     """True if the connection is treated as closed only because its node is no longer monitored."""
 
     def with_other(self, other: Lifetime) -> Lifetime:
-        """Returns whichever record of a connection's lifetime is more reliable: ``self`` or ``other``.
+        """Returns the more reliable of ``self`` and ``other``, which describe the two ends of one connection.
 
-        One record comes from the client's socket and the other from the server's. Prefers the side that is still being
-        monitored. In a tie, prefers a side that saw the connection close.
+        An end whose node is no longer monitored is less reliable, because it only appears to be closed. Otherwise, an
+        end that has closed is preferred to one that is still open.
         """
         if self.unread != other.unread:
             return other if self.unread else self
@@ -127,9 +127,10 @@ class _ServerSocket(NamedTuple):
 
 
 def pair(tables: Tables, owners: Owners, after: float = 0.0) -> Pairing:
-    """Matches the client and server sockets of all connections, and groups them by client, server and port.
+    """Works out who talks to whom, by matching each connection's client socket with its server socket.
 
-    TCP connections first seen after the time ``after`` are also counted as newly opened or accepted.
+    The result groups the connections by client, server and port. Its ``opened`` and ``accepted`` counts include only
+    TCP connections first seen since the timestamp ``after``.
     """
     return _PairingBuilder(tables, owners, after).run()
 
@@ -184,9 +185,9 @@ class _PairingBuilder:
             self._result.unattributed += 1
 
     def _count_loopback(self, table: ContainerSockets, end: SocketPair, life: Lifetime) -> None:
-        """Adds a loopback TCP connection to the counts of opened and accepted connections.
+        """Counts a container's new TCP connection to localhost as one opened and one accepted connection.
 
-        It is counted once, even if both of its sockets are in ``table``. It is not listed as a client-server pair.
+        ``table`` may contain both the client's and the server's socket. Only one of the two is counted.
         """
         other = SocketPair(end.protocol, end.remote, end.remote_port, end.local, end.local_port)
         if life.since >= self._after and end.protocol == "tcp" and (end < other or other not in table.ends):
@@ -202,10 +203,10 @@ class _PairingBuilder:
     # -- callers ----------------------------------------------------------------------------------------
 
     def _target(self, member: Member, end: SocketPair) -> FlowTarget | None:
-        """Returns the destination of an outgoing connection. Its name is empty if it cannot be identified.
+        """Returns the destination of an outgoing connection. An unidentified destination has an empty name.
 
-        Returns ``None`` for a connection to ignore: a container connecting to itself, or a node's traffic that involves
-        no container.
+        Returns ``None`` if the connection should be ignored. That is the case if a container connects to itself, or if
+        neither end is a container.
         """
         key = (member, end.protocol, end.local, end.remote, end.remote_port)
         if key not in self._targets:
@@ -249,10 +250,12 @@ class _PairingBuilder:
         self._count(_FlowKey(member.flow_endpoint, called, target.port, end.protocol, target.via, target.network), life)
 
     def _is_forwarded(self, node: Member, group: str, port: int) -> bool:
-        """Returns whether the connections from a node to a container's ``port`` are made by docker-proxy.
+        """Returns whether ``node`` forwards a published port to a container's ``port``, as with ``-p 8080:80``.
 
-        docker-proxy only relays a client's connection to a published port, so its own connection must not be counted as
-        a second one. ``group`` is the container's service ID, or the container ID if it has no service.
+        ``group`` identifies the container: it is its service's ID, or its own short ID if it has no service.
+
+        If so, callers assume that connections from the node to ``port`` come from docker-proxy, and skip them.
+        docker-proxy only relays clients' connections, so each client would otherwise be counted twice.
         """
         return (node.node_id, group, port) in self._owners.forwarded
 
@@ -280,9 +283,10 @@ class _PairingBuilder:
         self._arrived[end.protocol, end.remote_port, port, group].append(_ServerSocket(member, end, life, target))
 
     def _count_server_only_connections(self) -> None:
-        """Counts the connections for which only the server's socket was seen.
+        """Counts the connections that were seen on the server but have no matching socket on a client.
 
-        The client is inferred where possible.
+        For example, the client may have closed its socket already, or may be outside the swarm. Where possible, the
+        client is inferred from the remote address that the server saw.
         """
         alike: dict[tuple[object, ...], list[_ServerSocket]] = defaultdict(list)
         for arrival in chain.from_iterable(self._arrived.values()):
@@ -359,7 +363,11 @@ class _PairingBuilder:
         return parties.pop() if len(parties) == 1 else self._owners.service(clients.pop().group)
 
     def _may_have_called(self, member: Member) -> bool:
-        """Returns whether a container may have opened connections that we missed, such as very short ones."""
+        """Returns whether the container ``member`` may have opened TCP connections that dnet-tui did not observe.
+
+        This is the case if the kernel counted more connections than were observed, as happens with very short ones. It
+        is also the case if there is no data for the container.
+        """
         table = self._tables.get((member.node_id, member.id))
         return table is None or table.opened > table.calls
 

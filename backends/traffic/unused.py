@@ -1,6 +1,6 @@
-"""Finds listening ports, networks and dependencies between services that have had no traffic.
+"""Finds what seems unused, because no traffic was seen: ports, networks and service dependencies.
 
-A service depends on another if its configuration names the other, for example in an environment variable.
+An example of an unused dependency is a service that has ``DB_HOST=db`` but was never seen connecting to ``db``.
 """
 
 from __future__ import annotations
@@ -13,7 +13,10 @@ from backends.traffic.flow import Traffic, Via
 
 
 class UnusedDependency(Value, frozen=True, kw_only=True):
-    """A service whose configuration mentions another service, although no connection to that one was seen."""
+    """A dependency between two services that is configured but has had no traffic.
+
+    For example, ``web`` (``caller``) has ``DB_HOST=db``, but was never seen connecting to ``db`` (``called``).
+    """
 
     caller: Service
     called: Service
@@ -50,10 +53,10 @@ class Unused(Value, frozen=True, kw_only=True):
 
 
 def unused(traffic: Traffic, snapshot: Snapshot) -> Unused:
-    """Returns the ports, networks and service dependencies on which no traffic was seen.
+    """Returns the listening ports, networks and service dependencies that have had no traffic.
 
-    A service depends on another if its configuration names it. The result is cached until the traffic, services or
-    networks change.
+    A dependency is a mention of one service in another's configuration, such as ``DB_HOST=db``. The result is cached
+    until the traffic, services or networks change.
     """
     if not traffic.since:
         return Unused()
@@ -90,9 +93,10 @@ def _unused_dependencies(traffic: Traffic, snapshot: Snapshot) -> tuple[UnusedDe
 
 
 def _references(snapshot: Snapshot) -> list[tuple[Service, Service, str]]:
-    """Returns (service, other service, place) for each service whose configuration mentions another service.
+    """Finds where one service's configuration names another service, as in ``DB_HOST=db``.
 
-    ``place`` says where the mention is: an environment variable, a label or the service's command.
+    Each result is a tuple such as (service ``web``, service ``db``, ``"DB_HOST"``). The last item is the name of the
+    environment variable or label, or the text ``its command``.
     """
     services = snapshot.services.values()
     return [(one, other.service, other.host.variable) for one in services for other in mentioned(one, snapshot)]
@@ -141,7 +145,7 @@ def _unused_networks(traffic: Traffic, snapshot: Snapshot) -> tuple[Network, ...
 
 
 def _unread(traffic: Traffic, snapshot: Snapshot) -> set[str]:
-    """Returns the IDs of the services that have a task on a node for which there is no connection data."""
+    """Returns the IDs of the services that have a task on a node whose network traffic is not being monitored."""
     tasks = (task for id, _ in traffic.missing for task in relations(snapshot).tasks_on(id))
     return {task.service_id for task in tasks if not task.is_over}
 

@@ -59,7 +59,10 @@ class LocalTransport:
                 raise explain(self._spec.path, error) from error
 
     async def close(self) -> None:
-        """Removes the symlink that was created if the socket's path was too long or had special characters."""
+        """Removes the temporary symlink to the engine's socket, if there is one.
+
+        ``open`` creates this symlink when the socket's real path is too long or has special characters.
+        """
         if self._directory is not None:
             self._directory.remove()
             self._directory = None
@@ -77,7 +80,10 @@ class LocalTransport:
 
 
 def explain(path: str, error: OSError) -> BackendError:
-    """Converts a connection error to a ``BackendError`` with a hint, by inspecting the socket's path."""
+    """Converts a failure to connect to the Docker socket at ``path`` into an error that explains the cause.
+
+    Most errors also suggest a fix, such as ``systemctl start docker``.
+    """
     original = str(error)
     if isinstance(error, FileNotFoundError):
         return Unreachable(

@@ -1,7 +1,8 @@
-"""Two-way byte streams that can close one direction alone, and a function that connects two of them.
+"""Byte streams over TCP or TLS that can stop sending while they keep receiving (half-close).
 
-This half-close is needed to end an exec's input while still reading its output. asyncio's TLS transport does not
-support it. So TLS is done here on memory buffers, which allows reading after ``close_notify`` was sent (RFC 8446, 6.1).
+``docker exec`` needs this to close a command's stdin and still read its output. asyncio's TLS transport cannot
+half-close, so ``TlsPipe`` runs TLS itself on memory buffers. It can then keep reading after it has sent TLS's
+``close_notify`` (RFC 8446, 6.1).
 """
 
 from __future__ import annotations
@@ -66,7 +67,10 @@ class TlsPipe:
         self._ended = False
 
     async def handshake(self) -> None:
-        """Performs the TLS handshake, before any other call. Raises ``ssl.SSLError`` or ``OSError``."""
+        """Performs the TLS handshake. Call this before reading or writing.
+
+        Raises ``ssl.SSLError`` or ``OSError``.
+        """
         while True:
             try:
                 self._tls.do_handshake()

@@ -1,4 +1,4 @@
-"""Transport to an engine on a machine reached over SSH, relayed to a private unix socket."""
+"""Makes a remote Docker engine available on a private local unix socket, by forwarding over SSH."""
 
 from __future__ import annotations
 
@@ -82,7 +82,11 @@ class SshTransport:
 
     @property
     def access_method(self) -> str:
-        """The access method: ``ssh``, ``ssh, dial-stdio`` or ``ssh, with sudo``; empty before the first ``open``."""
+        """A label that tells the user how the Docker engine is reached; empty until ``open`` is first called.
+
+        ``ssh`` means that the Docker socket is forwarded. ``ssh, dial-stdio`` means that ``docker system dial-stdio``
+        runs on the remote machine. ``ssh, with sudo`` means that this command runs with sudo.
+        """
         return self._access.access_method if self._access is not None else ""
 
     @property
@@ -91,10 +95,11 @@ class SshTransport:
         return self._link
 
     async def open(self) -> str:
-        """Connects to the engine over SSH, and returns the path of a local socket that is relayed to it.
+        """Connects to a Docker engine over SSH. Returns the path of a local socket that forwards to the engine.
 
         Waits for the user to answer any login prompts. Raises ``PermissionRefused``, ``Unreachable`` or ``TimedOut``.
-        After ``AuthRefused`` or ``HostKeyRefused``, later calls raise the same error until ``allow`` is called.
+
+        A refused login or host key is remembered. Later calls raise the same error until ``self.allow()`` clears it.
         """
         async with self._opening:
             try:
@@ -216,7 +221,10 @@ class SshTransport:
 
     @contextlib.contextmanager
     def _report_progress(self, link: SshLink) -> Iterator[None]:
-        """Context manager that shows an SSH login's progress, such as an open prompt, as this node's status."""
+        """Shows the progress of an SSH login as this node's status while the ``with`` block runs.
+
+        For example, the status shows when the login is waiting for the user to answer a prompt.
+        """
         unsubscribe = link.on_change(lambda: self._update_reach(link=link.report))
         try:
             yield
@@ -234,8 +242,9 @@ class SshTransport:
             self._stack.callback(callbacks.remove, callback)
 
     def _on_link_change(self, link: SshLink) -> None:
-        """Updates ``access_status`` when the SSH connection's state changes, and calls ``on_reconnect`` once it is
-        restored.
+        """Records the SSH connection's new state in ``self.access_status``.
+
+        Calls ``self.on_reconnect`` when a lost connection is restored.
         """
         self._update_reach(link=link.report)
         phase = link.report.phase
@@ -279,7 +288,7 @@ class SshTransport:
 
     @property
     def shared(self) -> SshTransport:
-        """The connection that all API requests share. Over SSH, that is this transport itself."""
+        """Returns ``self``, because this transport sends all Engine API requests over one SSH connection."""
         return self
 
     @property

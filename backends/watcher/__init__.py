@@ -1,1 +1,4 @@
-"""Collects container metrics and connections from a node's kernel, using a small program that exits with dnet-tui."""
+"""Collects container metrics and network connections by running a small program on each node.
+
+The program reads them from the kernel. It exits when dnet-tui does.
+"""

@@ -39,7 +39,11 @@ class LoadHistory:
         """The longer history (``LONG`` samples) of each container passed to ``pin``."""
 
     def pin(self, names: Collection[str]) -> None:
-        """Keeps a longer resource usage history for the containers ``names``, such as those on screen."""
+        """Keeps a longer resource usage history for some containers or nodes, such as those on screen.
+
+        ``names`` holds short container IDs and node IDs. Only the ``MAX_PINNED`` most recently pinned IDs keep the
+        longer history.
+        """
         for name in names:
             self._pinned[name] = self._pinned.pop(name) if name in self._pinned else self._values(name)
         for name in list(self._pinned)[:-MAX_PINNED]:
@@ -82,7 +86,10 @@ class LoadHistory:
         self._last.pop(node_id, None)
 
     def of(self, name: str) -> Sequence[Load]:
-        """Returns a container's or node's peak resource usage in each ``STEP``-second interval, oldest first."""
+        """Returns the recent CPU, memory, network and disk usage of a container or node, oldest first.
+
+        ``name`` is a short container ID or a node ID. Each item holds the peak values of a period of ``STEP`` seconds.
+        """
         stored = self._pinned[name] if name in self._pinned else self._values(name)
         halves = array("H", bytes(4 * len(stored)))
         halves[_UPPER::2] = stored
@@ -99,9 +106,9 @@ class LoadHistory:
 
 
 def _in_order(step: _Step, names: Collection[str]) -> array[int]:
-    """Returns the metrics of one sample as a flat array, ordered like the containers in ``names``.
+    """Returns the metrics that the sample ``step`` holds for each container in ``names``, in that order.
 
-    A container that is not in the sample gets zeros.
+    The result is one flat array with ``_WIDTH`` values per container. A container missing from the sample gets zeros.
     """
     at = {name: number * _WIDTH for number, name in enumerate(step[0])}
     values = array("H")

@@ -83,8 +83,8 @@ class Meter:
 def _load(old: ContainerCounters, new: ContainerCounters, seconds: float, previous: Load | None) -> Load:
     """Computes a container's resource usage from two samples of its counters, taken ``seconds`` apart.
 
-    A counter that decreased means that the container restarted. CPU throttling comes in bursts, so it is smoothed with
-    the ``previous`` result.
+    If the CPU counter went down, the container has restarted, and all rates are reported as 0. The CPU throttling value
+    is averaged with the one in ``previous``, because throttling comes in bursts.
     """
     if new.cpu < old.cpu:
         old = new

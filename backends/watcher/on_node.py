@@ -77,7 +77,10 @@ def content(path: str, folder: "int | None" = None, limit: int = MAX_BYTES) -> b
 
 
 def status(pid: str) -> "list[bytes]":
-    """Returns the fields of /proc/PID/stat after the name; empty if the process has exited."""
+    """Returns the fields of ``/proc/PID/stat`` that follow the process name, starting with the state.
+
+    The list is empty if the process has exited.
+    """
     return content(PROC + "/" + pid + "/stat").rpartition(b")")[2].split()
 
 
@@ -133,10 +136,10 @@ class WatchedContainer:
             return b""
 
     def sample_cpu(self) -> int:
-        """Reads the container's total CPU time into ``self.cpu`` and returns it.
+        """Updates ``self.cpu``, the container's total CPU time in nanoseconds. Returns it for idle detection.
 
-        Callers treat a container as idle if the result has not changed. That is unreliable on kernels that count only
-        whole clock ticks, so on such kernels the result is 0.
+        Callers treat the container as idle if two calls return the same nonzero value. Some kernels count CPU time too
+        coarsely for that, in whole clock ticks. On those, this returns 0, but still updates ``self.cpu``.
 
         Reopens the cgroup files if the container has restarted.
         """
@@ -193,11 +196,12 @@ class WatchedContainer:
         return rows
 
     def read_counters(self, now: float) -> "list[float]":
-        """Returns the container's CPU, memory and I/O counters, in the order of ``reports.ContainerCounters``.
+        """Returns the container's CPU, memory and I/O counters, ordered as in ``reports.ContainerCounters``.
 
-        If the container has used no CPU since the last call, the previous values may be reused. Returns an empty list
-        if the container has no process on this node. It is then either just starting, or belongs to another node on the
-        same kernel, as with Docker-in-Docker.
+        If the container has used no CPU since the last call, the previous values may be reused.
+
+        Returns an empty list if the container has no process on this node. That happens while it is starting. It also
+        happens with Docker-in-Docker, where a node can see the cgroups of containers on other nodes.
         """
         cpu = self.sample_cpu()
         if cpu and cpu == self.seen and now < self.complete:
@@ -265,7 +269,10 @@ class Sockets:
         self.tables = {"tcp": Table(), "tcp6": Table(), "udp": Table(), "udp6": Table()}
 
     def changes(self, container: WatchedContainer, now: float) -> "dict[str, object]":
-        """Returns the socket changes since the last call, as fields of ``reports.SocketChanges``; empty if none."""
+        """Returns what has changed in a container's sockets since the last call, such as new connections.
+
+        The dict's keys are field names of ``reports.SocketChanges``. The dict is empty if nothing has changed.
+        """
         cpu = container.sample_cpu()
         if self.network != container.network:
             self.network, self.until = container.network, 0.0
@@ -396,15 +403,18 @@ class Pace:
         self.last = (0.0, 0.0)  # (time, CPU time) at the last report
 
     def set_interval(self, seconds: float, restart: bool = False) -> None:
-        """Sets the sampling interval; 0 stops sampling. A new interval makes the next sample due immediately."""
+        """Sets the seconds between measurements, such as of CPU usage; 0 stops measuring.
+
+        If the interval changes or ``restart`` is set, the next measurement is due immediately.
+        """
         if seconds != self.wanted or restart:
             self.wanted = self.every = seconds
             self.due, self.first = 0.0 if seconds else float("inf"), True
 
     def start(self, part: bool = False) -> float:
-        """Records that a round of sampling starts now, and returns ``time.monotonic()``.
+        """Records that a measurement of the node's load or traffic begins, and returns ``time.monotonic()``.
 
-        A round may be done in several parts. Pass ``part=True`` when continuing a round that has already started.
+        A long measurement can be split into parts. Pass ``part=True`` for every part after the first.
         """
         now, self.began = time.monotonic(), time.process_time()
         if not part:
@@ -412,10 +422,10 @@ class Pace:
         return now
 
     def end(self, kind: str, part: bool = False, **fields: object) -> None:
-        """Writes a report of the latest measurements to stdout, and schedules the next measurement.
+        """Finishes a measurement: writes its results to stdout as a JSON line, and schedules the next one.
 
-        ``kind`` is ``load`` or ``traffic``, and ``fields`` are the report's contents. Set ``part`` if this report
-        covers only part of a round of measurements, and the rest will follow.
+        ``kind`` is ``load`` (CPU and memory usage) or ``traffic`` (sockets). ``fields`` are the results. Pass
+        ``part=True`` if only some containers have been read so far, and a later call will report the rest.
         """
         text = "".join(',"%s":%s' % (name, compact(fields[name])) for name in fields if fields[name])
         now, cpu = time.monotonic(), time.process_time()

@@ -58,10 +58,9 @@ class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
 
     @property
     def fullest_disk(self) -> tuple[int, int]:
-        """(size, free) in bytes of the fuller of two file systems: Docker's and containerd's.
+        """(size, free) in bytes of Docker's or containerd's file system, whichever is fuller; (0, 0) if unknown.
 
-        If only one could be measured, the result is (0, 0), meaning unknown, because the other could be full. The
-        exception is when the measured one is nearly full: then its values are returned.
+        If one of the two could not be measured, the result is unknown, unless the measured one is over 90% full.
         """
         disks = [(self.disk, self.disk_free)]
         disks += [(self.image_disk, self.image_disk_free)] if self.image_disk is not None else []
@@ -70,7 +69,11 @@ class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
 
 
 class LoadReport(msgspec.Struct, frozen=True):
-    """Metrics that changed since the previous sampling round."""
+    """One periodic report of the resource usage of a node and its containers.
+
+    ``changed`` holds new counters by container ID; containers with nothing new are left out. ``gone`` holds the IDs of
+    the containers that are no longer measured.
+    """
 
     at: float
     """The node's monotonic time in seconds."""

@@ -174,7 +174,10 @@ class Watchers:
         self._sync_nodes()
 
     def _sync_nodes(self) -> None:
-        """Starts the metrics collector on every accessible node, and stops it for nodes that have left the swarm."""
+        """Starts collecting metrics from the node that dnet-tui is connected to, and from every node that responds.
+
+        Stops collecting from nodes that have left the swarm.
+        """
         snapshot = self._store.snapshot
         if snapshot.engine is None:
             return
@@ -214,7 +217,10 @@ class Watchers:
                         await self._links_changed.wait()
 
     def _shown(self) -> set[str] | None:
-        """Returns the short IDs of the containers whose metrics the UI shows; ``None`` if it needs all containers."""
+        """Returns the short IDs of the containers whose metrics are on screen, plus the IDs of the nodes on screen.
+
+        Returns ``None`` if metrics are needed for every container.
+        """
         interest, index = self._on_screen, relations(self._store.snapshot)
         ids = [one.id for service in interest.services for one in index.containers_of(service)]
         return None if interest.all_load else {id[:ID_LENGTH] for id in (*ids, interest.processes)} | interest.visible
@@ -320,7 +326,7 @@ class Watchers:
     def _info(self, node_id: str) -> EngineInfo | None:
         """Returns a node's ``docker info`` data.
 
-        If that is unknown, returns the data of the engine that dnet-tui was started on.
+        Falls back to the ``docker info`` of the Docker engine that dnet-tui connected to at startup.
         """
         snapshot = self._store.snapshot
         return snapshot.engines.get(node_id) or snapshot.engine

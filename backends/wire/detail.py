@@ -119,7 +119,10 @@ class _InspectWire(Wire):
 
 
 def _process(c: _InspectWire, config: _ConfigWire) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Returns a container's entrypoint and command, falling back to ``Path`` and ``Args`` for the command."""
+    """Returns a container's entrypoint and command, from its ``docker inspect`` data.
+
+    If both are empty in ``Config``, the command is built from the top-level ``Path`` and ``Args`` fields.
+    """
     entrypoint, command = tuple(config.Entrypoint or ()), tuple(config.Cmd or ())
     if not entrypoint and not command and c.Path:
         command = (c.Path, *(c.Args or ()))

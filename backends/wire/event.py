@@ -44,5 +44,8 @@ def _event(e: _EventWire, node_id: str) -> Event:
 
 
 def events(data: bytes, node_id: str) -> list[Event]:
-    """Decodes complete event lines from the engine of ``node_id``; raises ``BadResponse`` for a malformed line."""
+    """Parses lines of JSON from Docker's ``/events`` stream. ``node_id`` is the node that sent them.
+
+    ``data`` must not end in a partial line. Raises ``BadResponse`` for a malformed line.
+    """
     return [_event(e, node_id) for e in _EVENT.decode_lines(data) if e.Type]

@@ -93,7 +93,11 @@ def _repair_fields(value: dict[str, object], expected: type[msgspec.Struct]) -> 
 
 
 def convert(value: object, expected: type[_W]) -> _W:
-    """Converts decoded JSON to ``expected``, dropping invalid fields. Raises ``BadResponse`` for a non-object."""
+    """Builds a struct of type ``expected`` from a decoded JSON object.
+
+    Fields that cannot be converted to their declared type are ignored. Raises ``BadResponse`` if ``value`` is not a
+    JSON object.
+    """
     try:
         return msgspec.convert(_repair(value, expected), expected, strict=False)
     except (_Unrepairable, msgspec.ValidationError) as error:

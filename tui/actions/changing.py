@@ -143,12 +143,19 @@ def _restart(context: ActionContext) -> ChangeLines:
 
 
 def rollback(context: ActionContext) -> ChangeLines:
-    """Builds ``docker service rollback`` for the service that the user typed, or else for each selected row."""
+    """Builds ``docker service rollback`` for the service named in ``:rollback web``.
+
+    If no name is typed, builds one command for each selected service.
+    """
     return _service_lines(context, "rollback", context.arguments, "rollback")
 
 
 def _service_lines(context: ActionContext, verb: str, names: Sequence[str], *command: str) -> ChangeLines:
-    """Builds a ``docker service`` command for the service in ``names``, or else for each selected row."""
+    """Builds ``docker service COMMAND NAME`` for the service that the user named, or for each selected one.
+
+    ``names`` holds at most one name. If it is empty, the selected rows are used. ``verb`` is the command that the user
+    typed, such as ``restart``. It appears only in error messages.
+    """
     if len(names) > 1:
         raise ValueError(f":{verb} takes one name.")
     rows = () if names else _services(context, verb)
@@ -225,8 +232,8 @@ def lines_of(snapshot: Snapshot, keys: Iterable[Key], *args: str) -> tuple[str, 
 def _tags_to_remove(snapshot: Snapshot, key: Key) -> Sequence[str]:
     """Returns the tags to pass to ``docker rmi`` when the user removes an image.
 
-    Normally these are all of the image's tags, so that the image is deleted. Tags that containers use are left out. If
-    every tag is in use, all are returned anyway.
+    If the image has the tags ``app:1`` and ``app:2``, and a container uses ``app:1``, only ``app:2`` is returned. If
+    containers use both tags or neither, both are returned.
     """
     from backends.change.cli.image_reference import with_tag
     from backends.change.image.removal import NO_SUCH_IMAGE, image_removal

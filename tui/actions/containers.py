@@ -78,10 +78,10 @@ def _top_preview(context: ActionContext) -> str:
 
 
 def _line_builder(verb: str, other: str = "", states: frozenset[str] = frozenset()) -> LineBuilder:
-    """Returns a function that builds commands such as ``docker stop`` for the selected containers.
+    """Returns a function that builds the command ``docker VERB`` for the selected containers.
 
-    The subcommand is ``verb``. If ``other`` is given, it is used instead when no container is in one of ``states``. So
-    a single key can run ``stop`` if any container is running, and ``start`` otherwise.
+    ``other`` and ``states`` make the command a toggle. For example, ``_line_builder("stop", "start", RUNNING)`` builds
+    ``docker stop`` if any selected container is running, and ``docker start`` if none is.
     """
 
     def lines(context: ActionContext) -> ChangeLines:
@@ -124,7 +124,11 @@ def _remove(context: ActionContext) -> ChangeLines:
 
 
 def prefill_command(*args: str, suffix: str = " ") -> Callable[[ActionContext], None]:
-    """Returns an action handler that prefills the command line with ``docker ARGS NAME`` for the selected row."""
+    """Returns an action handler that starts a docker command for the user to finish typing.
+
+    For example, with ``prefill_command("rename")`` and the container ``web`` selected, the handler opens dnet-tui's
+    command line with ``docker rename web``, followed by ``suffix``.
+    """
 
     def run(context: ActionContext) -> None:
         for line in lines_of(context.snapshot, context.targets, *args):

@@ -1,4 +1,7 @@
-"""Parses ``cp SOURCE TARGET`` like ``docker cp``: one side is ``NAME:PATH`` in a container."""
+"""Parses the arguments of dnet-tui's ``cp`` command, which copies files to or from a container.
+
+The syntax is that of ``docker cp``, for example ``cp web:/etc/hosts ./hosts``.
+"""
 
 from __future__ import annotations
 
@@ -37,9 +40,10 @@ def cp_arguments(line: str) -> str:
 
 
 def parse_copy(args: Sequence[str]) -> CopyLine:
-    """Parses the arguments of ``cp``: options, a source and a target, exactly one of which is ``NAME:PATH``.
+    """Parses the arguments of ``cp``, such as ``-L web:/etc/hosts .``.
 
-    Raises ``ValueError`` on bad input.
+    Either the source or the target must be a container path (``NAME:PATH``), but not both. Raises ``ValueError`` on bad
+    input.
     """
     end = args.index("--") if "--" in args else len(args)
     if "-" in args:

@@ -1,4 +1,4 @@
-"""Finds the running containers of a service, task or container in which a command can be executed."""
+"""Finds the running containers that ``docker exec`` can use for a selected service, task or container."""
 
 from __future__ import annotations
 
@@ -74,9 +74,9 @@ def exec_targets(
 def skipped_replicas(
     snapshot: Snapshot, key: Key, targets: Sequence[ExecTarget], *, can_connect: bool
 ) -> tuple[str, ...]:
-    """Returns why each running replica of the service ``key`` is missing from ``targets``.
+    """Explains why a command cannot be run in some replicas of the service ``key``.
 
-    ``targets`` are the containers in which a command can be run.
+    ``targets`` are the replicas in which it can be run. Returns one message for each running replica not among them.
     """
     if key.kind is not Kind.SERVICE:
         return ()

@@ -65,9 +65,10 @@ def short_name(snapshot: Snapshot, key: Key) -> str:
 
 
 def _parse_arguments(context: ActionContext) -> tuple[Key, str, CopyLine]:
-    """Parses the arguments of ``:cp`` into the container's key, its short name and the parsed command.
+    """Parses the arguments of ``:cp``, and looks up the container to copy from or to.
 
-    Raises ``ValueError`` on bad input.
+    Returns the container's ``Key``, its short name (such as ``web.1``) and the parsed arguments. Raises ``ValueError``
+    on bad input, or for a copy into a container in a read-only session.
     """
     copied = parse_copy(context.arguments)
     key = find(context.snapshot, copied.name, LOOKUP_ORDER)

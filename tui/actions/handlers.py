@@ -1,6 +1,6 @@
-"""Reusable parts for defining UI actions.
+"""Building blocks for UI actions, the operations that the user starts with a key or a ``:`` command.
 
-These are handlers for ``ActionSpec.run``, conditions for ``ActionSpec.when``, and the ``page_action`` factory.
+Handlers such as ``OpensForm`` say what an action does. Conditions such as ``needs_manager`` say when it is available.
 """
 
 from __future__ import annotations

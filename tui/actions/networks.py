@@ -99,9 +99,10 @@ def _remove(context: ActionContext) -> None:
 
 
 def _endpoint(context: ActionContext) -> tuple[Key | None, str]:
-    """Returns the network whose endpoints are listed, and the ID of the selected container or endpoint.
+    """Returns the key of the network being viewed, and the ID of the container selected in its endpoint list.
 
-    If a task is selected, the ID is that of its container.
+    A selected task gives its container's ID. A row known only from ``docker network inspect`` gives ``endpoint/...``.
+    The key is ``None`` if no network is being viewed. The ID is empty if it is unknown.
     """
     network = next((key for key in reversed(context.location.scope) if key.kind is Kind.NETWORK), None)
     key = context.target

@@ -28,11 +28,11 @@ def connects_on_demand(ui: Ui) -> bool:
 def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Container | str:
     """Returns a running container of the service, task or container ``key``, or else an error message.
 
-    Prefers healthy containers, then those on the node that dnet-tui was started on. Nodes that are not connected yet
-    are ignored.
+    Prefers healthy containers, then those on the node that dnet-tui connected to at startup. Skips nodes to which
+    dnet-tui has no connection yet.
 
-    ``needs`` is part of the error message. For example, ``a shell needs`` gives "web.1 is exited; a shell needs a
-    running container".
+    ``needs`` says in the error message what the container is for. For example, ``needs="a shell needs"`` gives ``web.1
+    is exited; a shell needs a running container``.
     """
     targets = exec_targets(snapshot, key, can_connect=False, needs=needs)
     if isinstance(targets, str):
@@ -44,8 +44,8 @@ def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Co
 def node_shell_error(snapshot: Snapshot, key: Key, *, can_connect: bool, local_error: str) -> str:
     """Returns why a login shell cannot be opened on a node; empty if it can.
 
-    For the node whose engine dnet-tui connected to at startup, this just returns ``local_error``. The caller must check
-    that node itself.
+    This function does not check the node that dnet-tui connected to at startup. The caller checks that node and passes
+    the result as ``local_error``, which is returned if ``key`` is that node.
     """
     node = snapshot.nodes.get(key.id)
     if node is None:
@@ -61,9 +61,9 @@ def node_shell_error(snapshot: Snapshot, key: Key, *, can_connect: bool, local_e
 
 
 def _local_shell_error(context: ActionContext) -> str:
-    """Checks whether a login shell can be opened on the host of the engine that dnet-tui was started on.
+    """Returns why a login shell cannot be opened on the local node; empty if it can.
 
-    Returns the reason if it cannot, and otherwise an empty string.
+    The local node is the one whose Docker engine dnet-tui connected to at startup. It need not be this machine.
     """
     cluster, snapshot = context.ui.cluster, context.snapshot
     if cluster.nodes is not None and (cluster.nodes.over_ssh or cluster.nodes.local):
@@ -75,10 +75,10 @@ def _local_shell_error(context: ActionContext) -> str:
 
 
 def can_exec(context: ActionContext, needs: str = "a shell needs") -> Applies:
-    """Returns ``True`` if a shell can be opened on the selected container or node; otherwise the reason.
+    """Returns ``True`` if a shell can be opened on the selected container or node; otherwise, why not.
 
-    ``needs`` replaces the words "a shell needs" in reasons such as "web.1 is exited; a shell needs a running
-    container".
+    An example of a reason is "web.1 is exited; a shell needs a running container". With ``needs="forwarding needs"``,
+    it ends in "forwarding needs a running container" instead.
     """
     key = context.target
     if key is None:
@@ -129,9 +129,9 @@ def _shell(context: ActionContext) -> None:
 
 
 def _can_reach(context: ActionContext) -> Applies:
-    """Returns ``True`` if a debug shell can enter the selected row's network namespace; otherwise the reason.
+    """Returns ``True`` if a debug shell can be opened for the selected table row, or else the reason why not.
 
-    For a node, a reachable engine is enough: no SSH login shell is needed.
+    If the row is a node, only its Docker engine must be reachable. No SSH login shell is needed.
     """
     key = context.target
     if key is None or key.kind is not Kind.NODE:
@@ -242,7 +242,10 @@ class AllLine(Struct, frozen=True):
 
 
 def parse_all(text: str) -> AllLine | str:
-    """Parses the text after ``:all``. Returns an error message on bad input."""
+    """Parses the arguments of ``:all SERVICE -- COMMAND``, which runs a command in every replica.
+
+    Returns an error message on bad input.
+    """
     name, dashes, command = f" {text} ".partition(" -- ")
     name, command = name.strip().strip("'\""), command.strip()
     if not name and not dashes:

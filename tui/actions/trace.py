@@ -15,8 +15,9 @@ from tui.locations import Location
 def _parse_endpoints(context: ActionContext) -> tuple[Key, str]:
     """Parses the arguments of ``:trace [FROM] TO``, which tests whether ``FROM`` can connect to ``TO``.
 
-    Returns (key of the source object, text of ``TO``). Without ``FROM``, the source is the selected object. The text is
-    empty if the user has not given a destination yet. Raises ``ValueError`` on bad input.
+    Returns ``(source, destination)``. ``source`` identifies the object named ``FROM``, by default the selected one.
+    ``destination`` is ``TO`` as typed, such as ``db:5432``, or empty if it is missing. Raises ``ValueError`` on bad
+    input.
     """
     *first, to = context.arguments or ("",)
     if len(first) > 1:

@@ -32,10 +32,13 @@ def parse_endpoint(text: str) -> tuple[str, int, str] | str:
 
 
 def target(snapshot: Snapshot, name: str, port: int, protocol: str) -> Key | str:
-    """Resolves the destination of a connectivity trace to the key of a Docker object.
+    """Returns the key of the Docker object that ``name`` refers to, as the destination of a connectivity trace.
 
-    A host name or IP address outside the swarm is returned unchanged. An empty ``name`` means "the published ``port``
-    on every node", and returns an empty string. Raises ``LookupError`` if nothing matches.
+    If no object matches, an IP address or a name with a dot, such as ``example.com``, is returned unchanged. Any other
+    unknown name raises ``LookupError``.
+
+    An empty ``name`` means that the destination is the published ``port`` on every node. The result is then ``""``.
+    Raises ``LookupError`` if that port is not published.
     """
     if not name:
         if not any((one.port, one.protocol) == (port, protocol) for one in relations(snapshot).ports):

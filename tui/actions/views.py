@@ -1,7 +1,10 @@
-"""Declares all list views and pages, such as Services and Logs.
+"""Declares the UI's views, such as the Services list and the Logs page.
 
-Each has an ID, the ``:`` commands that open it, and the kinds of object in its rows. Titles, keys and order come from
-``tui.frame.tabs``, so that the placeholder screen drawn at startup can use them too.
+Each view has an ID and the commands that open it from the ``:`` command line. It also names the kinds of object that it
+lists.
+
+Tab titles, shortcut keys and tab order are in ``tui.frame.tabs``. The startup screen needs them too, and that module is
+quick to import.
 """
 
 from __future__ import annotations
@@ -139,6 +142,6 @@ TEXT_IDS = frozenset({"yaml", "logs", "describe", "inside", "layers", "why", "al
 
 
 def title(view: str) -> str:
-    """Returns a view's display title, derived from the ID for an unknown view."""
+    """Returns the title of a list or page, such as ``Services`` for ``services``. Accepts unknown IDs too."""
     spec = VIEWS.get(view)
     return spec.title if spec else _title(view)

@@ -72,7 +72,7 @@ def _write(cells: list[tuple[str, str]], at: int, row: Line) -> None:
 
 
 def merge_cells(cells: Sequence[tuple[str, str]]) -> Line:
-    """Merges adjacent cells that have the same style."""
+    """Joins (character, style) pairs into a line of styled text, merging neighbors that have the same style."""
     out: list[tuple[str, str]] = []
     for char, style in cells:
         if out and out[-1][1] == style:
@@ -83,7 +83,10 @@ def merge_cells(cells: Sequence[tuple[str, str]]) -> Line:
 
 
 def divider_columns(widths: Sequence[int]) -> tuple[int, ...]:
-    """Returns the positions of the dividers between blocks of these widths."""
+    """Returns the x positions of the vertical lines between side-by-side panels of the given widths.
+
+    Each line is one character wide, so widths ``(10, 20, 5)`` give ``(10, 31)``.
+    """
     out: list[int] = []
     at = 0
     for width in widths[:-1]:
@@ -94,9 +97,12 @@ def divider_columns(widths: Sequence[int]) -> tuple[int, ...]:
 
 
 def side_by_side(blocks: Sequence[Block], widths: Sequence[int], height: int, above: Sequence[int] = ()) -> list[Line]:
-    """Renders ``blocks`` as columns, below one horizontal line that holds their titles.
+    """Renders ``blocks`` side by side, under a horizontal line that shows their titles.
 
-    The result has exactly ``height`` rows. If a block is too tall, its last row shows the number of omitted rows.
+    The result has exactly ``height`` rows. A block that is too tall is cut off, and its last row says how many rows are
+    hidden.
+
+    ``above`` lists the x positions where vertical dividers from the blocks above join the horizontal line.
     """
     out = [rule(blocks, widths, above)]
     bodies = [clip_rows(block.rows, height - 1) for block in blocks]

@@ -53,7 +53,8 @@ def state_time(task: Task) -> float:
 def error_block(sheet: Sheet, tasks: Sequence[Task], title: str = "Last errors", *, on_node: bool = False) -> None:
     """Adds the tasks' errors to a detail pane, newest first, with identical errors grouped and counted.
 
-    Set ``on_node`` if all tasks are on one node; they are then labelled by task name instead of slot and node.
+    Each error is labelled with its task's slot and node. With ``on_node``, it is labelled with the task's name instead.
+    Use that when all the tasks are on one node.
     """
     errored = sorted((t for t in tasks if error_text(t)), key=state_time, reverse=True)
     if not errored:
@@ -94,9 +95,10 @@ def _head(sheet: Sheet, task: Task, on_node: bool) -> tuple[tuple[str, str], ...
 
 
 def described_failure(key: Key, snapshot: Snapshot) -> Task | None:
-    """Returns the newest failed task that had a container. ``key`` is a service, or a single task to check.
+    """Returns the failed task whose last log lines appear on the detail page of a service or task.
 
-    The detail page of ``key`` shows the last log lines of the returned task.
+    For a service, this is its most recently failed task. For a task, it is the task itself, if it failed. Tasks that
+    never had a container are ignored.
     """
     own = snapshot.tasks.get(key.id)
     tasks = relations(snapshot).tasks_of(key.id) if key.kind is Kind.SERVICE else (own,) if own is not None else ()
@@ -123,9 +125,6 @@ def last_log_block(sheet: Sheet, tasks: Iterable[Task], *, whole: bool = False) 
 
 
 def last_log_rows(task: Task, ctx: RenderContext, cells: int) -> list[Line]:
-    """Renders a task's last two log lines for the compact detail pane; empty if none are loaded.
-
-    The pane shows them instead of an explanation of the task's error.
-    """
+    """Renders a task's last two log lines for its short summary. Returns an empty list if none are loaded."""
     lines = ctx.last_logs[task.id].lines[-2:] if task.id in ctx.last_logs else ()
     return [one_row("" if at else "log", text, cells=cells) for at, text in enumerate(lines)]

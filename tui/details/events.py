@@ -80,7 +80,10 @@ def event_time(event: Event, ctx: RenderContext, fine: bool = False) -> Line:
 
 
 def format_clock_skew(ahead: float) -> str:
-    """Formats a clock offset in seconds as ``37 s ahead`` or ``1 h 2 min behind``; empty within ``MAX_CLOCK_SKEW``."""
+    """Formats a clock offset, given in seconds, as ``37 s ahead`` or ``1 h 2 min behind``.
+
+    Returns an empty string if the clock is off by at most ``MAX_CLOCK_SKEW`` seconds.
+    """
     if abs(ahead) <= MAX_CLOCK_SKEW:
         return ""
     return f"{duration(round(abs(ahead)))} {'ahead' if ahead > 0 else 'behind'}"
@@ -143,7 +146,10 @@ def event_line(event: Event, ctx: RenderContext, width: int) -> Line:
 
 
 def mark_line(event: Event, ctx: RenderContext, width: int) -> Line:
-    """Renders a dashed line in the event list that marks missing events, a disconnect or a reconnect."""
+    """Renders a dashed separator for the event list.
+
+    It shows where events were missed, or where the event stream disconnected or reconnected.
+    """
     gap = event.source is EventSource.GAP
     head = f" {sym('look')} {'gap' if gap else event.action or 'stream'} "
     text = line((head, "warn" if gap or event.severity in ("warn", "err") else "muted"), (event.text, ""), " ")

@@ -125,9 +125,10 @@ def _detail(row: FindingRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _empty_text(ctx: RenderContext) -> tuple[str, str] | None:
-    """Returns the (title, text) that replace "No problems" if part of the swarm has not been checked.
+    """Returns the (title, text) for an empty "Needs attention" list when "No problems" would be misleading.
 
-    That happens while tasks are loading, and on a worker, which cannot see other nodes. Otherwise returns ``None``.
+    It would be misleading until the services' tasks are loaded, and on a worker, which cannot see other nodes. Returns
+    ``None`` in all other cases.
     """
     snapshot = ctx.snapshot
     pending = (snapshot.services[id] for id in services_without_tasks_read(snapshot))

@@ -47,12 +47,14 @@ def resolved_text(row: NameComparison) -> str:
 
 
 def expected_text(row: NameComparison, ctx: RenderContext) -> str:
-    """Returns the "expected" column for a DNS name: what the name should resolve to, according to Swarm.
+    """Returns the text of the "expected" column in the table that compares DNS answers with Swarm's state.
 
-    The text is ``matches`` if the DNS answer was correct, and otherwise an address such as ``10.0.10.5``.
+    The main cases:
 
-    If the named service is only on other networks, the text lists those: ``on shop_backend``. While its tasks are
-    starting or stopping, the text is a count: ``8 tasks, 1 changing``.
+    - ``matches``: the DNS answer is correct.
+    - ``10.0.10.5``: the address that DNS should have returned.
+    - ``on shop_backend``: the service is on that network, so its name should not resolve on the network being checked.
+    - ``8 tasks, 1 changing``: one of the service's tasks is starting or stopping.
     """
     key, expected = row.entry.key, row.addresses
     if key is None:

@@ -25,7 +25,10 @@ _TASKS = 12
 
 
 def node_state_line(node: Node, ctx: RenderContext) -> Line:
-    """Formats a node's state as reported by the managers, without its availability: ``● ready``, ``✗ down 6m``."""
+    """Formats a node's status, such as ``● ready`` or ``✗ down 6m``.
+
+    Availability is ignored: a drained or paused node that is up shows as ``ready``.
+    """
     h = node_health(node)
     status = "ready" if h.word in ("drained", "paused") else h.word
     since = f" {age(node.updated, ctx.now)}" if status == "down" and node.updated is not None else ""

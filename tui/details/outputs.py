@@ -165,9 +165,10 @@ def _cell(row: ComparedLine, number: int) -> Line:
 
 
 def _parts(first: str | None, text: str) -> list[tuple[str, bool]]:
-    """Splits ``text`` into the prefix shared with ``first``, the differing middle and the shared suffix.
+    """Splits ``text`` into (substring, differs) pairs, to highlight where it differs from the line ``first``.
 
-    Returns (part, differs) pairs.
+    Comparing ``v1.3.0`` with ``v1.2.0`` gives ``[("v1.", False), ("3", True), (".0", False)]``. Everything between the
+    common prefix and the common suffix counts as different.
     """
     if not first:
         return [(text, True)]

@@ -18,7 +18,10 @@ from tui.text.span import BLANK, Line, line
 
 
 def picker_rows(choice: Sequence[ExecTarget], cursor: int, ctx: RenderContext, cells: int) -> list[Line]:
-    """Renders the column headings and one row per replica, with the cursor row highlighted."""
+    """Renders the table in which the user picks a replica to open a shell in.
+
+    ``choice`` holds the replicas, ``cursor`` is the index of the highlighted one, and ``cells`` is the table's width.
+    """
     rows: list[list[Line | str]] = []
     for replica in choice:
         node = ctx.snapshot.nodes.get(replica.node_id)

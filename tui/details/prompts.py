@@ -111,7 +111,11 @@ class Tag:
 
 
 def tags(service: Service, typed: str, images: Iterable[Image], ctx: RenderContext) -> list[Tag]:
-    """Suggests images for a service: its previous image first, then matching images on connected nodes."""
+    """Suggests images to update a service to, while the user is typing an image name.
+
+    Suggests the tags in ``images`` that start with ``typed``. If ``typed`` is still the current image, such as
+    ``nginx:1.27``, suggests the other ``nginx`` tags instead. The service's previous image comes first, if it matches.
+    """
     current = short_image(service.image)
     repository = current.rpartition(":")[0] if ":" in current.rpartition("/")[2] else current
     before = short_image(service.previous_image)
@@ -133,7 +137,10 @@ def tags(service: Service, typed: str, images: Iterable[Image], ctx: RenderConte
 
 
 def _availability(images: Sequence[Image], ctx: RenderContext) -> str:
-    """Returns an image's age and location, e.g. ``created 3 h ago, on this node``."""
+    """Returns an image's age and which nodes have it, e.g. ``created 3 h ago, on 2 nodes``.
+
+    ``images`` holds the copies of one image tag on the different nodes.
+    """
     snapshot = ctx.snapshot
     created = ago(max((i.created for i in images if i.created is not None), default=None), ctx.now)
     nodes = {image.node_id for image in images}

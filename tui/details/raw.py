@@ -1,6 +1,6 @@
-"""Renders a Docker object's inspect JSON as YAML or JSON, with faint annotations such as the name for an ID.
+"""Renders the ``docker inspect`` output of an object as YAML or JSON.
 
-Annotations are not part of the document, so they are neither copied nor searched.
+Some values get a dimmed note, such as a node's name next to its ID. Copying and searching ignore these notes.
 """
 
 from __future__ import annotations

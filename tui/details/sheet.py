@@ -25,10 +25,9 @@ class Sheet:
     """Builds the text that describes an object, as in a detail pane: labelled values, sections and tables."""
 
     def __init__(self, ctx: RenderContext, cells: int, *, full: bool = False, label: int = LABEL) -> None:
-        """Creates an empty list of labelled values that describe an object. It is ``cells`` terminal cells wide.
+        """Creates an empty sheet that is ``cells`` terminal columns wide, of which labels take ``label``.
 
-        ``label`` is the width of the label column. ``full`` turns off all abbreviation, for the full-screen view of the
-        object.
+        Set ``full`` for an object's full-screen view. It shows more, such as every environment variable with its value.
         """
         self.ctx = ctx
         self.cells = max(cells, 20)
@@ -71,7 +70,7 @@ class Sheet:
             self.rows.append((*pad, *part))
 
     def verbatim(self, text: str, style: str = "", indent: int = 0) -> None:
-        """Adds text such as an error message or log line in full, wrapped but with its own line breaks preserved."""
+        """Adds text, such as an error message, without shortening it. Keeps its line breaks and wraps long lines."""
         pad: Line = ((" " * indent, ""),) if indent else ()
         self.rows += [(*pad, (row, style)) for row in wrap(text, max(self.cells - indent, 8))]
 
@@ -80,7 +79,8 @@ class Sheet:
     ) -> None:
         """Adds a table as a new section. The first column heading serves as the section's title.
 
-        The arguments are those of the ``grid`` function.
+        ``aligns`` and ``cuts`` have one letter per column: ``l`` (left) or ``r`` (right). ``aligns`` sets the
+        alignment. ``cuts`` sets where long text is truncated, and also accepts ``m`` (middle).
         """
         self.gap()
         self.rows += grid(heads, rows, self.cells, aligns, cuts)
@@ -141,10 +141,10 @@ class Sheet:
         self.head("Equivalent command", () if self.full else key)
 
     def creation_command(self, key: Key, start: str) -> str:
-        """Adds the docker command that would recreate the object ``key`` to the pane, and returns the command.
+        """Adds a section with the docker command that would recreate the object ``key``. Returns that command.
 
-        The command may not be available yet. In that case the pane shows only ``start``, such as ``docker run``, and an
-        empty string is returned.
+        The command is loaded in the background. If it has not loaded, an empty string is returned, and the section
+        shows a placeholder. ``start`` is the placeholder's text, such as ``docker run``.
         """
         command, note = self.ctx.commands.get(key, ("", ""))
         hint = self.ctx.hint

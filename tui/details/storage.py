@@ -59,7 +59,7 @@ def _users(sheet: Sheet, key: Key) -> None:
 
 
 def _service_mount_line(key: Key, service_id: str, snapshot: Snapshot) -> Line:
-    """Returns a service's name and the path at which it mounts the config or secret."""
+    """Returns a line with a service's name and, if ``key`` is a config or secret, where the service mounts it."""
     service = snapshot.services[service_id]
     path = ""
     config, secret = snapshot.configs.get(key.id), snapshot.secrets.get(key.id)

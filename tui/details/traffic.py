@@ -55,9 +55,9 @@ def sides_of(key: Key, snapshot: Snapshot) -> frozenset[Key]:
 
 
 def service_of(side: Key | None, snapshot: Snapshot) -> Key | None:
-    """Returns the key of the service that a task or container belongs to.
+    """Maps the key of a task or container to the key of its service.
 
-    ``side`` is the key of the task or container. It is returned unchanged if there is no such service.
+    Any other key, such as that of a standalone container, is returned unchanged.
     """
     workload = None if side is None else snapshot.tasks.get(side.id) or snapshot.containers.get(side.id)
     return Key(Kind.SERVICE, workload.service_id) if workload is not None and workload.service_id else side
@@ -84,9 +84,10 @@ class TrafficRow(Value, frozen=True, kw_only=True):
 
     @property
     def names(self) -> tuple[str, str, str]:
-        """The display names of the client, the server and ``peer``.
+        """Three display names: ``(client, server, peer)``.
 
-        ``peer`` is the end of the connection that actions on this row, such as opening logs, apply to.
+        The peer is one of the first two. In a service's traffic list, it is the client of an inbound connection, or the
+        server of an outbound one.
         """
         return _name(self.flow.caller), _name(self.flow.called), _name(self.peer)
 
@@ -96,9 +97,10 @@ def _name(flow_endpoint: FlowEndpoint) -> str:
 
 
 def traffic_rows(traffic: Traffic, snapshot: Snapshot, of: Key | None) -> Iterator[TrafficRow]:
-    """Yields the rows of the traffic list for one object, whose key is ``of``.
+    """Yields table rows that show the network traffic of ``of``, such as a service, container or node.
 
-    If ``of`` is ``None``, yields a row for every client-server pair.
+    The rows cover its inbound and outbound connections and the ports it listens on. If ``of`` is ``None``, yields a row
+    for every client-server pair instead.
     """
     if of is None:
         yield from (_pair("", flow, flow.called if flow.called.key else flow.caller) for flow in traffic.flows)
@@ -187,7 +189,8 @@ def _idle_neighbours(
 def row_detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
     """Builds the detail pane for a row of the traffic list.
 
-    If the list covers the whole swarm, the pane starts with the ports and networks on which no traffic was seen.
+    In the swarm-wide list, every row's pane starts with the same summary of unused ports, networks and service
+    dependencies. The row's own details follow.
     """
     sheet = Sheet(ctx, cells)
     compact: tuple[Line, ...] = ()
@@ -215,10 +218,10 @@ def row_detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
-    """Adds the connection counts between a client and a server to a detail pane, in total and per task.
+    """Adds the connection counts between a client and a server to the detail pane ``sheet``.
 
-    Also returns the per-task counts as one line for the clients and one for the servers, each with its label. The
-    compact version of the pane shows these lines.
+    Shows the totals and the counts per task. Returns a summary of the counts per task, for the pane's compact layout:
+    ``[("clients", line), ("servers", line)]``. A side without counts is left out.
     """
     sign = (f"{sym('ok')} ", "ok") if flow.now else (f"{sym('ended')} ", "muted")
     sheet.fact("state", sign, f"{plural(flow.now, 'connection')} to {flow.port}/{flow.protocol}")
@@ -248,9 +251,10 @@ def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
 
 
 def _connections_per_task(flow: Flow, ctx: RenderContext) -> tuple[Counter[str], Counter[str]]:
-    """Counts the open connections of ``flow`` per task. Returns (counts by client task, counts by server task).
+    """Counts the open connections between a client and a server's port (``flow``), broken down by task.
 
-    Both counters are empty if neither the client nor the server is a service.
+    Returns two counters: one for the client's tasks, and one for the server's tasks. Both are empty if neither side is
+    a swarm service.
     """
     traffic, counters = ctx.traffic(True), (Counter[str](), Counter[str]())
     if traffic is not None and Kind.SERVICE in {side.kind for side in (flow.caller.key, flow.called.key) if side}:
@@ -262,7 +266,11 @@ def _connections_per_task(flow: Flow, ctx: RenderContext) -> tuple[Counter[str],
 
 
 class _PeerPair(NamedTuple):
-    """The key that groups connections into one row of the traffic list: client, server, port, network and route."""
+    """Identifies a row of the traffic list. Connections that match in all these fields share a row.
+
+    ``caller`` is the client and ``called`` is the server; a task counts as its service. ``via`` is how the client
+    reached the server, such as through a virtual IP.
+    """
 
     caller: Key | None
     called: Key | None
@@ -316,9 +324,9 @@ def _unused_block(sheet: Sheet, traffic: Traffic) -> None:
 
 
 def _unused_rows(traffic: Traffic, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
-    """Lists the ports, networks and services that saw no traffic, in at most six rows.
+    """Renders up to six rows that list the ports, networks and service dependencies that saw no traffic.
 
-    An uncontacted service is listed only if an environment variable refers to it, as in ``DB_HOST=db``.
+    A service depends on another if its configuration names that service, as in ``DB_HOST=db``.
     """
     report = unused(traffic, ctx.snapshot)
     rows = [cut_line(_unmet(one), cells) for one in report.dependencies]

@@ -1,4 +1,7 @@
-"""Form drafts stored on disk without secrets, so they survive an exit or a lost SSH session."""
+"""Saves unsubmitted form input to disk, so that it survives an exit or a lost SSH session.
+
+Secrets are not saved.
+"""
 
 from __future__ import annotations
 
@@ -51,10 +54,10 @@ class StoredDraft:
         )
 
     def applied_to(self, form: Form) -> dict[str, tuple[str, ...]]:
-        """Returns the field values that restore this draft (saved, unsent input) in ``form``.
+        """Returns the values to fill into ``form`` to restore the user's unsubmitted input, by field name.
 
-        For a form that creates an object, these are only the fields that the user had changed. For a form that edits an
-        existing object, the other fields are included too, with their current values.
+        If the form creates an object, the result has only the fields saved in this draft. If the form edits an object,
+        the result also has the form's remaining fields, with their current values.
         """
         fields, values = all_fields(form.spec), dict(form.values) if form.spec.edits else {}
         for name, texts in self.changed.items():

@@ -38,7 +38,11 @@ _SEVERITY_STYLES = {Severity.ERROR: ("fail", "err"), Severity.WARNING: ("look", 
 
 @dataclass(frozen=True, slots=True)
 class FieldPosition:
-    """The position of a field's row, for mapping clicks to fields."""
+    """Records where one input of a form field is drawn, so that a mouse click can select it.
+
+    A field has several inputs if it takes several values, such as ports. ``row`` is the index of the input within its
+    field. ``line`` is the index of its first line in ``RenderedFields.lines``.
+    """
 
     line: int
     at: int
@@ -64,9 +68,9 @@ class _Size:
 
     @property
     def cells(self) -> int:
-        """The width of a form field's row in terminal cells.
+        """The total width of a form field's row, in terminal cells.
 
-        The row consists of a symbol for an edited field, the label, the value, a hint and the gaps between them.
+        Counts the one-cell "edited" marker, the label, the value, the hint (``verdict``) and the gaps.
         """
         return 1 + self.label + 1 + self.value + 2 + self.verdict
 

@@ -1,11 +1,10 @@
-"""Builds a form's fields and sections from the arguments and flags of its docker subcommand.
+"""Builds the fields and sections of a form from the arguments and flags of a docker command.
 
-A field with several values shows them as one string, separated by a comma and a space. A comma alone would not do,
-because mounts and long-form ports contain commas.
+A field with several values separates them with a comma and a space: ``A=1, B=2``. A comma alone would not do, because
+mounts and long-form ports contain commas.
 
-A value can contain that separator too, as in ``GREETING=Hello, world``. So each field has a pattern for the start of a
-value, and splits only where that pattern follows. A value that would still be split wrongly is put in double quotes.
-Quotes inside it are doubled, as in CSV.
+The text is split only where the next part looks like a new value. So ``GREETING=Hello, world`` stays one environment
+variable. A value that would still be split wrongly is quoted as in CSV.
 """
 
 from __future__ import annotations
@@ -99,7 +98,10 @@ class ListSyntax:
             at = min(len(text), item.end + len(separator))
 
     def item_at(self, text: str, cursor: int) -> ListItem:
-        """Returns the value at or just before the cursor."""
+        """Returns the value that the cursor is on in a comma-separated field, such as ``b`` in ``a, b, c``.
+
+        A cursor directly after a value counts as on that value.
+        """
         items = self.items(text)
         return next((item for item in items if cursor <= item.end), items[-1])
 
@@ -168,7 +170,7 @@ class Field:
 
     @property
     def help(self) -> str:
-        """The docker CLI's help text."""
+        """The ``docker --help`` description of this field's flag; empty if the field has no flag."""
         return self.flag.help if self.flag is not None else ""
 
     @property

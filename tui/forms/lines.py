@@ -1,4 +1,4 @@
-"""Styled text for forms: the hints beside fields, such as ``✓ free``, and the lines of the side panel."""
+"""Helpers that style text in forms: hints beside fields, such as ``✓ free``, headings and wrapped text."""
 
 from __future__ import annotations
 

@@ -79,17 +79,18 @@ class EditMerge:
     """All differing values, conflicts first."""
 
     def values(self, choices: Mapping[int, Side]) -> dict[str, tuple[str, ...]]:
-        """Returns the form's values after merging the user's edits with someone else's change.
+        """Returns the form's values after merging the user's edits with someone else's change to the same object.
 
-        ``choices`` maps an index in ``self.rows`` to the side whose value the user chose to keep: yours or theirs.
+        ``choices`` says which value the user chose to keep for each setting, by index in ``self.rows``. For example,
+        ``{0: Side.THEIRS}`` keeps the other person's value for the first setting.
         """
         return merged(self.now.values, self.rows, choices)
 
     def line(self, choices: Mapping[int, Side]) -> str:
-        """Returns the docker command that applies the user's edits, merged with someone else's changes.
+        """Returns the docker command that applies the user's edits on top of someone else's changes.
 
-        The other person changed the same object while the form was open. ``choices`` maps the index of each changed
-        setting to the side whose value is kept. Returns an empty string if there is nothing to change.
+        ``choices`` maps an index in ``self.rows`` to the version of that setting to keep, such as ``Side.YOURS``.
+        Returns an empty string if there is nothing to change.
         """
         values, view = self.values(choices), self.form.view
         if values == dict(self.now.values):
@@ -218,10 +219,12 @@ def _published(values: Values) -> set[int]:
 
 
 def _on_free_port(name: str, yours: Sequence[str], published: set[int]) -> str:
-    """Returns the ``--publish`` value ``yours[0]``, changed to use the next port that is not in ``published``.
+    """Returns a ``--publish`` value moved to the next free port: ``8080:80`` becomes ``8081:80``.
 
-    For example, ``8080:80`` becomes ``8081:80``. Returns an empty string unless the form field ``name`` is ``publish``
-    and the value publishes exactly one port.
+    ``yours[0]`` is the value that the user entered in the form field ``name``. ``published`` has the ports already
+    taken.
+
+    Returns an empty string unless ``name`` is ``publish`` and the value publishes exactly one port.
     """
     if name != "publish" or not yours:
         return ""

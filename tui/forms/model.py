@@ -1,7 +1,7 @@
 """The state of a form being filled in: values, cursor, completion and errors.
 
-A ``Form`` does no I/O unless it was created by ``new_form``. Such a form reads this machine's environment variables and
-files, for completion and validation.
+A form created by ``new_form`` reads this machine's environment variables and files, for completion and validation. A
+form created directly with ``Form(...)`` does no I/O.
 """
 
 from __future__ import annotations
@@ -69,7 +69,10 @@ class Suggestions:
         return self.items[self.at] if 0 <= self.at < len(self.items) else None
 
     def moved(self, by: int) -> Suggestions:
-        """Returns a copy with the selection moved."""
+        """Returns a copy with the selection moved ``by`` suggestions down the list, wrapping around at the ends.
+
+        If nothing is selected, moving down selects the first suggestion and moving up selects the last.
+        """
         if self.at < 0:
             return replace(self, at=0 if by > 0 else len(self.items) - 1)
         return replace(self, at=(self.at + by) % len(self.items))
@@ -158,9 +161,9 @@ class Form:
 
     @property
     def values_before_fill(self) -> Values:
-        """The values that the form had before the last ``fill`` overwrote them, for example with a pasted command.
+        """The field values that ``fill`` last overwrote, for example when the user pasted a command into the form.
 
-        Empty if ``fill`` was not called, or if the form had only default values.
+        Empty if there is nothing to undo, or if the overwritten values were all defaults.
         """
         return cleaned(self._undo[-1]) if self._undo and self._undo[-1] != self._defaults else {}
 
@@ -211,10 +214,12 @@ class Form:
             self._enter(-1)
 
     def reset_field(self) -> None:
-        """Resets the focused field to its original value, or undoes the last replacement of all fields.
+        """Resets the focused field to its original value, or undoes the last overwrite of the whole form.
 
-        Pasting a docker command is such a replacement. If both are possible, a form that edits an existing object
-        resets the field. Any other form undoes the replacement.
+        For example, pasting a docker command overwrites the whole form.
+
+        If there is both a changed field and an overwrite to undo, the kind of form decides. A form that edits an
+        existing object resets the field. A form that does not, such as ``service create``, undoes the overwrite.
         """
         field = self.field
         old = (self.saved or self._defaults).get(field.name, ()) if field is not None else ()
@@ -303,17 +308,17 @@ class Form:
 
     @property
     def by_rows(self) -> bool:
-        """True if fields with several values show one value per row.
+        """True if a field with several values shows each value on its own row, instead of all on one row.
 
-        They do on every page of the form but the first. They also do when the form shows only the changed fields.
+        This is the case after the form's first page, and whenever the form shows only the changed fields.
         """
         return self.page > 0 or self.only_changed
 
     def rows_of(self, field: Field) -> tuple[str, ...]:
-        """Returns the text of each screen row of a field.
+        """Returns the text of a form field, one string per screen row.
 
-        If ``self.by_rows`` is set, a multi-value field has one row per value. While it has the focus, it also has an
-        empty row for the next value.
+        If ``self.by_rows`` is true, a multi-value field has one row per value. A focused field of that kind also ends
+        with an empty row for typing the next value.
         """
         raw = self._raw.get(field.name, ())
         if field.input_type is not InputType.LIST:
@@ -371,9 +376,10 @@ class Form:
         self._enter(row)
 
     def move(self, by: int, *, rows: bool = False) -> None:
-        """Focuses the next (``by`` is 1) or previous (-1) field, wrapping around.
+        """Moves the focus to the next field (``by=1``) or the previous one (``by=-1``), wrapping around.
 
-        With ``rows``, first steps through the lines or values of a field that has several.
+        If ``rows`` is true and the focused field has several rows, moves by one row instead. The focus then leaves the
+        field only from its first or last row.
         """
         field = self.field
         if (
@@ -420,7 +426,10 @@ class Form:
         self.about = False
 
     def _enter(self, row: int = 0) -> None:
-        """Loads the focused field's text into the line editor; ``row`` selects the value of a multi-value field."""
+        """Prepares the focused form field for typing, by loading its text into ``self.edit``.
+
+        If the field shows one value per row, ``row`` says which row to edit; -1 is the last.
+        """
         self.close_list()
         self._span = 0
         self.at = min(self.at, len(self.group.fields))
@@ -459,7 +468,7 @@ class Form:
             self._open_list(even_empty=False)
 
     def paste(self, text: str) -> None:
-        """Pastes into the field; in a list field, each line becomes a value."""
+        """Pastes ``text`` into the field that has the cursor. In a list field, each line becomes one item."""
         field = self.field
         if field is None or field.input_type in (InputType.SWITCH, InputType.CHOICE) or self.frozen:
             return
@@ -510,7 +519,7 @@ class Form:
         self.suggestions = Suggestions(items, item, 0 if fits and (field.source in _CLOSED or first.more) else -1)
 
     def relist(self) -> None:
-        """Refreshes the current field's completions from new cluster data, keeping the selected one selected."""
+        """Updates the focused field's suggestions after the cluster changes. The selection is kept if possible."""
         field = self.field
         if field is None or self._suggest is None or field.source is Source.FILE:
             return  # files do not depend on the cluster, so skip the disk read
@@ -538,9 +547,10 @@ class Form:
         return True
 
     def accept_created(self, candidate: Candidate, name: str) -> None:
-        """Inserts ``name``, the name of a newly created object, into the focused field.
+        """Fills in the focused field after the user has created a network from one of its suggestions.
 
-        ``candidate`` is the suggestion that offered to create the object, such as a network that did not exist yet.
+        ``candidate`` is the "new overlay network" suggestion that the user chose. ``name`` is the created network's
+        name, which is inserted in place of the suggested one.
         """
         field = self.field
         if field is not None:
@@ -586,9 +596,10 @@ class Form:
         return tuple(Candidate(text) for text in ("", *(flag.choices if flag is not None else ())))
 
     def choose(self, by: int = 0, letter: str = "") -> None:
-        """Changes the value of the focused field, if it is a choice or an on/off switch.
+        """Changes the focused field's value: picks an option from its list, or toggles an on/off switch.
 
-        A choice moves ``by`` options, or to the next option that starts with ``letter``. A switch is toggled.
+        ``by`` is 1 for the next option and -1 for the previous one. If ``letter`` is given, the next option that starts
+        with it is picked instead.
         """
         field = self.field
         if field is None or self.frozen:
@@ -628,7 +639,7 @@ class Form:
         self.close_list()
 
     def close_search(self, *, go: bool) -> None:
-        """Closes the field search; with ``go``, goes to the selected field."""
+        """Closes the search box for finding a form field. If ``go`` is true, focuses the selected search result."""
         matches = self.matches
         self.search = None
         if go and matches:

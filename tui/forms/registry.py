@@ -77,6 +77,9 @@ def form_location(form_id: str, key: Key | None = None, line: str = "") -> Locat
 
 
 def split_argument(location: Location) -> tuple[str, str]:
-    """Returns the form ID and the docker command that prefills the form, from a location built by ``form_location``."""
+    """Returns (form ID, docker command) from a ``Location`` that ``form_location`` built.
+
+    The command is used to prefill the form, and may be empty.
+    """
     name, _, line = location.argument.partition(" ")
     return name, line

@@ -94,7 +94,10 @@ class FormView:
 
     @property
     def snapshot(self) -> Snapshot:
-        """The cluster's state as seen by the engine that will receive the form's request."""
+        """The cluster state from the viewpoint of the node that will run this form's docker command.
+
+        The node matters because a name such as ``bridge`` means a different network on each node.
+        """
         snapshot: Snapshot = self.once("snapshot", lambda: self.spec.engine.snapshot(self))
         return snapshot
 
@@ -129,7 +132,7 @@ Verdict = Callable[[FormView], Line | None]
 
 
 def no_line(_: FormView) -> None:
-    """Returns no hint. This is the default for form fields that show no hint text."""
+    """Returns ``None``. Default for a form's optional callbacks, such as the one that gives a field's hint."""
     return
 
 

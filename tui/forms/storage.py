@@ -31,7 +31,10 @@ async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
 
 
 def _done(view: FormView, outcome: Outcome) -> Location:
-    """Returns where to go after the submit: the volume or image list, with the new object selected."""
+    """Returns the view to open after the form is submitted.
+
+    This is the volume or image list, with the new volume or image selected.
+    """
     node_id = facts.node_id(view) or view.ctx.snapshot.node_id
     kind = Kind.IMAGE if view.spec is PULL else Kind.VOLUME
     id = nested(outcome.responses[0], "Image") if kind is Kind.IMAGE else "".join(outcome.ids[:1])

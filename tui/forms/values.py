@@ -1,6 +1,6 @@
-"""Converts between a form's field values and the parsed docker command that the form stands for.
+"""Builds a docker command from a form's fields, and fills a form's fields from a docker command.
 
-Uses the same argument parsers as a typed command.
+Field values go through the same parsers as a command that the user types.
 """
 
 from __future__ import annotations

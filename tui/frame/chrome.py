@@ -45,7 +45,7 @@ class Chrome:
         self.footer()
 
     def frame(self, frame: Frame) -> None:
-        """Redraws the header and the footer if the latest cluster update, ``frame``, may affect them."""
+        """Redraws the header and the footer if the cluster changes listed in ``frame`` may affect them."""
         changes = frame.changes
         if changes is None or changes.links or changes.kinds or changes.events:
             self._header(frame.ctx)

@@ -1,4 +1,7 @@
-"""Textual terminal driver that sends only changed cells, and keeps the startup screen until the app paints over it."""
+"""A Textual driver that redraws only the characters that have changed on screen.
+
+It also keeps dnet-tui's loading screen visible until the app's first frame is ready.
+"""
 
 from __future__ import annotations
 

@@ -77,9 +77,10 @@ def header(ctx: RenderContext, session: Session | Banner, counts: Counts, width:
 
 
 def _pending_items(ctx: RenderContext, wide: bool, *, short: bool = False) -> list[BarItem]:
-    """Returns the header items for pending node joins and for prompts that are waiting for the user.
+    """Returns the header bar's notices, such as ``join pending``, ``1 pending login`` and ``ssh 5 of 7``.
 
-    Also includes the number of nodes connected over SSH: ``ssh 5 of 7``.
+    They show hosts that are still joining the swarm, prompts that the user has not answered, and how many nodes are
+    connected over SSH.
     """
     out: list[BarItem] = []
     if ctx.joining:

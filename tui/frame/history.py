@@ -55,7 +55,10 @@ class History:
         return self.location
 
     def last_in_view(self, view: str) -> Location:
-        """Returns the last sort order, filter and cursor of the top-level list ``view``, such as ``services``."""
+        """Returns the sort order, filter and cursor that a list had when the user last saw it.
+
+        ``view`` names a top-level list, such as ``services``.
+        """
         return self._by_view.get(view, Location(view))
 
     def parent(self) -> Location | None:

@@ -31,7 +31,11 @@ _EOF_KEYS = ("ctrl+d", "ctrl+@")
 
 @dataclass(frozen=True, slots=True)
 class KeyOrigin:
-    """The key press that started an operation, and the page that the user was on at the time."""
+    """Records which key press started an operation, and on which page.
+
+    The operation may need to open a prompt much later. This record shows whether the user has since left the page or
+    started typing, so that the prompt does not interrupt them.
+    """
 
     number: int
     """Sequence number of the key press."""
@@ -139,9 +143,10 @@ class InputGuard:
         self._rest, self._rest_until = rest, self._last[1] + IDLE_TIME
 
     def is_rest_of_answer(self) -> bool:
-        """Returns whether the last key is the rest of a typed ``yes`` or ``no``.
+        """Returns whether to ignore the latest key press because the user is still typing ``yes`` or ``no``.
 
-        A dialog closes on the first letter. The remaining letters and ``enter`` must not then act as shortcuts.
+        A dialog closes as soon as ``y`` is pressed. The ``e``, ``s`` and ``enter`` that follow must not act as
+        shortcuts.
         """
         key, now = self._last
         in_time, self._rest_until = now < self._rest_until, -math.inf
@@ -153,11 +158,13 @@ class InputGuard:
     def call_if_fresh_press(self, call: Callable[[], None]) -> None:
         """Runs ``call`` unless the last key press came from holding a key down.
 
-        If the key differs from the previous one, ``call`` runs at once. The same key within ``IDLE_TIME`` seconds is
-        ignored.
+        Terminals do not report held keys, so this compares the last two key presses:
 
-        The same key after a longer pause could still be the first auto-repeat. So ``call`` is delayed briefly, and is
-        cancelled if another key press arrives.
+        - Different keys: ``call`` runs at once.
+        - The same key, less than ``IDLE_TIME`` seconds apart: ``call`` does not run.
+        - The same key, further apart: ``call`` runs after a short delay, unless a key press arrives first. The delay is
+          needed
+          because a held key also pauses before it starts to repeat.
         """
         if self._pause == math.inf:
             call()

@@ -1,4 +1,4 @@
-"""Pure functions that compute which cluster data must be kept up to date for the current view."""
+"""Decides which cluster data to keep refreshing, based on what is on screen."""
 
 from __future__ import annotations
 
@@ -32,8 +32,8 @@ def interest_of(
 ) -> Interest:
     """Returns which cluster data must be kept up to date while a table is shown.
 
-    It includes the kinds of objects that the table lists, and the tasks of visible or selected services. It also
-    includes the endpoints of any network that the user has opened or selected.
+    For example, the services table needs the list of services, and the tasks of the services on screen. If the user
+    opens a network or moves the cursor to it, that network's endpoints are needed too.
     """
     services = {key.id for key in location.scope if key.kind is Kind.SERVICE}
     networks = {key.id for key in location.scope if key.kind is Kind.NETWORK}

@@ -89,14 +89,14 @@ def layout(width: int, height: int, detail: str = "normal") -> Layout:
 
 
 def list_areas(width: int, height: int, shape: Layout, events: int, detail: bool = True) -> dict[str, Area]:
-    """Returns the screen area of each pane of a list page, by pane ID.
+    """Returns the position and size of each part of a list page, by ID.
 
-    The panes are ``list``, ``detail`` and ``events``. Their title bars are ``rule``, ``detail-rule`` and
-    ``events-rule``.
+    The panes have the IDs ``list``, ``detail`` and ``events``. Their title bars are ``rule``, ``detail-rule`` and
+    ``events-rule``. The argument ``events`` is the desired height of the events pane.
 
-    In the side-by-side layout, the list and the events are on the left, the detail pane is on the right, and ``line``
-    is the divider. Otherwise the panes are stacked. The list keeps at least three rows: the events shrink first, then
-    the detail pane.
+    If ``shape`` gives the detail pane a width, that pane is on the right, next to a divider with the ID ``line``.
+    Otherwise the panes are stacked. To keep three rows for the list, the events pane shrinks first, then the detail
+    pane.
     """
     if width <= 0 or height <= 0:
         return {}

@@ -1,7 +1,6 @@
-"""Line editor as an immutable value, without a widget.
+"""Editing logic for a line of text input. It draws nothing; each edit returns a new ``LineEdit``.
 
-Uses readline keys: ``ctrl+a/e`` go to the start or end, ``ctrl+u/k`` delete to the start or end, ``ctrl+w`` deletes a
-word, arrows move by character, or by word with ``ctrl``.
+The keys follow readline, such as ``ctrl+a`` to go to the start and ``ctrl+w`` to delete a word.
 """
 
 from __future__ import annotations

@@ -38,7 +38,10 @@ class MappingDraft:
 
 
 def draft_of(name: str, mapping: NodeMapping | None) -> MappingDraft:
-    """Returns the initial values of the SSH settings form for the configuration entry ``name``."""
+    """Converts a node's saved SSH settings (``mapping``) to the text fields of the form that edits them.
+
+    ``name`` is the ``NAME`` in the config file's ``[nodes."NAME"]`` table, such as the node's host name.
+    """
     if mapping is None:
         return MappingDraft(name)
     return MappingDraft(
@@ -78,7 +81,7 @@ def problem(draft: MappingDraft, field: str) -> str:
 
 
 def first_problem(draft: MappingDraft) -> str:
-    """Returns the first invalid field in a node's edited SSH settings; empty if they can be saved."""
+    """Returns the name of the first invalid field in the SSH settings form; empty if all are valid."""
     return next((field for field in FIELDS if problem(draft, field)), "")
 
 
@@ -126,7 +129,10 @@ def entry_lines(draft: MappingDraft, *, unchanged: bool = False) -> list[str]:
 
 
 def ssh_line(draft: MappingDraft, target: SshTarget | None, hostname: str) -> str:
-    """Returns the ``ssh`` command that reaches a node's Docker engine with the form values in ``draft``."""
+    """Returns the ``ssh`` command line that connects to a node's Docker engine.
+
+    ``draft`` holds the SSH settings that the user has typed for that node.
+    """
     args = ["ssh"]
     if draft.key:
         args += ["-i", draft.key]
@@ -142,10 +148,10 @@ def ssh_line(draft: MappingDraft, target: SshTarget | None, hostname: str) -> st
 
 
 def entries_for(hostname: str, known: Mapping[str, NodeMapping], used: str) -> Sequence[str]:
-    """Returns the names under which a node's SSH settings can be saved in the configuration file.
+    """Returns the names that the user can choose from when saving a node's SSH settings in the config file.
 
-    The choices are ``used``, ``hostname``, and a pattern such as ``worker-*``. ``used`` is the name of the entry from
-    which the node currently gets its settings.
+    For the host ``worker-1``, these are ``worker-1`` and the pattern ``worker-*``. If the node already gets its
+    settings from a config entry, ``used`` is that entry's name and is listed first.
     """
     stem = hostname.rstrip("0123456789")
     pattern = f"{stem}*" if stem and stem != hostname else ""

@@ -1,4 +1,7 @@
-"""Queue of SSH login prompts from background connections. A prompt opens only when the user asks for it."""
+"""Holds SSH login prompts, such as password requests, until the user chooses to answer them.
+
+dnet-tui connects to nodes in the background, so these prompts do not pop up by themselves.
+"""
 
 from __future__ import annotations
 

@@ -72,7 +72,7 @@ class ContextRow(Struct, frozen=True):
 
 
 class SessionFactory(Protocol):
-    """Lets the running app read settings and create a ``Session`` (a cluster connection) per Docker context."""
+    """Gives the UI the user's settings, and creates its connections to Docker (``Session`` objects)."""
 
     @property
     def history(self) -> CommandHistory:

@@ -139,7 +139,7 @@ def notice(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]:
 
 
 def leaderless(snapshot: Snapshot, view: str) -> bool:
-    """Returns whether a view shows stale swarm objects because the swarm has no leader."""
+    """Returns whether ``view``, such as ``services``, cannot load current data because the swarm has no leader."""
     return bool(snapshot.manager_problem) and snapshot.is_manager and view in tabs.NEEDS_MANAGER
 
 

@@ -60,12 +60,12 @@ def title(view: str) -> str:
 
 
 def tab_labels(active: str, width: int) -> tuple[tuple[str, str, str, bool], ...]:
-    """Returns (view, key, label, is active) for the tabs that fit in ``width`` cells.
+    """Returns (view name, shortcut key, label, is active) for each tab in a tab bar ``width`` columns wide.
 
     Below 80 columns, only the active tab is shown. Below 120 columns, inactive tabs are abbreviated. The active tab is
     abbreviated only if space runs out.
 
-    Each tab is opened with a number key. The last tab has the key ``0`` and stands for all remaining views.
+    The views in ``MORE``, such as Volumes and Images, share the last tab. Its shortcut key is ``0``.
     """
     in_more = active in {name for name, _ in MORE}
     if width < 80:

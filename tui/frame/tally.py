@@ -55,9 +55,9 @@ def _count_notable(states: Iterable[str]) -> tuple[tuple[str, str, int], ...]:
 
 
 def by_class(counts: tuple[tuple[str, str, int], ...]) -> Mapping[str, int]:
-    """Adds up the counts of all states that are shown in the same colour, such as ``err`` or ``warn``.
+    """Returns the total count per severity, such as ``{"err": 3, "warn": 1}``.
 
-    ``counts`` holds (state, colour, count) items, worst first. The result keeps that order.
+    ``counts`` holds (state, severity, count) items, worst first. The result keeps that order.
     """
     out: dict[str, int] = {}
     for _, tone, count in counts:

@@ -72,9 +72,10 @@ def write(records: Iterable[Record], printed: str, args: Arguments, style: plain
 
 
 def columns(printed: str, wide: bool) -> tuple[list[str], str]:
-    """Parses a space-separated column list into the names and their alignments (``l`` or ``r`` for each).
+    """Returns a table's column names, and a string with one alignment letter per column (``l`` or ``r``).
 
-    A name that ends in ``+`` is included only if ``wide`` is set.
+    ``printed`` lists the names, such as ``"name size id+"``. A name that ends in ``+`` is included only if ``wide`` is
+    set.
     """
     names = [name.rstrip("+") for name in printed.split() if wide or not name.endswith("+")]
     return names, "".join("r" if name in _RIGHT else "l" for name in names)

@@ -129,7 +129,10 @@ class _TypedCommand:
             self._arguments.append(row[0])  # it takes the place of exec's target
 
     def candidates(self, typed: str) -> Iterable[_Completion]:
-        """Returns the completions for the word being typed. The caller filters them by the prefix ``typed``."""
+        """Returns shell completion candidates for ``typed``, the unfinished word at the cursor.
+
+        The caller must drop the candidates that do not start with ``typed``.
+        """
         command = self._options.command
         if self._pending_option is not None:
             return self._values(self._pending_option)
@@ -172,7 +175,10 @@ class _TypedCommand:
         return self._names(row[2])
 
     def _names(self, placeholder: str) -> Iterator[_Completion]:
-        """Yields completions for a usage placeholder: service names for ``SERVICE``, ``a`` and ``b`` for ``a|b``."""
+        """Yields shell completions for one argument. ``placeholder`` is how the usage line writes that argument.
+
+        For example, ``SERVICE`` yields the service names, and ``on|off`` yields ``on`` and ``off``.
+        """
         kinds = _PLACEHOLDER_KINDS.get(placeholder, placeholder).split("|")
         yield from ((kind, "") for kind in kinds if kind.islower() and len(kinds) > 1)
         if placeholder in ("PATH", "FILE"):

@@ -16,7 +16,11 @@ SAMPLE = Path(__file__).parents[1].joinpath("config.example.toml")
 
 
 def run(settings: Settings, problems: Sequence[SettingsProblem], *, sample: bool) -> int:
-    """Prints the configuration file's path and errors or, with ``sample``, a sample file. Returns the exit code."""
+    """Runs ``dnet-tui config`` and returns the exit code.
+
+    Prints the configuration file's path and any errors in the file. If ``sample`` is true, prints a sample
+    configuration instead.
+    """
     if sample:
         plain.write(SAMPLE.read_text(encoding="utf-8"))
         return 0

@@ -88,10 +88,13 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 
 
 async def _confirm(overwrite: Overwrite, name: str, args: Arguments, production: bool) -> None:
-    """Asks the user before a copy overwrites files. Raises ``Declined`` if the user does not confirm.
+    """Asks the user to confirm overwriting files, if that is risky. Raises ``Declined`` unless confirmed.
 
-    Normally it asks only if a file must be overwritten in place, as a bind-mounted file must. If the docker context is
-    marked as production, it asks before every overwrite.
+    It is risky if the docker context is marked as production. The user must then type ``name``, or pass it with
+    ``--confirm``.
+
+    It is also risky if a file must be written in place, such as a bind-mounted file. A failed copy would destroy that
+    file. Outside production, ``--yes`` skips this question.
     """
     loss = " ".join(overwrite.messages(name))
     if production and args.confirm:

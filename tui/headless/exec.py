@@ -87,7 +87,7 @@ def build_request(args: Arguments) -> ExecRequest:
 def _env(variable: str) -> str:
     """Expands ``-e NAME`` to ``NAME=value`` from the local environment, as ``docker exec`` does.
 
-    A variable that is unset locally is unset in the container.
+    If ``NAME`` is not set locally, returns plain ``NAME``. Docker then unsets that variable for the command.
     """
     if variable.startswith("="):
         raise UsageError(f"-e takes NAME=VALUE, not {variable}")
@@ -95,10 +95,10 @@ def _env(variable: str) -> str:
 
 
 async def run(cluster: Cluster, args: Arguments, tools_image: str = "") -> int:
-    """Runs ``dnet-tui exec``: runs a command in the named container and returns the command's exit code.
+    """Implements ``dnet-tui exec``: runs a command in a container and returns the command's exit code.
 
-    ``--tools`` opens a debug shell in the container's network namespace. That shell uses the programs in
-    ``tools_image`` if the node has this image, and otherwise the node's own programs.
+    With ``--tools``, opens a debug shell in the container's network namespace instead. The shell's programs come from
+    the image ``tools_image``. If the container's node lacks that image, they come from the node itself.
 
     Raises ``UsageError`` and ``BackendError``.
     """

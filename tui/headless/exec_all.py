@@ -69,9 +69,9 @@ async def gather_results(tasks: Sequence[asyncio.Task[_T]], fallbacks: Sequence[
 
 
 def interrupted(blank: ExecResult) -> ExecResult:
-    """Returns the result to report for a command that was interrupted by ctrl-c, with exit code 130.
+    """Returns a copy of ``blank`` that reports the command as interrupted by ctrl-c, with exit code 130.
 
-    ``blank`` is a result without output that says where the command ran.
+    ``blank`` only needs to name the container or node where the command ran.
     """
     return replace(blank, problem="interrupted; the command may still be running", effective_code=130)
 
@@ -155,9 +155,9 @@ def _record(result: ExecResult, differs: bool) -> dict[str, Json]:
 
 
 def _show(group: ResultGroup, reference: ExecResult, style: plain.Style) -> None:
-    """Prints the names of a group of replicas that gave identical output, and then that output.
+    """Prints the names of replicas that gave the same result for a command, and then their output once.
 
-    ``reference`` is the result to compare with. Output lines that do not occur in it are marked with ``!``.
+    ``reference`` is the most common result among all replicas. Output lines that it lacks are marked with ``!``.
     """
     result = group.result
     status = result.problem if result.code is None else f"exit {result.code}"

@@ -29,7 +29,10 @@ _T = TypeVar("_T", Container, Task)
 
 @dataclass(frozen=True, slots=True)
 class Replicas:
-    """The replicas of a service to run a command in, split into reachable containers and unreachable replicas."""
+    """The replicas of one service in which the user wants to run a command.
+
+    ``containers`` has those that dnet-tui can reach. ``unreachable`` has the rest.
+    """
 
     containers: tuple[Container, ...]
     unreachable: tuple[SkippedNode, ...] = ()
@@ -43,10 +46,13 @@ class Finder:
         self._cluster, self._watch, self._timeout = cluster, watch, timeout
 
     async def find_one(self, name: str, node: str, *, stopped: bool = False, needs: str = "this needs") -> Container:
-        """Returns the running container that a container, task or service name refers to.
+        """Returns a running container for ``name``, which is the name of a container, task or service.
 
-        With ``stopped``, a container name may also refer to a stopped container. Raises ``UsageError`` if the name is
-        ambiguous, or ``BackendError`` if nothing matches.
+        ``node``, if not empty, limits the search to that node. With ``stopped``, ``name`` may also name a stopped
+        container. ``needs`` is a phrase for error messages, as in "web.1 is exited; forwarding needs a running
+        container".
+
+        Raises ``UsageError`` if the name is ambiguous, or ``BackendError`` if nothing matches.
         """
         key, snapshot = await self._key(name, node)
         if stopped and key.id in snapshot.containers:
@@ -127,9 +133,10 @@ def _lookup(snapshot: Snapshot, name: str, node: str, kinds: tuple[Kind, ...]) -
 
 
 def _unique(snapshot: Snapshot, keys: list[Key]) -> bool:
-    """Returns whether a name search found exactly one object, and no other node could have an object of that name.
+    """Returns whether a search by name is finished, so that there is no need to wait for more nodes.
 
-    Only standalone containers can share a name across nodes.
+    ``keys`` are the matches so far. The search is finished if there is exactly one match and it is not a standalone
+    container. A standalone container's name may also be in use on a node that has not answered yet.
     """
     if len(keys) != 1:
         return False
@@ -160,12 +167,12 @@ def matches(snapshot: Snapshot, name: str, kinds: tuple[Kind, ...] = _ORDER) -> 
 def resolve_name(
     snapshot: Snapshot, name: str, kinds: tuple[Kind, ...], missing: Sequence[SkippedNode] = (), node: str = ""
 ) -> Key:
-    """Returns the key of the single object that a name refers to.
+    """Returns the key of the Docker object called ``name``.
 
-    Raises ``UsageError`` if the name is ambiguous, or ``NotFound`` if nothing matches.
+    Raises ``UsageError`` if several objects match, or ``NotFound`` if none does.
 
-    ``missing`` and ``node`` only affect the hint of ``NotFound``. ``missing`` lists the nodes that could not be
-    searched. ``node`` is the node to which the caller limited the search, if any.
+    ``missing`` and ``node`` are used only to explain a ``NotFound`` to the user. ``missing`` lists the nodes that could
+    not be searched. ``node`` is set if only that node was searched.
     """
     keys = matches(snapshot, name, kinds)
     if len(keys) > 1:

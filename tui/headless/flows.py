@@ -1,4 +1,4 @@
-"""The ``dnet-tui flows`` command: prints which services and containers connected in the last minute."""
+"""The ``dnet-tui flows`` command: prints the last minute's connections between services and containers."""
 
 from __future__ import annotations
 

@@ -13,7 +13,10 @@ from tui.headless.settle import ClusterWatch
 
 
 async def run(cluster: Cluster, args: Arguments) -> int:
-    """Forwards the ports until interrupted. Raises ``UsageError`` and ``BackendError``."""
+    """Runs ``dnet-tui forward``: forwards local ports to a container until the user presses ctrl-c.
+
+    Raises ``UsageError`` or ``BackendError``.
+    """
     if len(args.positionals) < (1 if args.port else 2):
         raise UsageError("forward needs a container and a port: dnet-tui forward web --port 80 --local 8080")
     name, *texts = args.positionals

@@ -71,10 +71,12 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
 async def wait_for_metrics(
     cluster: Cluster, watch: ClusterWatch, limit: float, seen: float = 0.0, named: Collection[Key] | None = None
 ) -> tuple[SkippedNode, ...]:
-    """Waits up to ``limit`` seconds until every monitored node has sent metrics newer than the time ``seen``.
+    """Waits for fresh metrics from every monitored node. Returns the nodes that timed out or reported an error.
 
-    If ``named`` lists containers or tasks, waits only for their nodes. Returns the nodes that timed out or reported an
-    error. Nodes that denied access are left out, because the user was already told about them.
+    Metrics are fresh if they are newer than the timestamp ``seen``. ``limit`` is the timeout in seconds. If ``named``
+    is given, waits only for the nodes that run those containers or tasks.
+
+    Nodes that denied access are not returned, because the user was already told about them.
     """
     deadline = time.monotonic() + limit
     while True:

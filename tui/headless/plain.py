@@ -123,7 +123,11 @@ def print_error(error: BackendError) -> None:
 
 
 def print_skipped(nodes: Sequence[SkippedNode], as_json: bool) -> None:
-    """Reports the nodes that could not be queried: on stderr, and as the last object of JSON output."""
+    """Prints to stderr which nodes could not be queried, and why.
+
+    With ``as_json``, also writes a JSON object that lists them to stdout. It is meant to be the last object of the
+    output.
+    """
     by_reason: dict[tuple[str, str], list[str]] = {}
     for node in nodes:
         by_reason.setdefault((node.reason.rstrip("."), node.hint), []).append(node.node)

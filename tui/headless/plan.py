@@ -93,7 +93,10 @@ async def prepare(connection: ConnectedCluster, args: Arguments, journal: Journa
 
 
 async def _wait_for_target_node(connection: ConnectedCluster, request: Request, limit: float) -> None:
-    """Waits until enough cluster data has loaded to tell which node must run the docker command ``request``."""
+    """Waits for the data needed to choose the node on which the docker command ``request`` runs.
+
+    For example, a command that names a container may need the container lists of all nodes.
+    """
     verb, cluster = verb_of(request), connection.cluster
     with ClusterWatch(cluster) as watch:
         snapshot = (

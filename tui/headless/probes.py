@@ -24,7 +24,10 @@ async def start_probes(cluster: Cluster, node_ids: Iterable[str]) -> tuple[NodeA
 
 
 def inaccessible_nodes(results: Iterable[NodeAccess], snapshot: Snapshot) -> list[SkippedNode]:
-    """Returns the nodes on which the diagnostic script could not start, each with the reason and a hint."""
+    """Returns the nodes where dnet-tui could not start its script for diagnosing network problems.
+
+    Each comes with the reason and a suggested fix, such as passing ``--allow-helper``.
+    """
     return [
         SkippedNode(
             snapshot.node_name(result.node_id) or "this machine",

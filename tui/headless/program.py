@@ -114,8 +114,10 @@ def _flush_stdout() -> None:
 async def _with_signal_handlers(work: Coroutine[None, None, int], caught: list[int]) -> int:
     """Runs ``work`` and cancels it on SIGINT, SIGTERM or SIGHUP. Appends each signal received to ``caught``.
 
-    Cancelling lets ``work`` restore the terminal and clean up on the engine. SIGINT cancels at once, since the user
-    asked to stop. The other signals first give a half-sent change time to send its remaining API calls.
+    Cancelling lets ``work`` restore the terminal and clean up on the engine.
+
+    A command such as ``stack deploy`` takes several API calls. If one is in progress, SIGTERM and SIGHUP first wait up
+    to ``shutdown.LIMIT`` seconds for its remaining calls. SIGINT does not wait, since the user asked to stop.
     """
     task = asyncio.ensure_future(work)
     finishing: list[asyncio.Task[None]] = []

@@ -48,7 +48,7 @@ class SkippedNode:
 
 @dataclass(frozen=True, slots=True)
 class SettleProgress:
-    """Loading status of the data that a command needs."""
+    """Tells which cluster data a dnet-tui subcommand, such as ``dnet-tui top``, is still waiting for."""
 
     failed: BackendError | None = None
     """Set if an error prevents the data from loading."""
@@ -72,7 +72,11 @@ class Settled:
 
 
 def settle_progress(snapshot: Snapshot, need: RequiredData) -> SettleProgress:
-    """Returns which of the data in ``need`` is still missing from the snapshot."""
+    """Returns what a non-interactive command must still wait for before it can run.
+
+    ``need`` lists the cluster data that the command requires, and ``snapshot`` holds what has loaded so far. The
+    result's ``failed`` is set if the data cannot load, for example because the engine is unreachable.
+    """
     link = snapshot.link
     if link.state in _GONE:
         return SettleProgress(failed=Unreachable(link.problem or "The engine does not respond.", hint=link.hint))

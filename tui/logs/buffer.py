@@ -123,8 +123,9 @@ class LogBuffer:
     def append(self, batch: LogBatch, *, past: bool = False) -> None:
         """Appends a batch of log lines. If lines were skipped before the batch, adds a note that says so.
 
-        Set ``past`` for old lines, written before the log was opened. They are always sorted into place by timestamp. A
-        live line that arrives very late stays at the end instead.
+        Set ``past`` if the lines were written before the user opened the log. ``sort_by_time`` then places them by
+        timestamp, however old they are. Without ``past``, a line that is over ``LATE`` seconds older than the newest
+        line keeps its order of arrival.
         """
         if batch.skipped:
             self.skipped += batch.skipped
@@ -142,9 +143,10 @@ class LogBuffer:
         self._trim()
 
     def _record_times(self, lines: Iterable[LogLine], past: bool) -> None:
-        """Records the timestamps by which new log lines are sorted.
+        """Stores a sort key for each new log line. The key is normally the line's timestamp.
 
-        A line without a timestamp stays after the line before it.
+        A line without a timestamp stays after the line before it. So does a line more than ``LATE`` seconds older than
+        the newest one, unless ``past`` is set. ``past`` means that the lines were written before the log was opened.
         """
         times, newest, before = self._times, self._newest, self._newest
         in_order = self._arranged == len(times)
@@ -237,7 +239,10 @@ class LogBuffer:
         self._refilter()
 
     def _refilter(self, start: int = 0) -> None:
-        """Recomputes the search matches and the visible entries, from offset ``start`` in the buffer."""
+        """Recomputes which log entries match the search and which pass the filters.
+
+        Skips the oldest ``start`` entries in the buffer, which keep their earlier results.
+        """
         index = self.first + start
         entries = self._entries[start:]
         hits = [self.is_hit(entry) for entry in entries] if self.search else [False] * len(entries)

@@ -18,10 +18,10 @@ def _line_hash(line: LogLine) -> int:
 class SeenLines:
     """Remembers the log lines already received, so that duplicates can be dropped.
 
-    A line is identified by its task or container, stream, nanosecond timestamp and text. Comparing only timestamps
-    would lose lines when a clock is set back.
+    A line is identified by its task or container, stream, nanosecond timestamp and text. A timestamp alone is not
+    enough: after a clock is set back, new lines would look like old ones.
 
-    Only recent lines are remembered. A line that is older than those counts as already seen.
+    Only recent lines are remembered. A line that is too old to be remembered counts as a duplicate.
     """
 
     def __init__(self, remembered: int = REMEMBERED) -> None:

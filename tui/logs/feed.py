@@ -145,9 +145,10 @@ class LogFeed:
 
     @property
     def over(self) -> str:
-        """Why the log has ended or is about to end, as a sentence fragment; empty if it continues.
+        """Why the log has ended, such as ``the log ended with its task``; empty if it has not.
 
-        This is already set while the last lines are still arriving, whereas ``self.ended`` is not.
+        For a task, this is set as soon as the task ends, even if its last lines are still being received.
+        ``self.ended`` is set only once reading has stopped.
         """
         return self.ended or (self._why_over() if self._is_over() else "")
 
@@ -345,13 +346,13 @@ class LogFeed:
             self._restart_from(min([*starts, *back]))
 
     async def _newest(self) -> list[LogLine] | None:
-        """Fetches the newest log line of each task, skipping nodes that do not respond.
+        """Fetches each task's latest log lines, so that the caller can check whether the log stream missed any.
 
-        Returns ``None`` if the manager does not respond. Raises ``NotFound`` if the service or other source of the log
-        was removed.
+        Nodes that do not respond are skipped. Returns ``None`` if the manager does not respond. Raises ``NotFound`` if
+        the object being logged, such as a service, was removed.
 
-        The request sets ``follow`` on purpose. After a network partition, a manager may serve a node's logs with
-        ``follow`` but reject the same request without it.
+        The request uses ``follow``, as in ``docker service logs --follow``, and is ended by a timeout. After a network
+        partition, a manager may refuse to serve a node's logs without ``follow``.
         """
         first: dict[str, LogLine] = {}
         last: dict[str, LogLine] = {}
@@ -376,12 +377,18 @@ class LogFeed:
         return None
 
     def _writing(self) -> set[str]:
-        """Returns the IDs of the nodes with a task that has written to this log and has not ended yet."""
+        """Returns the IDs of the nodes from which more log lines can be expected.
+
+        A node counts if one of its tasks has already written to this log and has not ended.
+        """
         tasks = self._cluster.snapshot.tasks
         return {tasks[by].node_id for by in self._seen.newest if by in tasks and not tasks[by].is_over}
 
     def _ended(self) -> frozenset[str]:
-        """Returns the IDs of this log's tasks that have ended."""
+        """Returns the IDs of the ended tasks of the service whose log is shown.
+
+        For the log of a single task, only that task is considered.
+        """
         tasks = self._cluster.snapshot.tasks.values()
         return frozenset(task.id for task in tasks if task.is_over and self._key.id in (task.id, task.service_id))
 
@@ -414,19 +421,19 @@ class LogFeed:
     def _down(self) -> set[str]:
         """Returns the IDs of the nodes that are down and have tasks whose output belongs in this log.
 
-        A manager does not report that their lines are missing. It just keeps waiting for them.
+        The manager's log stream gives no error for a node that is down. It just waits for that node's log lines.
         """
         nodes = self._cluster.snapshot.nodes.values()
         return {node.id for node in nodes if node.state == "down" and self._tasks_on(node.id)}
 
     def _note_missing(self, missing: set[str]) -> list[float]:
-        """Switches to reading a node's logs from its own engine while the manager does not relay them.
+        """Reads logs directly from the nodes in ``missing``, whose lines are not arriving through the manager.
 
-        ``missing`` has the IDs of the nodes whose logs the manager currently does not relay. Direct reading stops for
-        any node that is no longer in this set.
+        ``missing`` holds node IDs. A node that was in it on the previous call, but is not now, has recovered. Direct
+        reading from that node stops.
 
-        Returns the time at which relaying stopped, for each node that has recovered. The caller must request the log
-        again from that time.
+        Returns one timestamp per recovered node: when its lines stopped arriving through the manager. The caller must
+        request the log again from that time.
         """
         since: list[float] = []
         for node_id in self._unrelayed.keys() - missing:
@@ -447,10 +454,11 @@ class LogFeed:
         return since
 
     async def _read_direct(self, task: Task, last: float | None) -> None:
-        """Reads a task's log directly from the engine on its node, retrying after errors.
+        """Reads a task's log from the engine on its node, for when the manager does not relay it.
 
-        ``last`` is the time of the last log line received from that node. If reading fails, the user is told that the
-        log is missing from that time on.
+        After an error, it tells the user since when the log is missing, and retries. That time is the time of the
+        task's newest line. If the task has no lines yet, it is ``last``: the time of the newest line from the task's
+        node.
         """
         while True:
             try:
@@ -475,7 +483,7 @@ class LogFeed:
             await asyncio.sleep(MAX_RETRY)
 
     def _has_direct_readers(self) -> bool:
-        """Whether any log stream that is read directly from a node, not through the manager, is still open."""
+        """Returns whether any logs are still being streamed straight from a node, bypassing the swarm manager."""
         return any(
             not reader.done() and node_id not in self.missing
             for node_id, (_, readers) in self._unrelayed.items()
@@ -483,9 +491,10 @@ class LogFeed:
         )
 
     async def _late(self, lines: list[LogLine]) -> list[LogLine]:
-        """Returns those of ``lines`` that the live log stream has missed.
+        """Returns the log lines in ``lines`` that the live stream failed to deliver.
 
-        ``lines`` were fetched by a separate request. The stream first gets a grace period in which to deliver them too.
+        ``lines`` come from a separate log request. The stream may only be slow, so this waits at least ``GRACE``
+        seconds before it counts a line as missed.
         """
         while True:
             newest = self._seen.newest
@@ -515,9 +524,9 @@ class LogFeed:
     # Log drivers
 
     async def _explain(self) -> None:
-        """Explains in the log view that a log is empty because its log driver does not support reading.
+        """Adds a warning to the log view if the log driver does not support reading logs.
 
-        The user would not know otherwise, because a manager returns no error in this case.
+        Without the warning, the log would just look empty, because a swarm manager returns no error in this case.
         """
         self.unreadable = await unreadable(self._cluster, self._key)
         if self.unreadable is not None:

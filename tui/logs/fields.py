@@ -81,9 +81,10 @@ def readable(text: str) -> Line | None:
 
 
 def _take(fields: list[tuple[str, str]], names: Sequence[str], fits: Callable[[str], object] = bool) -> str:
-    """Removes one field from ``fields`` and returns its value; empty if none qualifies.
+    """Removes a field from a parsed log line and returns its value; empty if no field matches.
 
-    Tries ``names`` in order, and takes the first field with that name for which ``fits(value)`` is true.
+    ``names`` are the field's possible names, such as ``message`` and ``msg``, with the preferred name first. A field
+    matches only if ``fits(value)`` is true.
     """
     for wanted in names:
         for index, (name, value) in enumerate(fields):
@@ -111,8 +112,8 @@ def _fields(text: str) -> list[tuple[str, str]] | None:
 def _flat(pairs: _Object, prefix: str = "") -> Iterator[tuple[str, str]]:
     """Yields (name, value) for each field of a JSON log line. Nested names are dotted: ``request.method``.
 
-    Raises ``ValueError`` if a name's prefix exceeds ``_MAX_PATH``. The prefix is repeated for every field below it, so
-    a long one would inflate the line.
+    Raises ``ValueError`` if ``prefix`` (here ``request.``) is longer than ``_MAX_PATH`` characters. Every nested field
+    repeats the prefix, so a long one could make the output far larger than the log line.
     """
     if len(prefix) > _MAX_PATH:
         raise ValueError(prefix)

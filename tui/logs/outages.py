@@ -1,4 +1,4 @@
-"""Tracks periods in which part of a log was unavailable, and inserts a note for each into the log."""
+"""Adds notes such as "connection lost" or "logs missing" to the log view when lines cannot be fetched."""
 
 from __future__ import annotations
 
@@ -44,9 +44,9 @@ class Outages:
         self._lost.add(feed)
 
     def connected(self, feed: object) -> None:
-        """Records that the log stream ``feed`` has reconnected or ended.
+        """Stops counting the log stream ``feed`` as disconnected. Call it when the stream reconnects or ends.
 
-        Adds a ``reconnected`` note to the log once no stream is disconnected any more.
+        If it was the last disconnected stream, adds a ``reconnected`` note to the log.
         """
         if feed in self._lost:
             self._lost.discard(feed)
@@ -54,10 +54,10 @@ class Outages:
                 self._buffer.add_note("reconnected")
 
     def mark_unreadable(self, node_id: str, since: float | None) -> None:
-        """Inserts a ``logs missing`` note into the log view, for a node whose log lines cannot be read.
+        """Adds a ``logs missing`` note to the log view, because a node's logs cannot be read.
 
-        Call it when neither the manager nor the node's own engine delivers the lines. ``since`` is the time of the
-        node's last line.
+        Call it when the logs are unavailable both through the manager and directly from the node. ``since`` is the
+        timestamp of the last log line received from that node.
         """
         if node_id not in self.missing:
             note = self._buffer.add_note(

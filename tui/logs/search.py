@@ -44,10 +44,12 @@ class Search:
 
 
 def search(text: str, *, typing: bool = False) -> Search:
-    """Compiles a log search. Terms like ``status>499`` test fields of structured lines.
+    """Compiles a log search, such as ``timeout status>499``.
 
-    The rest is a regular expression, which is case-sensitive only if it contains a capital letter. While ``typing``,
-    field values match as prefixes.
+    A term like ``status>499`` tests a field of a JSON or logfmt line. The remaining text is a regular expression. It is
+    case-sensitive only if it contains a capital letter.
+
+    Set ``typing`` while the user is still typing the search. ``user=al`` then also matches ``user=alice``.
     """
     if not text:
         return Search()

@@ -31,9 +31,9 @@ def log_keys(snapshot: Snapshot, keys: Iterable[Key]) -> tuple[Key, ...]:
 
 
 def services_of(snapshot: Snapshot, keys: Iterable[Key]) -> frozenset[str]:
-    """Returns the IDs of the services whose tasks appear in the logs of the objects ``keys``.
+    """Returns the IDs of the services involved when the user views the logs of the objects in ``keys``.
 
-    A service yields itself, a task yields its service, and a stack yields all its services.
+    These are the services in ``keys``, the service of each task, and all services of each stack.
     """
     logs = log_keys(snapshot, keys)
     tasks = (snapshot.tasks.get(key.id) for key in logs)
@@ -53,10 +53,12 @@ def replica(snapshot: Snapshot, source: str) -> str:
 
 
 def replicas(snapshot: Snapshot, logs: Iterable[Key], seen: Iterable[str]) -> dict[str, str]:
-    """Returns {replica name: ID of its newest task or container} for a log view, sorted by name.
+    """Returns the replicas whose logs a log view shows, sorted by name.
 
-    ``logs`` are the services, tasks or containers whose logs are shown. ``seen`` holds the IDs of the tasks and
-    containers that have already written lines; they are included even if they have ended.
+    Maps each name, such as ``shop_api.3``, to the ID of that replica's newest task or container.
+
+    ``logs`` identifies the services, tasks or containers that the view follows. ``seen`` has the IDs of the tasks and
+    containers that have already written log lines. These are included even if they have ended.
     """
     sources = {source for source in seen if source}
     for key in logs:

@@ -79,7 +79,7 @@ def _lookup(value: Json, path: tuple[str, ...]) -> Json:
 
 
 def _nodes(key: Key, snapshot: Snapshot) -> Iterator[str]:
-    """Yields the nodes on which the object runs or ran."""
+    """Yields the IDs of the nodes on which the container, task or service ``key`` runs or ran."""
     if key.kind is Kind.CONTAINER:
         container = snapshot.containers.get(key.id)
         if container is not None:

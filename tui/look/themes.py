@@ -1,4 +1,4 @@
-"""Textual themes that match the palettes, for Textual's own widgets (inputs, option lists, command palette)."""
+"""Builds Textual themes from dnet-tui's colours, so that Textual's built-in widgets match the app."""
 
 from __future__ import annotations
 

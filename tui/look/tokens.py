@@ -45,10 +45,11 @@ _DEPTHS = {"truecolor": Depth.TRUE, "24bit": Depth.TRUE, "256": Depth.C256, "16"
 
 
 def detect(environ: Mapping[str, str], theme: str = "auto", color: str = "auto") -> ColorMode:
-    """Detects colour depth and background.
+    """Returns how many colours the terminal supports and whether its background is dark.
 
-    ``theme`` is ``auto``, ``dark`` or ``light``. ``color`` is ``auto``, ``truecolor``, ``256``, ``16`` or ``none``.
-    Other values raise ``ValueError``. An explicit option overrides ``NO_COLOR``, which overrides terminal detection.
+    ``theme`` (``dark`` or ``light``) and ``color`` (``truecolor``, ``256``, ``16`` or ``none``) override the detection
+    unless they are ``auto``. Any other value raises ``ValueError``. The ``NO_COLOR`` variable applies only if ``color``
+    is ``auto``.
     """
     if theme not in ("auto", "dark", "light"):
         raise ValueError(f"theme must be auto, dark or light, not {theme}")

@@ -92,7 +92,10 @@ class Dialog:
         return next((button.act for button in self.buttons() if button.act in (self.confirm_act, "closed")), "")
 
     def all_keys(self) -> Sequence[tuple[str, str]]:
-        """Returns all key hints, starting with the hint for ``y`` if there is something to confirm."""
+        """Returns the dialog's (key, label) hints: those from ``keys()``, preceded by one for ``y`` (confirm).
+
+        ``y`` is left out if there is no confirm button, or if a text field has the focus.
+        """
         return (("y", self.confirm_label), *self.keys()) if self.yes and not self.typing else self.keys()
 
     def title(self) -> str:
@@ -120,7 +123,10 @@ class Dialog:
         return ()
 
     def on_button(self, act: str) -> None:
-        """Handles a press of the button ``act``. The Escape key counts as pressing ``cancel``."""
+        """Handles a button press. ``act`` is the button's ID, such as ``cancel``.
+
+        The Escape key counts as pressing ``cancel``.
+        """
 
     def intercept_key(self, key: str, character: str | None) -> bool:
         """Handles a key before the standard dialog keys, and returns whether it was consumed.
@@ -130,7 +136,10 @@ class Dialog:
         return False
 
     def press(self, key: str, character: str | None) -> bool:
-        """Handles a key other than the standard dialog keys. Returns whether it was consumed."""
+        """Lets a subclass handle a key press, such as a typed letter. Returns whether it handled the key.
+
+        Not called for the keys that all dialogs share, such as ``tab`` and ``esc``.
+        """
         return False
 
     def act(self, name: str) -> bool:
@@ -182,7 +191,7 @@ class DialogWidget(Widget):
         self._screen.chrome.footer()
 
     def close(self) -> None:
-        """Hides the dialog and returns the focus to the list."""
+        """Hides the dialog and returns the keyboard focus to the page behind it."""
         if self.content is not None:
             self.content, self.active = None, False
             self._rows = []

@@ -41,7 +41,10 @@ class FilterInput:
         return self._edit.text if self._edit is not None else ""
 
     def start(self, text: str) -> None:
-        """Opens the filter input, initially empty. ``text`` is the filter in effect, which is saved in the history."""
+        """Opens an empty filter input, and stops filtering the page until the user types.
+
+        ``text`` is the page's previous filter. It is saved in the history, so that the ``up`` key brings it back.
+        """
         self._before, self._at = text, 0
         self._remember(text)
         self._set(LineEdit(""))
@@ -95,8 +98,9 @@ class FilterInput:
     def paste(self, text: str) -> bool:
         """Inserts pasted text into the filter. Returns ``False`` if the filter is not being edited.
 
-        A trailing newline acts as ``enter``, because keys typed over a stalled connection arrive together and look like
-        a paste. This is safe, since ``enter`` only applies the filter.
+        A trailing newline counts as pressing ``enter``. The user may really have pressed it: over a stalled connection,
+        typed keys arrive together and look like a paste. If the text really was pasted, no harm is done, since
+        ``enter`` only applies the filter.
         """
         if self._edit is None:
             return False

@@ -34,7 +34,7 @@ class FooterPopup(Widget):
         raise NotImplementedError
 
     def rows(self, cells: int) -> Sequence[tuple[Line, str]]:
-        """Returns the pane's lines, ``cells`` wide, each with its background style."""
+        """Returns (line, background style) for each row of the popup. ``cells`` is the width in terminal columns."""
         raise NotImplementedError
 
     @property

@@ -173,7 +173,7 @@ class MainScreen(Screen[None]):
 
     @property
     def readonly(self) -> bool | str:
-        """Whether dnet-tui refuses to change the cluster. A string means that it does, and gives the reason."""
+        """``False`` if the cluster may be changed. In read-only mode, ``True`` or a string with the reason."""
         return self.session.readonly
 
     @property
@@ -409,9 +409,9 @@ class MainScreen(Screen[None]):
         return page.tick(now) or moved if page.ready else moved
 
     def watch_soon(self) -> None:
-        """Makes background polling fetch the cluster data that the current page needs, after ``WATCH_DELAY``.
+        """Tells the background polling which cluster data the current page needs.
 
-        Another call within that time restarts the delay.
+        This happens after ``WATCH_DELAY`` seconds. Another call within that time restarts the delay.
         """
         if self._watch_timer is not None:
             self._watch_timer.stop()
@@ -427,7 +427,10 @@ class MainScreen(Screen[None]):
         self._read_last_logs()
 
     def _read_last_logs(self) -> None:
-        """Fetches the last log lines of the selected failed task, once the cursor has stopped on it."""
+        """Starts fetching the last log lines of the selected task, if that task has failed.
+
+        If a service is selected, uses its newest failed task.
+        """
         key = self.page.current_location.cursor or next(iter(self.page.targets), None)
         if key is None or key.kind not in (Kind.SERVICE, Kind.TASK) or self.page.pane == "log":
             return
@@ -838,7 +841,10 @@ class MainScreen(Screen[None]):
         )
 
     def run_action_spec(self, action: ActionSpec, context: ActionContext | None = None) -> None:
-        """Runs an action if it applies, or else explains why not. Errors are shown, never raised."""
+        """Runs a UI action, such as scaling a service, or tells the user why it is not available.
+
+        Errors are shown to the user, never raised.
+        """
         context = context or self.context()
         allowed = True if action.id == "back" else availability(action, context)
         blind = self.typed_blind or self.dnet.behind
@@ -871,12 +877,12 @@ class MainScreen(Screen[None]):
             self._drop_shell_input()
 
     def defer_until_confirmed(self, retry: Callable[[], object]) -> bool:
-        """If the user's config file is missing, asks before changing the cluster. Returns whether it asked.
+        """Asks the user to confirm a cluster change if their config file is missing. Returns whether it asked.
 
-        The file can be missing when dnet-tui runs in a container. Safeguards set in it, such as ``readonly``, then do
-        not apply.
+        If it returns ``True``, the caller must not make the change. ``retry`` is called later if the user agrees.
 
-        If the result is ``True``, the caller must not make the change. ``retry`` is called later if the user agrees.
+        The file can be missing when dnet-tui runs in a container. Its safeguards, such as ``readonly``, then do not
+        apply.
         """
         if not self.config_missing or self.session.demo or self.readonly:
             return False

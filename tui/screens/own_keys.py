@@ -67,7 +67,7 @@ class OwnKeysPage(Page):
         return True
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
-        """Runs the action ``name`` with its handler in ``action_handlers``. Without one, defers to the base class."""
+        """Runs the action ``name``. Returns ``False`` if the page does not handle it."""
         own = self.action_handlers.get(name)
         if own is None:
             return super().act(name, arguments)
@@ -82,7 +82,7 @@ class OwnKeysPage(Page):
         without: frozenset[str] = frozenset(),
         leave: str = "back",
     ) -> Line:
-        """Returns the footer with the key hints of the page's currently available actions."""
+        """Returns the page's footer line, which lists the keys that the user can press now."""
         screen = self.ui
         unwanted = {action.id for action in screen.keymap.mode_keys.of(self.modes) if not self.accepts_action(action)}
         return mode_footer(

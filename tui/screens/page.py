@@ -63,7 +63,10 @@ class Page(Widget):
         return self._planned or super().layout
 
     def lay_out(self, plan: LayoutPlan) -> None:
-        """Sets the function that positions the page's widgets for a given page size; see ``tui.screens.panes``."""
+        """Sets the page's layout function, ``plan(width, height)``, which returns a region for each widget ID.
+
+        Widgets that get no region are hidden.
+        """
         self._planned = PlannedLayout(plan)
 
     def relayout(self) -> None:
@@ -81,7 +84,10 @@ class Page(Widget):
         return cast(ScreenUi, self.screen)
 
     def on_mount(self) -> None:
-        """Notifies the screen that the page is ready to open. Textual also calls each subclass's ``on_mount``."""
+        """Tells the main screen that this page is ready to be shown.
+
+        A subclass that defines ``on_mount`` need not call ``super()``: Textual calls both methods.
+        """
         self.ready = True
         self.ui.page_mounted(self)
 
@@ -153,9 +159,9 @@ class Page(Widget):
 
     @property
     def skipped_note(self) -> str:
-        """Message saying that a bulk action will skip some of the rows that the user selected; otherwise empty.
+        """A warning such as "2 marked rows are hidden and will not be changed."; empty if none applies.
 
-        For example, rows are skipped if the filter hides them.
+        An action on several marked rows skips those that the filter hides.
         """
         return ""
 
@@ -188,13 +194,17 @@ class Page(Widget):
         return False
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
-        """Applies a filter. ``edit`` is the input state, for drawing the cursor, or ``None`` when typing is done."""
+        """Filters the page's content by ``text``.
+
+        While the user is typing the filter, ``edit`` holds the input's text and cursor position. Otherwise it is
+        ``None``.
+        """
 
     def focus_pane(self) -> None:
         """Focuses the main pane."""
 
     def footer(self, width: int) -> Line | None:
-        """Returns a custom footer, or ``None`` for the key hints of the focused pane."""
+        """Returns this page's own footer, or ``None`` to use the default footer, which lists the available keys."""
         return None
 
     def consume_key(self, event: events.Key) -> bool:
@@ -213,5 +223,8 @@ class Page(Widget):
         return False
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
-        """Runs the page's action ``name``, such as ``clear-marks``. Returns ``False`` if it does not apply."""
+        """Runs the action ``name`` on this page. For example, ``clear-marks`` unmarks all rows of a list.
+
+        Returns ``False`` if the page cannot run that action.
+        """
         return False

@@ -26,9 +26,10 @@ class SteadyCompositor(Compositor):
 
 
 def paint_now(screen: Screen[None]) -> None:
-    """Paints changed widgets immediately, bypassing Textual's three message queues and timer.
+    """Redraws changed widgets immediately, without waiting for Textual's next scheduled redraw.
 
-    Falls back to Textual's normal painting if more keys are queued or a widget needs a new layout.
+    Does nothing if events such as key presses are still queued, or if a widget needs a new layout. Textual then redraws
+    as usual.
     """
     visible = screen._compositor.visible_widgets
     if screen.app._batch_count or screen.message_queue_size or any(widget._layout_required for widget in visible):

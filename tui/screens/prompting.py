@@ -74,16 +74,20 @@ class PromptScheduler:
         return self.screen.dialog.active
 
     def expect_login(self, node_id: str) -> None:
-        """Notes that the user asked to connect to a node, so that its SSH login prompts open at once."""
+        """Records that the user asked to connect to a node.
+
+        For the next ``REQUEST_WINDOW`` seconds, SSH prompts for that node, such as a password request, open
+        immediately. Normally they are queued, so that they do not interrupt the user.
+        """
         self._requested_nodes[node_id] = asyncio.get_running_loop().time() + REQUEST_WINDOW
         question = self._question_for(node_id)
         if question is not None:
             self._open_login(question)
 
     def done(self, node_id: str) -> None:
-        """Records that the user is no longer trying to connect to a node.
+        """Records that the user is no longer waiting to connect to a node.
 
-        The node's SSH prompts then stop opening immediately. They are queued if they would interrupt the user.
+        This undoes ``expect_login``, which makes the node's SSH login prompts open as soon as they arrive.
         """
         self._requested_nodes.pop(node_id, None)
 
@@ -119,9 +123,10 @@ class PromptScheduler:
         screen.hint(f"{question.title().rstrip('?')}: confirmation pending, press {key}")
 
     def reopen(self, text: str, refused: str) -> None:
-        """Reopens the ``:`` command line with a rejected command (``text``) and its error (``refused``).
+        """Reopens the ``:`` command line so that the user can correct the rejected command ``text``.
 
-        If the user has since started something else, only shows the error.
+        ``refused`` is the error message to show. If the user has since changed page or started typing, the message is
+        shown without reopening the command line.
         """
         if text and self.is_free:
             self.screen.command.open(text, refused=refused)
@@ -130,10 +135,13 @@ class PromptScheduler:
             self.screen.show_message(refused, bad=True)
 
     async def confirmed(self, question: Callable[[Callable[[bool], None]], Prompt | Dialog]) -> bool:
-        """Shows a yes/no prompt and returns the answer.
+        """Asks the user a yes/no question, and returns ``True`` for yes.
 
-        ``question`` creates the prompt. It is passed the callback that the prompt must call with the answer. If the
-        user switches to another cluster, the answer is no. Cancelling the calling task removes the prompt.
+        ``question`` is a function that builds the prompt: ``lambda on_answer: SomeDialog(on_answer)``. The prompt must
+        call ``on_answer`` with ``True`` or ``False``.
+
+        The prompt is queued if it would interrupt the user. Switching to another cluster while it is queued counts as
+        no. Cancelling this coroutine removes the prompt.
         """
         answer: asyncio.Future[tuple[bool, KeyOrigin | None]] = asyncio.get_running_loop().create_future()
 
@@ -206,9 +214,11 @@ class PromptScheduler:
                     return
 
     def on_nodes_changed(self) -> None:
-        """Opens a waiting SSH login prompt, if it is for a node that the user asked to connect to.
+        """Opens the SSH login prompt, such as for a password, of a node that the user just asked to connect to.
 
-        Called whenever a node's SSH status changes, because only that status shows which prompt a node is waiting for.
+        Does nothing if no such node needs an answer, or if a dialog is open or the user is in a text field.
+
+        Call this whenever a node's SSH status changes. Only that status tells which prompt belongs to which node.
         """
         if self.screen.dialog.content is None and self._requested_nodes and not self.screen.input_has_focus:
             now = asyncio.get_running_loop().time()
@@ -220,7 +230,7 @@ class PromptScheduler:
                     return
 
     def answer(self, question: Question, text: str | None) -> None:
-        """Answers an SSH login question with ``text``, or declines it if ``text`` is ``None``."""
+        """Submits the user's reply to an SSH login prompt, such as a password. ``None`` cancels the prompt."""
         self._last_answered = (
             (question.key, asyncio.get_running_loop().time() + REQUEST_WINDOW) if text is not None else None
         )

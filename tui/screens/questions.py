@@ -98,14 +98,17 @@ class SecretDialog(QuestionDialog):
 
 
 class UnknownHostKeyDialog(QuestionDialog):
-    """Shows an unknown host key in full, with Cancel as the default."""
+    """Asks whether to trust an unknown SSH host key, and shows its fingerprint. Cancel is the default."""
 
     docked = False
     tone = "warn"
     confirm_act, confirm_label = "trust", "trust"
 
     def note(self) -> str:
-        """Returns the title bar note: the number of other pending questions, or else ``not connected``."""
+        """Returns the status text for the dialog's title bar.
+
+        This is ``2 more`` if two more SSH prompts are waiting, for example, and ``not connected`` if none is.
+        """
         return super().note() or "not connected"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:

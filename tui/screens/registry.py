@@ -49,9 +49,10 @@ PAGES: dict[str, str] = {
 
 
 def page_id(location: Location) -> str:
-    """Returns the ID of the page that displays the view ``location.view``.
+    """Returns the ID of the UI page that displays ``location``.
 
-    Views that are plain tables all share the page ``list``.
+    This is usually ``location.view``, such as ``"logs"``. Plain tables, such as the list of services, all use the page
+    ``"list"``.
     """
     return location.view if location.view in PAGES else "list"
 

@@ -201,9 +201,12 @@ async def _run_in_terminal(
 ) -> tuple[HandoverEnd, int | None]:
     """Hands the terminal to ``session`` until its command exits or the user detaches.
 
-    Returns (how the session ended, exit code). If the connection is lost or the container is killed, shows the message
-    from ``lost`` and waits for Enter. This keeps keys meant for the shell out of the app. With ``show_output``, also
-    waits for a key after a normal exit, so that the user can read the output.
+    Returns (how the session ended, exit code).
+
+    If the connection drops or the container is killed, shows the message that ``lost`` returns and waits for Enter.
+    Without that pause, a user still typing shell commands would trigger dnet-tui's shortcuts.
+
+    With ``show_output``, waits for a key after the command exits, so that the user can read the output.
     """
     app.pause()
     failure: Exception | None = None
@@ -238,9 +241,11 @@ async def _run_in_terminal(
 
 
 async def wait_for_exit_code(session: ExecSession, ending: HandoverEnd) -> tuple[HandoverEnd, int | None]:
-    """Waits for the exit code of a command whose output has ended. Returns (``ending``, exit code or ``None``).
+    """Waits for the exit code of a command in a container, after the command's output has ended.
 
-    If no exit code arrives in time, the connection is presumed lost, and ``problem`` is set in the returned ``ending``.
+    ``ending`` says how the terminal session ended, for example that the user detached. Returns ``(ending, exit code)``.
+    The code is ``None`` if it is unknown. If the wait times out or the connection fails, the returned
+    ``ending.problem`` says that no exit code arrived.
     """
     if ending.detached or ending.problem:
         return ending, None

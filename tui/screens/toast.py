@@ -42,9 +42,9 @@ class Toast(Widget):
 
     @property
     def takes_escape(self) -> bool:
-        """Whether ``esc`` should dismiss the toast (a pop-up message) and do nothing else.
+        """True if ``esc`` should only close this pop-up message, so that the user does not lose typed text.
 
-        True if ``esc`` would otherwise discard text that the user has typed.
+        For example, ``esc`` would normally also cancel a half-typed command.
         """
         if not self._text:
             return False

@@ -128,10 +128,9 @@ class TracePrompt(Prompt):
 
     @property
     def _chosen(self) -> str:
-        """The source or target of the connectivity test that pressing Enter would submit.
+        """The text that pressing Enter would submit: what the user typed, or the selected suggestion.
 
-        This is normally the typed text. If nothing is typed, or the user has moved down the list of suggestions, it is
-        the selected suggestion.
+        The suggestion is used if nothing is typed, or if the user has moved down the list of suggestions.
         """
         suggestions = self._suggestions()
         if self._edit.text and (self._at == 0 or not suggestions):
@@ -159,9 +158,9 @@ class TracePrompt(Prompt):
         return out
 
     def _resolve(self) -> Location | str:
-        """Returns the page that runs a connectivity test with the source or destination that the user entered.
+        """Returns the page to open for the connectivity test, or an error message if the user's input is invalid.
 
-        Returns an error message if the input is invalid.
+        The input normally names the test's destination. If ``self._key`` is ``None``, it names the source instead.
         """
         if self._key is None:
             source = find(self._snapshot, self._chosen, KINDS)

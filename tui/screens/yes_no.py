@@ -21,7 +21,10 @@ class YesNo(Prompt):
     def __init__(
         self, screen: ScreenUi, title: str, messages: Sequence[str], confirm_label: str, answer: Callable[[bool], None]
     ) -> None:
-        """``confirm_label`` describes the ``y`` key in the footer, such as ``send``."""
+        """Creates a yes/no prompt that calls ``answer`` with the user's choice.
+
+        ``confirm_label`` is the text shown beside the ``y`` key in the footer, such as ``send``.
+        """
         self._screen, self._title, self._messages = screen, title, messages
         self._confirm_label, self._on_answer = confirm_label, answer
         self._on_yes = False

@@ -67,7 +67,10 @@ def render_first_paint(
 def _page(
     spec: TableSpec[Any], location: Location, ctx: RenderContext, shape: Layout, width: int, height: int
 ) -> tuple[dict[str, Area], dict[str, list[_PaneRow]]]:
-    """Renders the panes of the screen shown at startup. Returns their areas and their rows, both by pane ID."""
+    """Renders the panes of the screen shown at startup.
+
+    Returns two dicts keyed by pane name, such as ``list``: each pane's position and size, and its lines.
+    """
     table = TableLayout(spec, location)
     delta = table.model.set(ctx)
     rows, cursor = table.model.rows, table.model.cursor

@@ -14,8 +14,8 @@ from tui.look.tokens import ColorMode, detect
 def choose_theme(theme: str, config: Settings, options: StartOptions) -> ColorMode:
     """Returns the theme and colour depth to use.
 
-    The order of precedence is ``theme``, the command-line options, the configuration, and what is detected from the
-    terminal.
+    The ``theme`` argument wins unless it is empty. Next come the command-line options, then the configuration file,
+    then what the terminal reports.
     """
     name = theme or options.theme or config.theme
     color: str = config.color

@@ -63,7 +63,10 @@ class Skeleton:
         self._install_signal_handlers()
 
     def _install_signal_handlers(self) -> None:
-        """Makes signals restore the terminal and exit, until the app installs its own handlers."""
+        """Installs handlers for SIGTERM, SIGHUP and SIGQUIT that restore the terminal and exit. Ignores Ctrl+Z.
+
+        The app replaces these handlers once it has loaded.
+        """
         import signal
 
         def end(number: int, _: object) -> None:

@@ -1,4 +1,4 @@
-"""Runs before Textual starts: draws the first screen once the engine responds, and buffers typed keys."""
+"""Shows cluster data early, while Textual is still being imported. Saves keys typed meanwhile for the app."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Hands the terminal from the screen drawn at start-up to the Textual app, without flicker.
+"""Switches from the preliminary start-up screen to the Textual app, without flicker.
 
 Keys that were typed while the app was loading are replayed.
 """
@@ -28,10 +28,10 @@ _FEED_POLLS = 5000
 
 
 class Takeover:
-    """Switches the terminal from the preliminary screen drawn during start-up to the Textual app.
+    """Hands the terminal over from the start-up screen, which is drawn before Textual loads, to the app.
 
-    The user may already have pressed keys that refer to rows on that screen. So the app keeps showing the same cluster
-    data until those keys have been handled.
+    Keys typed during start-up are replayed in the app. They must act on the rows that the user saw. So the app keeps
+    the start-up screen's cluster data until it has handled those keys.
     """
 
     def __init__(self, startup: Startup) -> None:
@@ -41,9 +41,10 @@ class Takeover:
         """Queued keys and pastes."""
 
     async def catch_up(self, cluster: Cluster) -> None:
-        """Connects to ``cluster``, then waits briefly until it has loaded the objects that are already on screen.
+        """Starts ``cluster`` and waits briefly for its data, so that the screen does not go blank.
 
-        Those objects were fetched separately at start-up, so that they could be drawn before the app was ready.
+        At start-up, a first screen is drawn from separately fetched lists, such as the services. The app redraws that
+        screen from ``cluster``, which must therefore load the same lists first.
         """
         if self.snapshot is not None:
             await cluster.start()
@@ -54,9 +55,9 @@ class Takeover:
         return self.snapshot is None or bool(live.link.problem) or self.snapshot.listed.keys() <= live.listed.keys()
 
     def prepare(self, driver: FrameDriver) -> None:
-        """Hands the terminal over from the start-up screen, which is drawn before Textual loads, to ``driver``.
+        """Passes the start-up screen's contents and the keys typed so far to Textual's terminal ``driver``.
 
-        The driver receives the screen's contents and the keys typed so far. Must be called before the driver starts.
+        The start-up screen is what the user sees while Textual loads. Call this before the driver starts.
         """
         self._driver = driver
         driver.memory, driver.keyboard = self._startup.memory, self._startup.keyboard

@@ -18,8 +18,11 @@ _WIDTH = 16
 def with_columns(table: TableSpec[Any], specs: Sequence[str]) -> TableSpec[Any]:
     """Returns a copy of ``table`` with the columns that the user has configured.
 
-    Each of ``specs`` names a column or a filter field, optionally followed by a width: ``node`` or ``name 30``. ``label
-    team 12`` shows the Docker label ``team`` in a column of width 12.
+    Each string in ``specs`` describes one column:
+
+    - ``name`` shows the table's ``name`` column. A field that the table can be filtered by also works.
+    - ``name 30`` also sets the width.
+    - ``label team 12`` shows the Docker label ``team``, 12 characters wide.
 
     On a narrow screen, the last columns are dropped first. Raises ``ValueError`` if a spec is invalid.
     """

@@ -30,7 +30,10 @@ _RESULT_TEXTS = {"lost": "sent but not received", "filtered": "blocked by the ta
 
 
 class DoctorRow(Value, frozen=True, kw_only=True):
-    """A row of the swarm network check (``:doctor``): a problem found, or a summary such as the passed checks."""
+    """A row in the results of ``:doctor``, which checks the swarm's networking.
+
+    The row shows either one problem or a summary, such as "12 checks passed".
+    """
 
     key: Key
     position: int

@@ -54,7 +54,10 @@ class NoEvents:
 
 
 class _EventRows:
-    """Builds rows from an event log and tracks which events are new since the last update."""
+    """Builds the rows of the Docker events table.
+
+    It remembers how many events it has read, so that a refresh can add rows for just the new ones.
+    """
 
     def __init__(self, log: EventLog) -> None:
         self._log = log

@@ -40,7 +40,10 @@ _TIME = 12
 
 
 def journal_key(entry: JournalEntry) -> Key:
-    """Returns a made-up table row key for an entry in the log of changes, which is not a Docker object."""
+    """Returns the key that identifies ``entry``'s row in the table of changes made with dnet-tui.
+
+    A ``Key`` needs a kind of Docker object. An entry has none, so ``Kind.ENGINE`` is a placeholder.
+    """
     return Key(Kind.ENGINE, f"journal/{entry.id}")
 
 

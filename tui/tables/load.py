@@ -34,10 +34,10 @@ def load_columns(
     drop_order: int = 3,
     ids: Sequence[str] = ("cpu", "memory", "net", "disk"),
 ) -> tuple[Column[R], ...]:
-    """Returns the table columns for CPU, memory, network and disk usage, in that order.
+    """Returns the table columns for CPU, memory, network and disk usage, with ``ids`` as their IDs.
 
-    ``ids`` are their column IDs. The first ``shown`` columns are visible whenever they fit. The others appear only when
-    the table's extra columns are turned on, or when it is sorted by one of these four columns.
+    ``shown`` is how many of them are visible by default: 2 means CPU and memory. The rest appear when the user switches
+    to the wide view or sorts by any usage column.
     """
 
     def column(at: int) -> Column[R]:
@@ -60,10 +60,10 @@ def load_columns(
 
 
 def load_measures(key: Callable[[R], Key]) -> Mapping[str, Callable[[R, RenderContext], float]]:
-    """Returns the functions that read a row's resource usage, for filters such as ``cpu>50%`` or ``mem>1g``.
+    """Maps each metric in table filters such as ``cpu>50%`` to a function that reads that metric for a row.
 
-    They are keyed by metric name. For example, ``mem`` gives bytes, and ``mem%`` gives the percentage of the memory
-    limit.
+    For example, the function for ``mem`` returns the memory usage in bytes. The one for ``mem%`` returns it as a
+    percentage of the memory limit.
     """
     cpu, memory = _value(key, lambda load: load.cpu), _value(key, lambda load: load.memory)
     share = _value(key, lambda load: 100 * load.memory / load.memory_limit if load.memory_limit else -1.0)

@@ -259,8 +259,8 @@ class TableModel(Generic[R]):
     def filter_by(self, predicate: Predicate | None, within: Predicate | None = None) -> bool:
         """Shows only rows that match ``predicate``. Returns whether the visible rows changed.
 
-        ``within`` is an optimization: a broader filter that matches every row that ``predicate`` matches. If ``within``
-        is the filter currently applied, only the visible rows need testing.
+        ``within`` only saves time. Pass the current filter if ``predicate`` narrows it, as when the user extends ``we``
+        to ``web``. Then only the visible rows are tested.
         """
         narrower = predicate is not None and within is not None and within is self.predicate
         self.predicate = predicate
@@ -277,9 +277,9 @@ class TableModel(Generic[R]):
         return self._refilter()
 
     def sort_by(self, column: str, reverse: bool = False) -> bool:
-        """Sorts by ``column``, or in the default order if it is empty. Returns whether any row moved.
+        """Sorts the rows by ``column``, and returns whether any row moved.
 
-        Raises ``LookupError`` if the column is not sortable.
+        Pass ``""`` for the table's default order. Raises ``LookupError`` if the column is not sortable.
         """
         if column and not any(one.id == column and one.sort for one in self.spec.columns):
             raise LookupError(f"{self.spec.id} cannot be sorted by {column}")
@@ -293,8 +293,8 @@ class TableModel(Generic[R]):
     def _keep_cursor(self, before: list[Key], by_user: bool) -> None:
         """Keeps the cursor on the same row after the table's rows have changed.
 
-        If that row is gone, no row is selected. However, if the user hid it with a filter (``by_user``), the cursor
-        moves to the next row.
+        ``by_user`` means that the user caused the change, for example by filtering. If the selected row is gone, the
+        cursor then moves to the next row. If the row vanished without ``by_user``, no row is selected.
         """
         if self.pending_cursor is not None and self.pending_cursor in self._rank_of:
             self._select(self.pending_cursor)
@@ -352,7 +352,11 @@ class TableModel(Generic[R]):
         return bool(self.order) and self.move_to(self.order[min(max(at + by, 0), len(self.order) - 1)])
 
     def move_to(self, key: Key) -> bool:
-        """Selects a row and returns whether the cursor moved. A hidden row is selected once it appears."""
+        """Moves the cursor to the row ``key``. Returns whether the cursor moved.
+
+        If that row is filtered out or not loaded yet, clears the selection and returns ``False``. The row is then
+        selected as soon as it appears.
+        """
         self.marks_lost = False
         if key not in self._rank_of:
             self.cursor, self.pending_cursor, self.lost = None, key, None
@@ -374,9 +378,9 @@ class TableModel(Generic[R]):
             self.marks[self.cursor] = None
 
     def mark_range(self) -> None:
-        """Selects rows for a bulk action, from the most recently selected row to the cursor.
+        """Marks a range of rows for a bulk action: from the most recently marked row to the row under the cursor.
 
-        If no row is selected yet, selects only the cursor's row.
+        If no row is marked yet, marks only the row under the cursor.
         """
         end = self.index(self.cursor)
         if end < 0:

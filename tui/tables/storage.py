@@ -108,11 +108,11 @@ def _swarm_record(item: Config | Secret, ctx: RenderContext) -> Record:
 
 
 def _affected(kind: Kind, users: frozenset[Kind]) -> Callable[[Snapshot, Location, Changes], Iterable[Key] | None]:
-    """Returns a callback that tells which rows of a table to rebuild after the cluster changes.
+    """Returns a callback that lists the table rows to rebuild after the cluster changes.
 
-    The table lists objects of ``kind``, such as volumes. ``users`` are the kinds of object that use them, such as
-    containers. If an object of a kind in ``users`` changed, the callback returns ``None``, meaning all rows. Otherwise
-    it returns the keys of the changed objects of ``kind``.
+    For example, in the volumes table ``kind`` is volume, and ``users`` includes container, because containers use
+    volumes. If a container changed, the callback returns ``None``, meaning all rows. Otherwise it returns the keys of
+    the changed volumes.
     """
 
     def affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:

@@ -53,10 +53,12 @@ _CACHE: dict[str, tuple[Sequence[Task], _TaskStatuses]] = {}
 
 
 def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
-    """Returns a ``(past, error, same_error_as)`` tuple for each task of a service, by task ID.
+    """Maps the ID of each of a service's tasks to ``(past, error, same_error_as)``, for the tasks table.
 
-    ``past`` is true if the task is kept only as history. ``error`` is the error text to show. ``same_error_as`` names
-    another row that already shows that error, such as ``slot 3``. The result is cached until one of the tasks changes.
+    ``past`` is true for an old task that Swarm keeps only as history. ``error`` is the error text to show. If another
+    row already shows that error, ``same_error_as`` names that row, such as ``slot 3``.
+
+    The result is cached until one of the tasks changes.
     """
     tasks = relations(snapshot).tasks_of(service_id)
     cached = _CACHE.get(service_id)
@@ -94,10 +96,10 @@ def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
 
 
 def _current_task(mates: Sequence[Task]) -> Task | None:
-    """Returns the task to show for a replica slot, given all of that slot's tasks (``mates``).
+    """Returns the current task of one replica, such as ``web.3``, or ``None`` if it was scaled away.
 
-    Returns ``None`` if the slot is no longer in use, for example after scaling down. In an unused slot, every task has
-    the desired state ``shutdown`` or ``remove``, and the newest task has neither failed nor completed.
+    ``mates`` are all of that replica's tasks, past and present. A replica whose newest task failed or completed still
+    counts as existing.
     """
     desired = [t for t in mates if t.desired_state not in ("shutdown", "remove")]
     newest = max([t for t in desired if not t.is_over] or desired or mates, key=lambda t: t.created or 0.0)

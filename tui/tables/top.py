@@ -28,9 +28,9 @@ _GRAPH = 10
 
 
 class TaskLoadRow(ContainerRow, frozen=True, kw_only=True):
-    """A row of container metrics that is built from a task, because the container's details are unavailable.
+    """A row of container metrics for a node that reports metrics but whose containers cannot be listed.
 
-    Used when a node reports metrics but its engine is not connected.
+    The container's name, image and state are taken from its Swarm task instead.
     """
 
     task: Task
@@ -102,10 +102,10 @@ def _record(row: ContainerRow, ctx: RenderContext) -> Record:
 
 
 def _nodes(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]:
-    """Renders the lines below the ``:top`` table that summarize each node's resource usage.
+    """Renders the per-node CPU, memory and free disk space below the ``:top`` table.
 
-    Nodes without metrics are listed first, followed by the load that dnet-tui's own metrics collection causes. Then
-    each remaining node is shown with its CPU, memory and free disk space, starting with those low on resources.
+    Nodes without metrics come first. Next, one line shows how much CPU dnet-tui uses to collect the metrics. The nodes
+    with metrics follow, starting with those low on memory or disk space.
     """
     snapshot = ctx.snapshot
     unread = [*unconnected_rows(ctx, location, Kind.CONTAINER, cells)]

@@ -24,7 +24,10 @@ _NARROW = 100
 
 
 def coverage_note(ctx: RenderContext, location: Location) -> str:
-    """Returns how many nodes a table covers, such as ``on 6 of 8 nodes``; empty if only one node is relevant."""
+    """Returns a note on how many nodes a table has live data from, such as ``on 6 of 8 nodes``.
+
+    Empty if the swarm has only one node, or if the user is viewing a single node.
+    """
     snapshot = ctx.snapshot
     if len(snapshot.nodes) < 2 or (location.scope and location.scope[-1].kind is Kind.NODE):
         return ""
@@ -38,10 +41,10 @@ def stale_style(node_id: str, ctx: RenderContext) -> str:
 
 
 def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: int) -> Sequence[Line]:
-    """Returns the notes below a table that name the nodes that dnet-tui is not connected to.
+    """Renders notes below a table about the nodes that dnet-tui is not connected to.
 
-    The table lacks the objects of those nodes. Each note gives the reason and a key to press. Nodes whose SSH login is
-    waiting for user input come first. The rest are sorted by severity.
+    The notes explain why a node's rows, such as its containers, are missing or out of date. Nodes that are waiting for
+    SSH login input come first, then those with errors.
     """
     snapshot = ctx.snapshot
     rows: list[tuple[int, str, tuple[Line, Line]]] = []

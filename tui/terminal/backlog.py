@@ -62,7 +62,10 @@ class Backlog:
     """
 
     def __init__(self, progress: Callable[[], tuple[int, int]]) -> None:
-        """``progress`` returns the SSH connection's (acknowledged, queued) TCP byte counts; see ``tcp_progress``."""
+        """``progress`` returns two byte counts for the SSH connection: (delivered, not yet delivered).
+
+        ``tcp_progress`` reads these counts from the kernel.
+        """
         self._progress = progress
         self._undelivered = 0
         """Bytes that may still be in flight."""

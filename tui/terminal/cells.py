@@ -1,4 +1,4 @@
-"""Cells of a terminal row, parsed from the styled text that Textual writes."""
+"""Parses Textual's ANSI output into terminal cells: one character and its style per screen column."""
 
 from __future__ import annotations
 
@@ -47,9 +47,11 @@ class Cells(NamedTuple):
 
 
 class Styles:
-    """Parses text with ANSI style codes into terminal cells. Each style gets a one-character ID (a "mark").
+    """Parses text with ANSI style codes into terminal cells, each with a character and a style ID.
 
-    Spaces lose the attributes that are invisible on a space, such as bold. Usually only the background colour remains.
+    A style ID, called a "mark", is a single character. This class assigns the IDs and remembers their styles.
+
+    The style of a space omits attributes that cannot be seen there, such as bold.
     """
 
     def __init__(self) -> None:

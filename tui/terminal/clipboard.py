@@ -37,9 +37,11 @@ def passthrough(code: str, environ: Mapping[str, str]) -> str:
 
 
 async def copy_and_report(text: str, what: str, environ: Mapping[str, str]) -> str:
-    """Returns the status message to show after ``text`` was sent to the terminal's clipboard.
+    """Finishes a copy to the clipboard and returns a status message, such as ``copied the fingerprint``.
 
-    Inside tmux, first copies ``text`` again with the ``tmux`` command, because tmux may have blocked the first attempt.
+    The caller must already have sent ``text`` to the terminal as an escape sequence. tmux may block that sequence, so
+    inside tmux this function also copies ``text`` with ``tmux load-buffer``.
+
     ``what`` names the text in the message, such as ``the fingerprint``.
     """
     name = what or "text"
@@ -59,7 +61,7 @@ async def copy_and_report(text: str, what: str, environ: Mapping[str, str]) -> s
 
 
 async def _tmux(text: str, *args: str) -> str | None:
-    """Runs ``tmux`` with ``args`` and ``text`` on stdin. Returns its output, or ``None`` if it fails."""
+    """Runs ``tmux *args``, piping ``text`` to its stdin. Returns its stdout, or ``None`` on failure."""
     pipe, null = asyncio.subprocess.PIPE, asyncio.subprocess.DEVNULL
     try:
         process = await asyncio.create_subprocess_exec("tmux", *args, stdin=pipe, stdout=pipe, stderr=null)

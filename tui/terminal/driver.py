@@ -217,7 +217,7 @@ class HandoverDriver(LinuxDriver):
             self._loop.call_soon_threadsafe(self._shut_down, 128 + signal.SIGHUP)
 
     def _shut_down(self, code: int) -> None:
-        """Exits the app. If an operation has sent only some of its API requests, first waits for it to finish."""
+        """Exits the app, but first gives docker commands that still have API requests to send time to finish."""
         from backends.change.run.shutdown import finish_changes, unfinished_titles
 
         if self._finishing is not None:

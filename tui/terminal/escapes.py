@@ -47,7 +47,10 @@ class Escapes:
         self._last_input = 0.0
 
     def feed(self, text: str, now: float) -> list[str | Escape]:
-        """Splits terminal input into presses of the escape key (``Escape``) and other text, for Textual to parse.
+        """Finds presses of the Escape key in terminal input.
+
+        Returns the input in pieces: an ``Escape`` for each press, and strings for the rest, which Textual parses. A
+        trailing ``ESC`` may begin an escape sequence, so it is held back until the next ``feed`` or ``tick``.
 
         ``now`` is monotonic time in seconds.
         """
@@ -70,9 +73,10 @@ class Escapes:
         return pieces
 
     def tick(self, now: float) -> list[str | Escape]:
-        """Called when input pauses. Returns the input that was held back in case it began an escape sequence.
+        """Returns the input that ``feed`` held back as a possible escape sequence. Call it when input pauses.
 
-        Also ends a bracketed paste if its end marker has not arrived within ``PASTE_TIMEOUT``.
+        If a bracketed paste has received no input for ``PASTE_TIMEOUT`` seconds, returns the missing end-of-paste
+        marker.
         """
         held, self._held = self._held, ""
         if held:

@@ -81,7 +81,7 @@ class _Output:
 
 @contextlib.contextmanager
 def preserved_modes(descriptor: int) -> Iterator[None]:
-    """Restores the terminal's attributes on exit."""
+    """Saves a terminal's settings, such as echo, and restores them when the ``with`` block ends."""
     try:
         before = termios.tcgetattr(descriptor)
     except termios.error:

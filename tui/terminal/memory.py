@@ -81,10 +81,10 @@ class ScreenMemory:
         self._pending_cursor = f"\x1b[{fields[-3]};{fields[-2]}H" if not fields[-1] else ""
 
     def changes(self) -> str:
-        """Returns the text to send to the terminal to bring it up to date; empty if nothing has changed.
+        """Returns the text and escape codes that bring the terminal up to date; empty if nothing has changed.
 
-        If Textual redrew the whole screen and most rows differ, every row is sent in full. That also repairs a garbled
-        screen.
+        Normally only the changed cells are included. But if Textual redrew the whole screen and most rows changed,
+        every row is included in full. This also repairs a garbled screen.
         """
         if len(self._styles.of) > _MAX_STYLES:
             self._styles = Styles()

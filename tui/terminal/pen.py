@@ -92,10 +92,10 @@ class Pen:
         self._width = 0
 
     def _erase(self, backgrounds: Mapping[int, str]) -> None:
-        """Erases the screen. ``backgrounds`` maps each row number to the background style to fill that row with.
+        """Clears the screen and fills each row with its background color.
 
-        A space is written to the last cell of each row, because ``tmux capture-pane`` omits erased cells at the end of
-        a row.
+        ``backgrounds`` maps row numbers to style names. Each row gets a space in its last column. Without that space,
+        ``tmux capture-pane`` would omit the blank end of the row.
         """
         usual = Counter(backgrounds.values()).most_common(1)[0][0]
         self._move(1, 1)
@@ -113,10 +113,10 @@ class Pen:
             self._at = None
 
     def _stretches(self, cells: Cells, ground: str) -> list[tuple[str, int, int]]:
-        """Returns the parts of a screen row that must be written to the terminal, as (style ID, start, end).
+        """Returns the parts of a just-erased screen row that need drawing, as (style ID, start, end).
 
-        The row has just been erased in the style ``ground``, so spaces in that style need not be written. Nearby words
-        in the same style, such as ``up 3 h``, are returned as one part.
+        ``ground`` is the ID of the background style that erasing left behind. Spaces in that style can be skipped.
+        Nearby words in the same style, such as ``up 3 h``, form one part.
         """
         runs: list[tuple[str, int, int]] = []
         for run in _RUN.finditer(cells.marks):
@@ -160,5 +160,5 @@ class Pen:
 
 
 def _move_horizontally(right: int) -> str:
-    """Returns the sequence that moves the cursor ``right`` columns; negative moves left."""
+    """Returns the escape sequence that moves the cursor right by ``right`` columns, or left if negative."""
     return f"\x1b[{abs(right) if abs(right) > 1 else ''}{'C' if right > 0 else 'D'}" if right else ""

@@ -76,9 +76,9 @@ def blank_style(style: str) -> str:
 
 
 def with_foreground_of(pen: str, background: str) -> str:
-    """Returns an ANSI style (SGR) that combines the foreground colour of the style ``pen`` with ``background``.
+    """Returns the ANSI style (SGR codes) for drawing spaces on the colour ``background``.
 
-    Used for drawing spaces, where the foreground colour is invisible. Leaving that colour unchanged saves an escape
-    sequence, because the next word usually has the same colour.
+    ``pen`` is the terminal's current style. Its text colour is kept, although spaces do not show it. The next word
+    usually needs that colour again, so keeping it saves an escape sequence.
     """
     return ";".join(filter(None, (parts(pen)[1], background)))

@@ -48,9 +48,10 @@ class TypedAhead:
         self._text.append(text.replace("\r\n", "\r").replace("\n", "\r"))
 
     async def drain(self, post: Callable[[events.Key], None]) -> bytes:
-        """Stops buffering keys and returns the buffered bytes, including keys still in Textual's event queue.
+        """Stops buffering and returns the keys that the user typed while the shell was opening, as bytes.
 
-        To wait for those keys, it sends a marker key through ``post`` and waits until the marker arrives.
+        Some keys may still be in Textual's event queue. So it first calls ``post`` to add a marker key to that queue,
+        and waits up to ``_TIMEOUT`` seconds for the marker to arrive.
         """
         post(events.Key(_END, None))
         with contextlib.suppress(TimeoutError):

@@ -62,10 +62,13 @@ def tail(text: str, cells: int) -> str:
 def cut_text(text: str, cells: int, truncate: Truncation = "r") -> str:
     """Shortens ``text`` to ``cells`` columns, marking the cut with ``…``.
 
-    ``text`` must be free of control characters (see ``clean``). ``truncate`` says which part is dropped: ``r`` the end,
-    ``w`` whole words at the end, ``m`` the middle, ``l`` the start.
+    ``truncate`` says which part is dropped: ``r`` the end, ``w`` whole words at the end, ``m`` the middle, ``l`` the
+    start.
 
-    With ``l``, a path is cut at a slash, as in ``…/shop/api``. An image's tag is kept as long as possible.
+    ``l`` is meant for paths and image names. It cuts at a slash if it can, as in ``…/shop/api``. In ``shop/api:1.2``,
+    the tag ``1.2`` is the last part to be cut.
+
+    ``text`` must be free of control characters (see ``clean``).
     """
     if width(text) <= cells:
         return text
@@ -233,9 +236,11 @@ def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
 
 
 def wrap(text: str, cells: int, *, limit: int = 0) -> list[str]:
-    """Wraps ``text`` at ``cells``, breaking overlong words and keeping its line breaks.
+    """Wraps ``text`` into lines of at most ``cells`` terminal columns.
 
-    With ``limit``, returns at most that many rows, the last ending in ``…``. Empty text gives no rows.
+    Existing line breaks are kept. Words longer than a line are split. Empty text gives an empty list.
+
+    A nonzero ``limit`` is the maximum number of lines. If text is cut off, the last line ends in ``…``.
     """
     rows: list[str] = []
     for part in clean_lines(text):

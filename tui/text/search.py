@@ -10,7 +10,10 @@ from tui.text.span import Line, Span
 
 
 class Match(NamedTuple):
-    """A search match: its row and character range, counted after ``clean`` has replaced control characters."""
+    """The position of a search match: a line index and a range of characters in that line.
+
+    ``start`` and ``end`` are offsets into the sanitized text that ``clean()`` returns, not into the original text.
+    """
 
     row: int
     start: int

@@ -11,10 +11,10 @@ from textual.widget import Widget
 
 
 class CachedWidget(Widget):
-    """Widget that caches its rendered lines until :meth:`refresh` is called.
+    """Widget that caches its rendered lines until ``refresh`` is called.
 
-    The cache helps because Textual often asks for unchanged lines. It draws one rectangle around all changes on the
-    screen, and renders every widget inside that rectangle again.
+    Textual often asks for unchanged lines, because it re-renders every widget within the bounding box of all screen
+    changes.
     """
 
     ALLOW_SELECT = False
@@ -41,9 +41,11 @@ class CachedWidget(Widget):
     def refresh_rows(
         self, old: Sequence[Any], new: Sequence[Any], bars: tuple[range, range] = (range(0), range(0)), top: int = 0
     ) -> None:
-        """Repaints the rows that differ between ``old`` and ``new``, and those where the scroll bar has moved.
+        """Repaints only the rows whose content or scroll bar has changed.
 
-        ``bars`` is (old rows, new rows) of the scroll bar's handle. These row numbers are relative to row ``top``.
+        ``old`` and ``new`` hold each row's content before and after the change. ``bars`` holds the rows that the scroll
+        bar's handle covers, also before and after. ``top`` is the row where the scroll bar starts, such as 1 below a
+        table header. The rows in ``bars`` are counted from there.
         """
         width, height = self.size.width, max(len(old), len(new))
         if not width or not self.size.height:

@@ -18,6 +18,6 @@ class EventStrip(LinesView, can_focus=False):
         super().__init__(margin=2, id=id)
 
     def _fit(self) -> None:
-        """Lays out the rows of the small events pane, which shows only the newest events and has no scroll bar."""
+        """Lays out the rows for the pane's current size, and hides the scroll bar."""
         super()._fit()
         self._thumb = range(0)

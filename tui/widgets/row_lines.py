@@ -1,4 +1,4 @@
-"""Maps a list's screen lines to its rows. A row has one or more lines, and groups of rows may have headings."""
+"""Converts between table rows and line numbers, which differ due to multi-line rows and group headings."""
 
 from __future__ import annotations
 
@@ -19,10 +19,11 @@ class RowLines:
         self._above: dict[int, int] = {}
 
     def layout(self, count: int, above: dict[int, int], sizes: list[int] | None, below: int = 0) -> None:
-        """Lays out ``count`` rows, followed by ``below`` extra lines.
+        """Computes the line number at which each of a table's ``count`` rows starts.
 
-        ``above`` maps row indices to their number of heading lines. ``sizes`` is the line count of each row, or
-        ``None`` if all rows have one line.
+        ``sizes`` is the height of each row in lines, or ``None`` if every row is one line. ``above`` makes room for
+        group headings: ``{5: 2}`` puts two lines above row 5. ``below`` is the number of extra lines after the last
+        row.
         """
         self.count = count
         self._above = above
@@ -38,7 +39,10 @@ class RowLines:
         self._tops = tops
 
     def top(self, index: int) -> int:
-        """Returns the line number at which table row ``index`` starts, excluding any group heading above it."""
+        """Returns the number of the first line of table row ``index``.
+
+        If the row has a group heading above it, this is the line just below the heading.
+        """
         return index if self._tops is None else self._tops[index] + self._above.get(index, 0)
 
     def start(self, index: int) -> int:
@@ -46,15 +50,16 @@ class RowLines:
         return index if self._tops is None else self._tops[index]
 
     def end(self, index: int) -> int:
-        """Returns the number of the first line after table row ``index``."""
+        """Returns the line number just past the end of table row ``index``. A row on lines 4 and 5 gives 6."""
         if self._tops is None:
             return index + 1
         return self._tops[index + 1] if index + 1 < self.count else self._end
 
     def at(self, line: int) -> tuple[int, int]:
-        """Returns the index of the table row at a line number, and the line's offset within that row.
+        """Returns ``(row index, offset)`` for a line number: which table row it is in, and how far down.
 
-        The offset is negative in a group heading. Returns ``(-1, 0)`` if the line is outside all rows.
+        The offset is 0 on the row's first line. It is negative in a group heading above the row. Returns ``(-1, 0)`` if
+        the line belongs to no row.
         """
         if not 0 <= line < self._end:
             return -1, 0

@@ -79,17 +79,16 @@ def measure(
 def place_columns(
     spec: TableSpec[Any], cells: int, wide: bool, first: str = "", content: ColumnMeasurements | None = None
 ) -> tuple[PlacedColumn, ...]:
-    """Returns the table columns that fit into a width of ``cells``, with their positions and widths.
+    """Returns the table columns that fit into ``cells`` terminal cells, with their positions and widths.
 
     ``wide`` adds the columns that are normally hidden. If space is short, these are dropped first. Other columns are
     then dropped by ``Column.drop_order``. As a last resort, the remaining columns shrink.
 
-    ``first`` is the ID of the sort column. Columns with the same ``Column.group``, such as all resource metrics, are
-    dropped last.
+    ``first`` is the ID of the column that the table is sorted by. If that column has a ``Column.group``, the whole
+    group is shown and is dropped last. For example, sorting by CPU also shows memory, network and disk usage.
 
-    ``content`` gives the measured widths of the cell texts. If it is passed, columns of object names grow into the
-    space that other columns do not use. If the names still do not fit, optional columns that are mostly empty are
-    dropped.
+    ``content`` gives the measured widths of the cell texts. With it, columns of object names grow into unused space. If
+    the names still do not fit, optional columns that are mostly empty are dropped, unless ``wide`` is set.
     """
     group = next((column.group for column in spec.columns if column.id == first), "")
     room = cells - LEFT - RIGHT
@@ -133,10 +132,11 @@ def place_columns(
 
 
 def _stretch(columns: Sequence[Column[Any]], sizes: list[int], spare: int) -> list[int]:
-    """Adds ``spare`` cells in total to the column widths ``sizes``. A negative ``spare`` narrows the columns.
+    """Widens a table by ``spare`` characters, or narrows it if ``spare`` is negative.
 
-    The flexible column (``Column.width == 0``), if there is one, is adjusted first. Any cells left over are spread over
-    text columns such as name and image, which can at most double in width.
+    ``sizes`` holds the column widths; it is updated in place and returned. A column without a fixed width
+    (``Column.width == 0``) is resized first. If there is none, or it cannot shrink enough, text columns such as name
+    and image share the rest. Each of those can at most double in width.
     """
     rest = [index for index, column in enumerate(columns) if column.width == 0]
     soft = [index for index, column in enumerate(columns) if column.truncate != "r" and column.width]
@@ -225,7 +225,11 @@ class RenderedRow(Struct, frozen=True, dict=True):
 
 
 def expands_on_cursor(spec: TableSpec[Any], cells: int) -> bool:
-    """Returns whether, at a width of ``cells``, only the selected row shows its extra lines, such as errors."""
+    """Returns whether a table shows extra lines, such as errors, below the selected row only.
+
+    This happens if the table is narrow and defines ``spec.expanded``. ``cells`` is the table's width in terminal
+    columns.
+    """
     return spec.expanded is not None and cells < NARROW
 
 
@@ -258,7 +262,10 @@ def under_lines(
 
 
 def _overflow(cell: Line, size: int) -> Line:
-    """Returns the end of a table cell's text that does not fit in ``size`` columns, split between words."""
+    """Returns the text that is left over when a table cell is cut to a width of ``size``.
+
+    The cut is made between words. The caller shows the leftover text below the row.
+    """
     text = clean(plain(cell))
     if width(text) <= size:
         return ()
@@ -267,11 +274,11 @@ def _overflow(cell: Line, size: int) -> Line:
 
 
 def lines_needed(spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext, cells: int) -> int:
-    """Returns the number of screen lines that the table rows ``rows`` need at a width of ``cells``.
+    """Returns how many screen lines a table needs to show ``rows`` when it is ``cells`` characters wide.
 
-    A row can have extra lines below it, such as an error. A narrow table may show these only for the selected row. In
-    that case, the result allows for the row with the most extra lines, so that the height stays the same as the cursor
-    moves.
+    The count includes extra lines below a row, such as an error message. Some narrow tables show extra lines only for
+    the selected row. They are measured as if the tallest row were selected, so that moving the cursor does not resize
+    them.
     """
     rows = list(rows)
     slots = place_columns(
@@ -345,12 +352,12 @@ def changed_cells(old: RenderedRow, new: RenderedRow) -> frozenset[int]:
 
 
 def first_line(block: RenderedRow, bar: Span, mark: Span, name: str, highlight: str, changed: frozenset[int]) -> Line:
-    """Returns the first screen line of a table row: ``bar``, ``mark``, then the cells.
+    """Returns the first screen line of a table row: two indicators, then the cells.
 
-    ``bar`` shows whether the cursor is on the row. ``mark`` shows whether the row is selected for a bulk action.
+    ``bar`` is the cursor indicator, such as ``▌``. ``mark`` is the indicator for a row selected for a bulk action.
 
-    ``name``, if set, is the style for the first cell. ``changed`` holds the indices of the cells to emphasize with
-    ``highlight``, a text attribute such as ``bold``.
+    ``name``, if set, is a style for the first cell, which holds the row's name. ``highlight`` is a style, such as
+    ``bold``, that is added to the cells whose indices are in ``changed``.
     """
     out: list[Span] = [bar, mark]
     for index, cell in enumerate(block.cells):

@@ -1,4 +1,4 @@
-"""Scroll position of a widget over its lines. Independent of Textual."""
+"""Tracks which lines of a scrollable widget are visible. Does not depend on Textual."""
 
 from __future__ import annotations
 
@@ -35,7 +35,10 @@ class Scroll:
         return range(at, at + size)
 
     def drag(self, row: int, lines: int) -> None:
-        """Scrolls to match a drag of the scroll bar to its row ``row``. ``lines`` is the length of the list."""
+        """Scrolls the list when the user drags the scroll bar.
+
+        ``row`` is the mouse position, counted from the top of the bar. ``lines`` is the length of the list.
+        """
         if self.height > 1:
             self.top = round((lines - self.height) * min(max(row, 0), self.height - 1) / (self.height - 1))
         self.clamp(lines)

@@ -39,7 +39,10 @@ def lines_for_step(step: str, height: int) -> int | None:
 
 
 class Scrolled(CachedWidget):
-    """Widget with a viewport and a one-cell scroll bar at its right edge, drawn only when needed."""
+    """Base class for widgets that scroll vertically.
+
+    A scroll bar appears in the rightmost column when the content does not fit.
+    """
 
     BAR_TOP = 0
     """Row of the widget where the viewport starts."""

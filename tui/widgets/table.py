@@ -207,7 +207,7 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def rows_rendered(self) -> int:
-        """The number of times that a row has been rendered, used to detect redraws."""
+        """Running count of row renders. Compare it before and after an update to see whether any row was redrawn."""
         return self._table.rendered
 
     @property
@@ -264,9 +264,10 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def left_key(self) -> Key | None:
-        """Key of the row to select when the user returns to this list.
+        """Key of the row to select again if the user leaves this table and comes back.
 
-        It is ``None`` if the table keeps its cursor on the top row by default and the user has not moved the cursor.
+        Some tables, such as the event list, keep the top row selected until the user moves the cursor. For those, this
+        is ``None`` until the user does so.
         """
         table = self._table
         return None if table.spec.cursor_stays_on_top and not table.moved_by_user else table.model.cursor_to_restore
@@ -283,12 +284,14 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def targets(self) -> tuple[Key, ...]:
-        """Keys of the objects that an action, such as remove, applies to.
+        """Keys of the rows that an action, such as remove, applies to.
 
-        These are the visible rows that the user has marked for a bulk action, or else the row under the cursor.
+        If the user has marked rows, these are the marked rows that are visible. Otherwise it is the row under the
+        cursor.
 
-        The row under the cursor does not count if its object no longer exists. It also does not count just after the
-        cursor has moved automatically, because the user probably meant the previous row.
+        The row under the cursor is left out if its object no longer exists. It is also left out for ``JUMP_GUARD``
+        seconds after the table moves the cursor by itself, so that a key press meant for one row does not act on
+        another.
         """
         if not self.marks and self._clock() - self._jumped < JUMP_GUARD:
             return ()
@@ -350,7 +353,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self._jumped = self._clock()
 
     def _moved(self) -> None:
-        """Scrolls to the cursor and redraws after the user has moved it."""
+        """Scrolls the table to the cursor and redraws it. Called after the cursor has moved."""
         self._jumped = float("-inf")
         self._last_key = self._clock()
         self._table.moved_by_user = True
@@ -419,11 +422,12 @@ class ResourceTable(Scrolled, can_focus=True):
     # Changing
 
     def _apply(self, change: Callable[[], Delta], *, by_user: bool = False) -> None:
-        """Calls ``change`` to update the table's rows, keeping the cursor on the same screen line if possible.
+        """Updates the table's rows by calling ``change``, then positions the cursor.
 
-        The cursor normally follows the selected object. In some tables, though, it stays on the top row until the user
-        first moves it. Pass ``by_user`` for a change of filter or sort order; the cursor then always follows the
-        object.
+        Normally the same object stays selected, on the same screen line if possible.
+
+        Some tables, such as the event list, instead keep the top row selected until the user moves the cursor. So does
+        any table that is still loading. ``by_user`` disables this exception; pass it when the user filters or sorts.
         """
         table = self._table
         anchor, model = table.anchor(), table.model
@@ -546,7 +550,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self._sync()
 
     def on_mount(self) -> None:
-        """Posts Textual messages for any cursor move or row count change made before the table was mounted."""
+        """Reports cursor moves and row count changes made before mounting, when no messages could be posted."""
         self._sync()
 
     def watch_has_focus(self, has_focus: bool) -> None:

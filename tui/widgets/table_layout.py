@@ -54,7 +54,7 @@ class TableLook(Struct, frozen=True):
 
 
 class TableLayout:
-    """Lays out and renders a table's header, rows and footer as lines of ``width`` × ``height`` cells."""
+    """Renders a table's header, rows and footer as lines of text that fit a given width and height."""
 
     def __init__(self, spec: TableSpec[Any], location: Location) -> None:
         self.spec = spec

@@ -1,4 +1,7 @@
-"""Detects flag values that the engine rejects, accepts but cannot run, or is too old to support."""
+"""Checks the flags of a docker command before it is sent.
+
+Reports invalid values, values that would stop tasks from starting, and flags that need a newer engine.
+"""
 
 from __future__ import annotations
 

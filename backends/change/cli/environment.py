@@ -71,7 +71,10 @@ class CommandEnvironment:
     """
 
     def file(self, path: str, flag: str) -> bytes:
-        """Reads the file given with ``flag``. Raises ``BadCommand`` with the docker CLI's message."""
+        """Reads the file at ``path``. If that fails, raises ``BadCommand`` with the docker CLI's error message.
+
+        ``flag`` names the flag or argument that the error is about, such as ``compose-file``.
+        """
         try:
             return self.read_file(path)
         except OSError as error:

@@ -45,7 +45,7 @@ class Source(StrEnum):
 
 
 class Section(StrEnum):
-    """Form sections, in display order."""
+    """The headings under which a form groups a docker command's flags, in display order."""
 
     BASIC = "Basics"
     MODE = "Replicas and mode"

@@ -73,9 +73,9 @@ def _mentions(message: str, text: str) -> bool:
 
 
 def _flag(name: str, parsed: Parsed) -> Sequence[Word]:
-    """Returns the command-line words that hold the values of the flag ``name``.
+    """Returns the values given for the flag ``name``, each with its position in the command line.
 
-    Falls back to the flag's ``-add`` form, such as ``--env-add`` for ``env``, which ``service update`` uses.
+    If ``--env`` is absent, for example, looks for ``--env-add``, which is what ``docker service update`` calls it.
     """
     return parsed.value_words.get(name) or parsed.value_words.get(f"{name}-add") or ()
 

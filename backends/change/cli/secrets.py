@@ -1,6 +1,7 @@
-"""Redacts secrets in the values of docker flags.
+"""Replaces secrets in the values of docker flags with ``***``.
 
-A flag can be declared as secret in its ``Flag``. Other secrets are recognized by ``backends.redaction``.
+If a flag is defined with ``Flag.secret`` set, its whole value is hidden. In the values of the remaining flags,
+``backends.redaction`` looks for text that resembles a secret.
 """
 
 from __future__ import annotations
@@ -31,10 +32,10 @@ def has_no_redactions(line: str) -> bool:
 
 
 def without_secret(value: str, flag: Flag | None, entrypoint: str = "") -> str:
-    """Redacts the secrets in a flag's value.
+    """Returns the value of a docker flag with its secrets replaced by ``***``.
 
-    If ``flag`` is ``None``, ``value`` is a container's command line instead. ``entrypoint`` names the program that
-    receives it, because the options that take a password differ between programs.
+    To redact the arguments of a container's command, pass them as ``value``, with ``flag=None``. Pass the container's
+    ``entrypoint`` too, because password options depend on the program: ``-pabc`` is a password for ``mysql``.
     """
     if flag is None or flag.name == "args":
         program = f"{redacted_text(entrypoint)} " if entrypoint else ""

@@ -184,7 +184,10 @@ def _filter(value: str) -> tuple[str, str]:
 
 
 def _addresses(value: str) -> list[str]:
-    """Parses networks in CIDR notation and clears their host bits, like pflag's ``IPNetSlice``."""
+    """Parses a comma-separated list of subnets. Clears host bits: ``10.0.0.5/24`` becomes ``10.0.0.0/24``.
+
+    This matches the docker CLI's flag type ``IPNetSlice``. Raises ``BadValue``.
+    """
     networks: list[str] = []
     for part in read_record(value) if value else ():
         try:

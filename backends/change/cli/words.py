@@ -90,10 +90,10 @@ class Word:
     """The token as typed, including quotes."""
 
     def tail(self, value: str) -> Word:
-        """Returns the end of this command-line word as a word of its own, such as ``web`` from ``--name=web``.
+        """Returns a ``Word`` for ``value``, a suffix of this word, such as ``web`` in ``--name=web``.
 
-        The result has the position of ``value`` in the line. If ``value`` was typed with quotes inside, as in
-        ``--name=w"e"b``, it has the position of the whole word.
+        The result's ``start`` and ``end`` locate ``value`` in the command line. If quotes split the value, as in
+        ``--name=w"e"b``, they cover the whole word instead.
         """
         for quotes in (0, 1):
             end = len(self.raw) - quotes
@@ -102,7 +102,7 @@ class Word:
         return Word(value, self.start, self.end, self.raw)
 
     def within(self, part: str) -> tuple[int, int]:
-        """Returns the (start, end) offsets in the command line of ``part``, a substring of this word.
+        """Returns where the substring ``part`` of this word starts and ends, as offsets into the command line.
 
         If ``part`` does not occur exactly once in the word, returns the offsets of the whole word.
         """
@@ -148,7 +148,10 @@ def separate_commands(text: str) -> tuple[str, ...] | FlagError:
 
 
 def words_from_argv(words: Sequence[str]) -> tuple[Word, ...]:
-    """Converts arguments already split by a shell into ``Word`` objects, with offsets in ``shlex.join(words)``."""
+    """Converts already split arguments, such as ``sys.argv[1:]``, into ``Word`` objects.
+
+    A ``Word`` stores its position in a command line. Here, that line is ``shlex.join(words)``.
+    """
     result: list[Word] = []
     offset = 0
     for word in words:
@@ -394,7 +397,11 @@ class _Splitter:
         return match.start() if match else len(self._text)
 
     def _skip_preamble(self) -> None:
-        """Skips any pasted output above the first command, and that command's prompt."""
+        """Advances to the first command in text that was pasted from a terminal.
+
+        Skips leading lines of docker output, such as ``web scaled to 3``. Also skips a shell prompt, such as
+        ``user@host:~$``.
+        """
         end = self._line_end()
         while end < len(self._text) and _OUTPUT.fullmatch(self._text, self._at, end):
             self._at = end + 1

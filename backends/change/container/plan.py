@@ -65,10 +65,11 @@ def action_planner(
 ) -> Callable[[MultiTargetRequest, Snapshot, Compiled | None], PlanSummary]:
     """Returns a function that describes what a command such as ``docker stop`` will do to its containers.
 
-    ``effect`` is the text for a standalone container, and ``task_effect`` the text for a swarm task's container.
+    ``effect`` follows the container's name in that description: ``stays stopped until you start it``. ``task_effect``,
+    if given, is used instead for the container of a swarm task: ``the swarm starts a replacement``.
 
-    ``needs_running`` is ``True`` if the command affects only running containers, and ``False`` if only stopped ones.
-    The other containers are reported as unchanged.
+    ``needs_running=True``, as for ``docker stop``, reports containers that are not running as unchanged. ``False``, as
+    for ``docker start``, reports running containers as unchanged.
     """
 
     def plan(request: MultiTargetRequest, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
@@ -106,8 +107,10 @@ def _terminates(request: ContainerKill) -> bool:
 
 
 def kill(request: ContainerKill, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
-    """Describes what ``docker kill`` will do. Only SIGKILL, SIGTERM, SIGINT and SIGQUIT are assumed to stop the
-    container.
+    """Describes what ``docker kill`` will do.
+
+    Assumes that SIGKILL, SIGTERM, SIGINT and SIGQUIT stop the container. For any other signal, it says that the effect
+    depends on the process.
     """
     signal = _signal(request)
     if _terminates(request):

@@ -187,8 +187,9 @@ def _count(value: Any) -> int:
 
 
 def _format_values(flag: Flag, value: Any) -> list[str]:
-    """Converts a field of ``docker inspect`` into the values to pass to ``flag``; empty if the field is unset or has
-    the default.
+    """Returns the values to pass to ``flag`` to recreate a setting that ``docker inspect`` shows as ``value``.
+
+    The list is empty if the setting is unset or has its default value.
     """
     zero_counts = value == 0 and flag.name in ("stop-timeout", "memory-swappiness")
     if (not value and not zero_counts) or value in _DEFAULTS.get(flag.name, ()):

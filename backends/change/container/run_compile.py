@@ -198,8 +198,9 @@ def _fill_security(body: Spec, host: Spec, flag_values: FlagValues, env: Command
 
 
 def _security_option(text: str, env: CommandEnvironment) -> str:
-    """Returns a ``--security-opt`` value as the API expects it: a seccomp profile's path is replaced by the file's
-    content.
+    """Converts a ``--security-opt`` value to the form that the API expects.
+
+    In ``seccomp=profile.json``, the path is replaced by the file's content. Values without a path are unchanged.
     """
     key, separator, value = text.partition("=" if "=" in text else ":")
     if key == "no-new-privileges":
@@ -340,8 +341,9 @@ async def _has_image(image: str, platform: str, recorder: Recorder) -> bool:
 
 
 async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:
-    """Checks whether an API call of ``docker run`` (pull, create, connect or start) took effect, after its response was
-    lost.
+    """Checks whether an Engine API call took effect even though its response was lost.
+
+    Handles the calls that ``docker run`` makes: pull, create, network connect and start.
     """
     path, _, tail = step.path.partition("?")
     if path.endswith("/start"):

@@ -1,5 +1,7 @@
-"""Types of flag values that only ``docker run`` and ``docker create`` have (docker/cli ``opts`` and
-``cli/command/container/opts.go``)."""
+"""Parses the values of flags specific to ``docker run`` and ``docker create``, such as ``--volume``.
+
+The parsers follow the docker CLI's source: ``opts`` and ``cli/command/container/opts.go`` in docker/cli.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +27,10 @@ _MODE = re.compile(r"(?!.*(.).*\1)[rwm]+\Z")
 
 
 def parse_volume(value: str) -> tuple[str, str]:
-    """Parses a ``--volume`` value into (source, full value). The source is empty for an anonymous volume."""
+    """Validates a ``--volume`` value and returns ``(source, value)``.
+
+    ``data:/db`` gives ``("data", "data:/db")``. The source is empty for an anonymous volume, such as ``/db``.
+    """
     parts = [value] if len(value) < 3 else value.split(":")
     if not value:
         raise BadValue("invalid empty volume spec")
@@ -36,7 +41,10 @@ def parse_volume(value: str) -> tuple[str, str]:
 
 
 def parse_bindings(value: str) -> list[tuple[str, Spec]]:
-    """Parses a ``--publish`` value into (container port such as ``80/tcp``, host address and port) pairs."""
+    """Parses a ``--publish`` value into one (container port, host binding) pair per container port.
+
+    For example, ``127.0.0.1:8080:80`` gives ``[("80/tcp", {"HostIp": "127.0.0.1", "HostPort": "8080"})]``.
+    """
     if "=" in value:
         fields = {"protocol": "tcp", "published": "", "target": ""}
         for field in value.split(","):

@@ -53,12 +53,12 @@ def service_images(snapshot: Snapshot) -> ServiceImages:
 
 
 def _keys(reference: str) -> set[str]:
-    """Returns the keys by which an image reference is matched against the images that services use.
+    """Returns the strings to compare when checking whether two image references name the same image.
 
-    For ``nginx:1.28@sha256:…``, the keys are ``nginx:1.28`` and the digest's first 12 hex digits.
+    ``nginx:1.28@sha256:…`` gives two strings: ``nginx:1.28``, and the first 12 hex digits of the digest.
 
-    The second key has no repository name, so it can also match an image ID. With the containerd image store, an image's
-    ID is its digest.
+    The digest is returned without ``nginx@`` so that it can also match an image ID. In the containerd image store, an
+    image's ID is its digest.
     """
     name, _, digest = with_tag(reference).partition("@")
     hexadecimal = _ID.fullmatch(digest or reference)
@@ -132,7 +132,10 @@ def _prunes_parents(request: ImagePrune, snapshot: Snapshot) -> bool:
 
 
 def steps(request: ImagePrune, snapshot: Snapshot) -> tuple[ApiCall, ...]:
-    """Returns one ``DELETE`` call per image reference; an untagged image is deleted by ID."""
+    """Returns the ``DELETE`` calls that carry out ``docker image prune``.
+
+    Each call removes one tag or digest. An image that has neither is removed by its ID.
+    """
     tail = "" if _prunes_parents(request, snapshot) else query(noprune="1")
     return tuple(
         ApiCall("DELETE", f"/images/{image_segments(reference)}{tail}", missing_ok=True)
@@ -151,11 +154,13 @@ def needs_engine(request: ImagePrune, snapshot: Snapshot) -> bool:
 async def fetch_inputs(
     request: ImagePrune, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment
 ) -> tuple[ImagePrune, Snapshot]:
-    """Fetches the data needed to plan ``docker image prune``, and returns the updated request and snapshot.
+    """Returns copies of ``request`` and ``snapshot`` that are ready for planning ``docker image prune``.
 
-    With the containerd image store, ``--filter until=…`` applies to the time at which each tag was pulled or created.
-    So the engine is asked which tags are old enough. An image with a newer tag gets ``created=None`` in the returned
-    snapshot, which excludes it from the prune.
+    The request gains the ``pruneFilters`` from Docker's ``config.json``.
+
+    With the containerd image store, ``--filter until=…`` tests when each tag was pulled or created. Only the engine
+    knows that, so it is queried. If any tag of an image is too recent, the snapshot gets ``created=None`` for that
+    image. This keeps the image from being pruned.
     """
     request, snapshot = await pruning.fetch_inputs(request, snapshot, lookup, env)
     if not needs_engine(request, snapshot):

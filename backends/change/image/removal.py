@@ -19,7 +19,7 @@ NO_SUCH_IMAGE = "does not exist"
 
 @dataclass(frozen=True, slots=True)
 class ImageRemoval:
-    """The effect of removing a sequence of image references."""
+    """The predicted result of running ``docker rmi`` on one or more images."""
 
     untagged: tuple[str, ...]
     """The tags that are removed, in the format of ``Image.tags``."""
@@ -50,7 +50,7 @@ def can_be_pulled(image: Image, snapshot: Snapshot) -> bool:
 
 
 def registry_digests(image: Image, snapshot: Snapshot) -> list[str]:
-    """Returns the image's digest references that are known to come from a registry."""
+    """Returns the image's references, such as ``nginx@sha256:...``, that prove that a registry has or had it."""
     # The containerd store gives every named image a digest, which is its ID. That says nothing about a registry.
     pulled = [digest for digest in image.digests if _digest(digest) != image.image_id]
     specs = (name for service in snapshot.services.values() for name in (service.image, service.previous_image))
@@ -69,7 +69,7 @@ def pull_reference(image: Image, snapshot: Snapshot) -> str:
 
 
 def own_images(snapshot: Snapshot) -> list[Image]:
-    """Returns the images on the node that the snapshot was taken from."""
+    """Returns the images stored on the node ``snapshot.node_id``, leaving out those on the swarm's other nodes."""
     return [image for image in snapshot.images.values() if image.node_id in ("", snapshot.node_id)]
 
 

@@ -1,4 +1,4 @@
-"""The ``docker image`` commands that change something, and the API calls that the docker CLI makes for them."""
+"""Flags and API calls of ``docker image pull``, ``rm``, ``tag`` and ``prune``, and of ``builder prune``."""
 
 from __future__ import annotations
 

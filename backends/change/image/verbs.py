@@ -1,4 +1,4 @@
-"""Registers the ``docker image`` subcommands and ``builder prune`` with the functions that implement them."""
+"""Maps each ``docker image`` subcommand, and ``docker builder prune``, to the functions that implement it."""
 
 from __future__ import annotations
 

@@ -87,8 +87,9 @@ def _pools(network: Network, version: int) -> Iterator[tuple[Subnet, Subnet]]:
 
 
 def reserved_kind(address: object, subnet: Subnet) -> str:
-    """Returns ``network`` or ``broadcast`` if ``address`` is that reserved address of an IPv4 subnet; otherwise an
-    empty string.
+    """Returns ``"network"`` or ``"broadcast"`` if ``address`` is the subnet's first or last address.
+
+    Returns ``""`` for any other address. IPv6, /31 and /32 subnets reserve neither, so they always give ``""``.
     """
     if subnet.version == 6 or subnet.prefixlen > 30:
         return ""
@@ -132,8 +133,8 @@ def choices(
 ) -> tuple[AddressChoice, ...]:
     """Returns completions for a partly typed IP address on ``network``.
 
-    These are a few free addresses that start with ``typed``. One matching address that is in use is added, with the
-    name of its owner. If nothing is typed, the next free address comes first.
+    Free addresses that start with ``typed`` come first. They are followed by at most one matching address that is
+    already taken, labelled with its owner.
     """
     following = free_addresses(network, snapshot, version, 2 if not typed else 64)
     far = far_address(network, snapshot) if version == 4 else ""

@@ -230,10 +230,10 @@ def suggest_subnets(
 
 
 def _search_ranges(subnet: Subnet, snapshot: Snapshot, overlay: bool) -> tuple[tuple[str, int], ...]:
-    """Returns the IP ranges in which to look for a free subnet to suggest instead of ``subnet``.
+    """Returns the IP ranges to search for a free alternative to ``subnet``.
 
-    Each item is (range, prefix length of the subnet to find). One range is a supernet of ``subnet``. For IPv4, Docker's
-    default address pools are included too.
+    Each item is (range to search, prefix length wanted). For example, ``10.5.3.0/24`` gives ``("10.5.0.0/16", 24)``.
+    For IPv4, Docker's default address pools are included too.
     """
     if subnet.version == 6:
         return ((str(subnet.supernet(min(8, subnet.prefixlen))), subnet.prefixlen),)

@@ -1,4 +1,8 @@
-"""Builds the commands that replace the ingress network, temporarily unpublishing the ports that use it."""
+"""Builds the commands that replace the swarm's ingress network.
+
+Docker cannot remove that network while services publish ports on it. So the commands unpublish those ports first, and
+publish them again at the end.
+"""
 
 from __future__ import annotations
 
@@ -24,10 +28,10 @@ def publishers(snapshot: Snapshot) -> tuple[Service, ...]:
 
 
 def replace_ingress(request: Request, snapshot: Snapshot) -> Request:
-    """Expands the ``network create`` in ``request`` into the commands that replace the ingress network.
+    """Returns the docker commands that replace the ingress network with the one that ``request`` creates.
 
-    They unpublish all ingress ports, replace the network, and publish the ports again. If there is no ingress network
-    yet, ``request`` is returned unchanged.
+    The commands unpublish all ingress ports, remove the old network, create the new one, and publish the ports again.
+    If there is no ingress network yet, returns ``request`` unchanged.
     """
     old, services = ingress_of(snapshot), publishers(snapshot)
     if old is None or not isinstance(request, NetworkCreate):
@@ -78,8 +82,7 @@ def replace_ingress(request: Request, snapshot: Snapshot) -> Request:
 def _targets(service: Service) -> list[str]:
     """Returns the ``--publish-rm`` values, such as ``80/tcp``, that unpublish a service's ingress ports.
 
-    Each value names the port inside the container. So if that port is also published in host mode, Docker removes that
-    mapping too.
+    ``--publish-rm`` matches on the container port. So it also removes any host-mode mapping of the same container port.
     """
     return list(dict.fromkeys(f"{port.target}/{port.protocol}" for port in service.ports if port.mode == "ingress"))
 

@@ -1,7 +1,7 @@
 """Predicts how joining or leaving a network affects a container.
 
-This covers the container's default gateway, the other containers that it can reach, and the services that refer to it
-by name.
+It answers three questions. Which network will provide the container's default gateway? Which services and containers
+share the network with it? Which services use its name as a host name?
 """
 
 from __future__ import annotations
@@ -49,7 +49,10 @@ def _default_gateway(networks: Sequence[Network]) -> str:
 
 
 def peers(container: Container, network: Network, snapshot: Snapshot) -> list[str]:
-    """Returns the names of the services and other running standalone containers on a container's network."""
+    """Returns the names of the services and standalone containers that share ``network`` with ``container``.
+
+    Only running or paused containers count. ``container`` itself is left out, but its service is not.
+    """
     index = relations(snapshot)
     service_names = [s.name for s in index.services_on(network)]
     return service_names + [
@@ -74,9 +77,9 @@ def referring_services(container: Container, network: Network, snapshot: Snapsho
 
 
 def describe_lost_peers(container: Container, network: Network, snapshot: Snapshot) -> str:
-    """Describes which of its peers can still reach a running container after it leaves ``network``.
+    """Returns a warning about who loses access to ``container`` if it is disconnected from ``network``.
 
-    The message also warns that open connections will break. It cannot name them, because the engine does not list them.
+    The warning also names the services and containers that can still reach it over another network.
     """
     index = relations(snapshot)
     rest = [n for n in snapshot.networks.values() if n.id != network.id and index.attachment(container, n) is not None]

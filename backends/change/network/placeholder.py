@@ -21,11 +21,13 @@ _OPTIONS = OptionSet.of(NetworkCreate.flags, {"config-only": ["true"], "opt": [f
 
 
 def with_placeholder(change: AtomicSequence, manager: EngineInfo | None) -> AtomicSequence:
-    """Adds a command that creates a placeholder config-only network on the manager.
+    """Returns ``change`` with an extra command that makes the manager accept ``--config-from``.
 
-    ``change`` is a sequence of commands that ends with ``network create --config-from NAME``. Since Docker 28.1 (API
-    1.49), that fails unless the network NAME also exists on the manager. Nothing is added if the manager runs an older
-    version, or if ``change`` already creates NAME there.
+    ``change`` must end with ``network create --config-from NAME``. Since Docker 28.1 (API 1.49), a manager rejects that
+    command unless it has a network called NAME itself. The extra command creates a dummy config-only network of that
+    name.
+
+    Nothing is added if the manager runs an older version, or if ``change`` already creates NAME on it.
     """
     *configurations, network = change.parts
     if (

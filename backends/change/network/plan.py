@@ -179,10 +179,7 @@ def pruned(request: NetworkPrune, snapshot: Snapshot) -> tuple[Network, ...]:
 
 
 def _own(snapshot: Snapshot) -> tuple[str, ...]:
-    """Returns the values that ``Network.node_id`` can have for a network on the connected engine.
-
-    These are the empty string and the ID of that engine's node.
-    """
+    """Returns the node IDs that mean "on the connected engine" in ``Network.node_id``: ``""`` and its own ID."""
     return ("", snapshot.node_id)
 
 

@@ -167,10 +167,11 @@ def _unused_row(network: Network, snapshot: Snapshot, now: float) -> UnusedNetwo
 def _summary_rows(
     swarm: Sequence[Network], filtered_out: Sequence[Network], snapshot: Snapshot, node_ids: Collection[str]
 ) -> list[KeptNetwork]:
-    """Returns the rows that summarise which networks ``docker network prune`` will keep.
+    """Returns table rows that summarise which networks ``docker network prune`` will keep, and why.
 
-    There is one row for the swarm networks in use, and one for the networks excluded by filters. The built-in networks,
-    such as ``bridge`` and ``ingress``, follow.
+    ``swarm`` holds the swarm networks in use. ``filtered_out`` holds the unused networks that the prune's filters
+    exclude. Each of these lists becomes one row, unless it is empty. Rows for built-in networks, such as ``bridge`` and
+    ``ingress``, come last.
     """
     rows = []
     if swarm:

@@ -37,8 +37,8 @@ class NodeAllocation:
 def upper_half(subnet: Subnet) -> Subnet:
     """Returns the upper half of a subnet, such as ``10.0.0.128/25`` for ``10.0.0.0/24``.
 
-    This is the default IP range for containers on a subnet shared with physical hosts, which usually have the lower
-    addresses.
+    Containers on a macvlan or ipvlan network get their addresses from this half by default. Physical hosts on the same
+    subnet usually use the lower half.
     """
     halves: tuple[Subnet, ...] = tuple(subnet.subnets())
     return halves[-1]

@@ -46,7 +46,10 @@ class UsedSubnet:
 
     @property
     def interface(self) -> str:
-        """The route's interface; empty if the subnet is used by a Docker network."""
+        """The interface through which a node routes this subnet, such as ``eth0``.
+
+        Empty if the subnet belongs to a Docker network.
+        """
         return self.routes[0].interface if self.routes else ""
 
 
@@ -105,8 +108,9 @@ def overlapping(subnet: Subnet, others: Iterable[UsedSubnet]) -> tuple[UsedSubne
 
 
 def pools(snapshot: Snapshot, overlay: bool) -> tuple[tuple[str, int], ...]:
-    """Returns the address pools from which Docker allocates subnets for overlay or bridge networks, as (pool, subnet
-    prefix length) pairs such as ``("10.0.0.0/8", 24)``.
+    """Returns the address pools that Docker takes new subnets from, for overlay or for bridge networks.
+
+    For example, ``("10.0.0.0/8", 24)`` means that ``/24`` subnets are taken from ``10.0.0.0/8``.
     """
     if overlay:
         swarm = snapshot.swarm
@@ -134,8 +138,10 @@ def free_subnets(used: Sequence[UsedSubnet], ranges: Iterable[tuple[str, int]], 
 
 
 def _gaps(pool: Subnet, length: int, used: Sequence[Subnet]) -> Iterator[Subnet]:
-    """Yields the free subnets with prefix length ``length`` in an address pool, in order. Skips each used range in one
-    step, since a pool may contain millions of subnets.
+    """Yields the subnets of ``pool`` that overlap nothing in ``used``, lowest address first.
+
+    ``length`` is their prefix length, such as 24. Each used range is skipped in one step, because a pool may contain
+    millions of subnets.
     """
     size = 1 << (pool.max_prefixlen - length)
     at, end = int(pool.network_address), int(pool.broadcast_address)

@@ -79,9 +79,10 @@ def summarize_users(users: Sequence[NetworkUser]) -> str:
 
 
 def seen_from(snapshot: Snapshot, node_id: str) -> Snapshot:
-    """Returns the snapshot as the engine on ``node_id`` would see it.
+    """Returns ``snapshot`` as if dnet-tui were connected to the engine of node ``node_id``.
 
-    A name such as ``bridge`` then resolves to that node's own object first.
+    This affects lookups by name. For example, every node has a network called ``bridge``. In the result, that name
+    finds the one on ``node_id``.
     """
     if node_id in ("", snapshot.node_id) or snapshot.engine is None:
         return snapshot

@@ -30,8 +30,9 @@ def _node_of_container(request: NetworkConnect | NetworkDisconnect, snapshot: Sn
 
 
 def _node_of_networks(request: NetworkRemove, snapshot: Snapshot) -> str | None:
-    """Returns the ID of the node that has all the networks to remove; empty if they are swarm-scoped or on different
-    nodes.
+    """Returns the ID of the node on which ``docker network rm`` must run to remove node-local networks.
+
+    Returns an empty string if any network is swarm-scoped or unknown, or if the networks are on different nodes.
     """
     networks = [find_network(snapshot, name) for name in request.names]
     nodes = {network.node_id if network is not None and not network.is_swarm else "" for network in networks}

@@ -48,10 +48,10 @@ def set_role(role: str) -> Callable[[MultiTargetRequest, Recorder, CommandEnviro
 
 
 async def _edit_nodes(names: Iterable[str], edit: Callable[[Spec, str], bool], recorder: Recorder) -> None:
-    """Queues an API request in ``recorder`` that updates each named node, without sending it.
+    """Queues one update request per named node in ``recorder``, to be sent later.
 
-    ``edit(spec, name)`` modifies a copy of the node's spec. For ``node promote`` and ``node demote``, it returns false
-    if the node already has the requested role. A warning is then added instead of the request.
+    ``edit(spec, name)`` modifies a copy of the node's spec. It returns ``False`` to skip a node that already has the
+    requested role. The user gets a warning about each skipped node.
     """
     for name in names:
         node = await recorder.get(f"/nodes/{name_segment('node', name)}")

@@ -96,7 +96,7 @@ class Drain:
 
     @property
     def message(self) -> str:
-        """A summary of the drain's effects."""
+        """A summary for the user of how many tasks the drain moves to other nodes, and how many it only stops."""
         names = listing([node.name for node in self.nodes])
         going = [moved for moved in self.moved if not moved.stop_only]
         count, ending = (sum(len(m.tasks) for m in part) for part in (going, [m for m in self.moved if m.stop_only]))
@@ -224,7 +224,7 @@ def _free(node: Node, snapshot: Snapshot) -> int:
 
 
 def _without(ids: set[str], snapshot: Snapshot) -> Snapshot:
-    """Returns a snapshot in which the nodes are drained and their tasks removed, for simulating the rescheduling."""
+    """Simulates draining the nodes ``ids``: returns a snapshot in which they are drained and have no tasks."""
     nodes = {
         id: msgspec.structs.replace(node, availability="drain") if id in ids else node
         for id, node in snapshot.nodes.items()

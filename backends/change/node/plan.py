@@ -89,7 +89,7 @@ def _availability_summary(availability: str, name: str, nodes: Sequence[Node], s
 
 
 def promote(names: Sequence[str], snapshot: Snapshot) -> PlanSummary:
-    """Describes the effect on the quorum of ``node promote`` or ``node update --role manager``."""
+    """Describes how ``node promote`` or ``node update --role manager`` will affect the managers' quorum."""
     nodes = [node for node in _nodes(names, snapshot) if not is_manager(node)]
     change = promoting(nodes, snapshot)
     message = f"Makes {_display_names(names, snapshot)} {'a manager' if len(names) == 1 else 'managers'}."
@@ -97,7 +97,10 @@ def promote(names: Sequence[str], snapshot: Snapshot) -> PlanSummary:
 
 
 def demote(names: Sequence[str], snapshot: Snapshot) -> PlanSummary:
-    """Describes the effect on the quorum of ``node demote`` or ``node update --role worker``."""
+    """Describes how demoting managers will affect the quorum.
+
+    Used for both ``docker node demote`` and ``docker node update --role worker``.
+    """
     nodes = [node for node in _nodes(names, snapshot) if is_manager(node)]
     change = demoting(nodes, snapshot)
     message = f"Makes {_display_names(names, snapshot)} {'a worker' if len(names) == 1 else 'workers'}."
@@ -195,8 +198,8 @@ def undo_role(inverse: type[NodePromote | NodeDemote], compiled: Compiled) -> Un
 def after_update(request: NodeUpdate, snapshot: Snapshot) -> Snapshot:
     """Returns the snapshot as it will be after ``docker node update`` drains or pauses a node.
 
-    Any other update leaves the snapshot unchanged. When several commands are entered together, the later ones are
-    checked against the result.
+    When several commands are entered together, the later ones are validated against this predicted snapshot. For node
+    updates that neither drain nor pause, returns ``snapshot`` unchanged.
     """
     value, node = request.options.text("availability").lower(), find_node(snapshot, request.name)
     if node is None or value not in ("drain", "pause"):

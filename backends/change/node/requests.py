@@ -1,4 +1,4 @@
-"""The commands of ``docker node``: arguments and flags."""
+"""Defines the arguments and flags of the ``docker node`` subcommands."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ from backends.state.wording import plural
 
 @dataclass(frozen=True, slots=True)
 class NodeWatch:
-    """The state to wait for after a node update: drained, or in a new role."""
+    """Describes what to wait for after ``docker node update``: the node is drained, or its role has changed."""
 
     node_id: str
     name: str

@@ -24,10 +24,10 @@ _RESOURCES = (
 
 
 def _without(task_ids: Collection[str], snapshot: Snapshot) -> Snapshot:
-    """Returns the snapshot with the given tasks removed, for simulating the scheduler after they stop.
+    """Returns the snapshot without the given tasks, to simulate scheduling after they have stopped.
 
-    The result claims to have the swarm's complete task list, even if only some tasks were fetched. That is safe here,
-    because every task that reserves resources has been fetched.
+    The result marks its task list as complete, even if only some tasks were fetched. Otherwise ``placement`` could not
+    confirm that a node has room. This is safe, because every task that reserves resources has been fetched.
     """
     tasks = {id: task for id, task in snapshot.tasks.items() if id not in task_ids}
     return replace(snapshot, tasks=tasks, listed={Kind.TASK: 0.0, **snapshot.listed})
@@ -46,9 +46,10 @@ def is_too_small(node: Node, resources: Resources) -> bool:
 
 
 def competitors(ended: Collection[str], snapshot: Snapshot) -> Iterator[tuple[Service, int, set[str]]]:
-    """Finds pending tasks that can be scheduled once the ``ended`` tasks have stopped.
+    """Finds the pending tasks that could use the resources freed by stopping the task IDs in ``ended``.
 
-    Yields (service, number of pending tasks, IDs of the nodes with room for them).
+    Yields one tuple per service: (service, number of its pending tasks, IDs of the nodes where such a task would then
+    fit).
     """
     waiting: dict[str, list[str]] = {}
     for task in snapshot.tasks.values():
@@ -66,10 +67,10 @@ def competitors(ended: Collection[str], snapshot: Snapshot) -> Iterator[tuple[Se
 
 
 def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot: Snapshot) -> list[PredictedEffect]:
-    """Corrects the prediction of a service update, ``effects``, for new tasks that would fit on no node.
+    """Returns the predicted ``effects`` of a service update, adjusted for new tasks that may fit on no node.
 
-    Such a task stays pending. With ``start-first``, it also stalls the update. ``service`` must already have the new
-    spec.
+    With ``stop-first``, the result warns that an old task stops while its replacement stays pending. With
+    ``start-first``, it warns that the update stalls. ``service`` must already have the new spec.
     """
     start_first = any(map(_starts_first, effects))
     # With stop-first, nothing is lost where a pending task follows a pending one.
@@ -122,10 +123,10 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
 
 
 def may_stay_pending(effects: Iterable[PredictedEffect], reason: str) -> Iterator[PredictedEffect]:
-    """Yields a warning for each task that will be replaced or moved, saying that its successor may not start.
+    """Yields a warning for each task that a change may stop without being able to start a replacement.
 
-    Used when the nodes cannot fit all new tasks, and it is unknown which ones will stay pending. Tasks updated with
-    ``start-first`` are skipped, because they keep running. Each warning is an ``EVICT`` effect with ``certain=False``.
+    Used when the nodes may lack room for all new tasks, and it is unknown which ones will stay pending. A
+    ``start-first`` update gets no warning, because the old task keeps running.
     """
     for effect in effects:
         if effect.action in (Action.REPLACE, Action.MOVE) and not _starts_first(effect):
@@ -191,10 +192,10 @@ def contended(
 
 
 def _spare(free: Sequence[int], wanted: int, count: int, service: Service) -> float:
-    """Returns how much CPU or memory other services can reserve before ``service``'s tasks no longer fit.
+    """Returns how much CPU or memory other services can safely reserve without crowding out ``service``.
 
-    The service needs room for ``count`` tasks, each of which reserves ``wanted``. ``free`` has the unreserved amount on
-    each eligible node.
+    ``service`` needs room for ``count`` new tasks. ``wanted`` is the amount that one task reserves. ``free`` lists the
+    unreserved amount on each node that can run the service.
     """
     if not wanted or not free:
         return float("inf")

@@ -1,6 +1,7 @@
-"""Predicts when a service's tasks may start without the data in existing named local volumes.
+"""Predicts whether a service's tasks may start on a node that lacks the data of their named volumes.
 
-The scheduler ignores volumes: on a node that lacks one, the engine creates an empty volume.
+A local volume's data is on one node only, and the Swarm scheduler ignores volumes. A task placed on a different node
+gets a new, empty volume.
 """
 
 from __future__ import annotations
@@ -21,10 +22,10 @@ from backends.state.wording import listing
 async def with_missed_data(
     service: Service, effects: list[PredictedEffect], snapshot: Snapshot, inspector: Inspector
 ) -> list[PredictedEffect]:
-    """Returns ``effects`` plus a warning for each named volume whose data new tasks may not find.
+    """Returns ``effects``, a command's predicted effects, plus warnings about missing volume data.
 
-    This happens if a task starts on a node that does not have the data. The nodes are queried to check this. If
-    ``effects`` already has such a warning for a volume, the new warning replaces it.
+    A new task may start on a node that lacks one of the service's named volumes. It then gets an empty volume. The
+    nodes are queried to find out where each volume is. A new warning replaces one in ``effects`` about the same volume.
     """
     if not service.mounts:
         return effects
@@ -44,10 +45,10 @@ async def with_missed_data(
 async def _missed_data(
     service: Service, in_use: Collection[str], snapshot: Snapshot, inspector: Inspector
 ) -> list[PredictedEffect]:
-    """Warns if a service's new tasks may start on a node that lacks the data of one of their named volumes.
+    """Returns warnings for named volumes whose data is missing on a node where ``service`` may start a task.
 
-    The volumes in ``in_use``, which the service already mounts, are not checked. If that leaves none, no node is
-    queried.
+    Skips the volumes named in ``in_use``, which the service already mounts. The nodes are queried only if there is a
+    volume to check.
     """
     eligible = {node.id for node in eligible_nodes(service, snapshot)}
     # Even if the mount requests a network share: an existing local volume of that name keeps its settings.

@@ -18,13 +18,12 @@ from backends.state.wording import listing
 
 
 async def unless_in_use(effect: PredictedEffect, stacks: Collection[str], inspector: Inspector) -> PredictedEffect:
-    """Corrects the predicted removal of a network, secret or config that is still in use.
+    """Changes a prediction from "removed" to "kept" if the network, secret or config is still in use.
 
-    The engine refuses to remove such an object, so the returned effect has ``Action.KEEP``. Any other effect is
-    returned unchanged.
+    The engine refuses to remove such an object. Any other prediction is returned unchanged.
 
-    An object is in use if a service refers to it or, for a network, if a container on any node is attached. ``stacks``
-    names the stacks being removed; their services do not count.
+    An object is in use if a service refers to it. A network is also in use if a container on any node is attached to
+    it. The services of ``stacks`` do not count, because those stacks are being removed too.
     """
     if effect.action is not Action.REMOVE or effect.kind not in (Kind.NETWORK, Kind.SECRET, Kind.CONFIG):
         return effect

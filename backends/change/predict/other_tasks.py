@@ -1,14 +1,14 @@
-"""Predicts how a docker command affects tasks other than those it is meant for. Does no I/O.
+"""Predicts a docker command's side effects on tasks that it does not change directly. Does no I/O.
 
-Pending tasks may start, because the command frees reserved CPU, memory or host ports.
+A pending task may start, because the command frees reserved CPU, memory or host ports.
 
-Running tasks may be rejected. Whenever a node object is updated, swarmkit checks that node's tasks again
-(``manager/orchestrator/constraintenforcer``). It rejects tasks that violate their constraints or exceed the node's
-resources.
+A running task may be rejected. Whenever a node object is updated, swarmkit's constraint enforcer
+(``manager/orchestrator/constraintenforcer``) rechecks that node's tasks. It rejects those that violate their placement
+constraints or reserve more CPU or memory than the node has left.
 
-This check can reject a task that the scheduler accepted, because the check counts more reservations. It also counts
-pending global tasks and, before Docker 29.6, completed jobs. Reservations are added up in order of task ID, so a
-pending task with a lower ID can displace a running one.
+The enforcer can reject a task that the scheduler accepted. Unlike the scheduler, it counts the reservations of pending
+global tasks and, before Docker 29.6, of completed jobs. It adds up reservations in order of task ID, so a pending task
+with a lower ID can displace a running one.
 """
 
 from __future__ import annotations
@@ -53,27 +53,30 @@ class _Claim:
 
     @property
     def may_run(self) -> bool:
-        """Whether the task might start running even though the node lacks the resources for it.
+        """Whether Swarm might start this task even on a node that has too little free CPU or memory for it.
 
-        This is true in two cases. A new task of a replicated service may start before Swarm rejects it. A job's task
-        may be run again after Swarm has rejected it.
+        A new task of a replicated service may start first and be rejected only afterwards. A job's task may be
+        restarted after it was rejected.
         """
         return self.service.is_job or (self.task is None and not self.service.mode.is_global)
 
     @property
     def is_scheduled(self) -> bool:
-        """Whether the scheduler has reserved, or will reserve, capacity for the task."""
+        """Whether Swarm's scheduler counts this task's reserved CPU and memory as used on the node.
+
+        For a task that does not exist yet, this is true unless its service is global or a job.
+        """
         return self.runs if self.task is not None else not (self.service.is_job or self.service.mode.is_global)
 
 
 def affected_services(snapshot: Snapshot) -> list[str]:
-    """Returns the IDs of the services whose tasks a docker command on another object could affect.
+    """Returns the IDs of the services that a docker command could affect indirectly.
 
-    For example, a pending task may start when the command frees memory. The tasks of these services are fetched before
-    predicting what a command will do.
+    For example, removing service A frees memory, so a pending task of service B may start. The caller fetches the tasks
+    of these services to predict such effects.
 
-    Services that reserve resources or host ports are included, because they compete for room on the nodes. So are jobs
-    and services with an unfinished update, because their tasks may have an older spec.
+    A service is included if it reserves resources or host ports, since it competes for room on the nodes. Jobs and
+    services with an unfinished update are included too: their tasks may still hold reservations from an older spec.
     """
     ids = {
         service.id
@@ -101,8 +104,9 @@ def affected(
     For example, stopping one task may free enough memory for a pending task to start.
 
     ``effects`` are the command's direct effects. ``written`` has the IDs of the nodes that the command may update.
-    ``services`` is keyed by name. Both ``services`` and the nodes in ``snapshot`` must show the state after the
-    command.
+    ``services`` maps each service's name to the service as it will be after the command. ``snapshot.nodes`` must also
+    be as it will be after the command. Set ``several_writes`` if the command makes more than one API call that changes
+    something.
     """
 
     def effects_on(node_ids: Set[str]) -> list[PredictedEffect]:
@@ -136,11 +140,13 @@ def affected(
 def unsettled(
     effect: PredictedEffect, crowded: Sequence[Node], services: Mapping[str, Service]
 ) -> Iterator[PredictedEffect]:
-    """Yields the predicted ``effect``, plus a warning if it replaces a task and the new task may stay pending.
+    """Yields ``effect``, plus a warning if it replaces a task and the new task may stay pending.
 
-    ``crowded`` are the nodes whose tasks reserve more CPU or memory than the node has. Swarm rejects and reschedules
-    tasks on such nodes, so the free resources there cannot be predicted. The warning is added if the new task could be
-    placed on such a node.
+    The warning is added if the new task reserves CPU or memory and could be placed on a node in ``crowded``. These
+    nodes have more reserved than they can provide. Swarm will reschedule some of their tasks, so it is unknown whether
+    the new task will fit.
+
+    In that case, ``EVICT`` (the new task will certainly stay pending) is also softened to ``REPLACE``.
     """
     service = services.get(effect.owner) if effect.kind == "task" and effect.certain else None
     if service is not None and _reserves(service.resources):
@@ -225,10 +231,10 @@ def _reserved(claim: _Claim) -> tuple[int, int]:
 
 
 def _excess(claims: Sequence[_Claim], node: Node) -> list[_Claim]:
-    """Returns the tasks that the swarm may reject because the node lacks the CPU or memory that they reserve.
+    """Returns the tasks that the swarm may reject because ``node`` lacks the CPU or memory that they reserve.
 
-    A task that would not fit even on the empty node is always returned. Its reservation is then ignored when checking
-    whether the remaining tasks fit.
+    A task that reserves more than the whole node has is always returned. It is left out when the reservations of the
+    remaining tasks are added up.
     """
     excess = [claim for claim in claims if is_too_small(node, claim.resources)]
     rest = [claim for claim in claims if not is_too_small(node, claim.resources)]
@@ -250,10 +256,12 @@ def _admitted(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterato
 
 
 def _resumed(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[PredictedEffect]:
-    """Predicts what stalled rolling updates will do if a docker command lets them continue.
+    """Predicts which tasks stop and start when a docker command unblocks a stalled rolling update.
 
-    ``effects`` are the command's predicted effects. An update stalls while its new task is pending. It continues once
-    that task can start, for example because another task freed memory on a node.
+    For example, an update of ``web`` is stalled because its new task is pending for lack of memory. Removing ``db``
+    frees that memory, so the update continues.
+
+    ``effects`` is what has been predicted for the command so far. Tasks that it already covers are left out.
     """
     starting = {e.owner for e in effects if (e.action, e.kind) == (Action.START, "task") and not e.certain}
     seen = {effect.id for effect in effects}
@@ -262,10 +270,10 @@ def _resumed(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[Pre
 
 
 def _jobs_reconciled(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[PredictedEffect]:
-    """Predicts the extra tasks that Swarm may start or stop for global jobs as a side effect of ``effects``.
+    """Predicts which tasks of global jobs may start or stop as a side effect of a docker command.
 
-    Whenever a task of a global job ends, Swarm re-evaluates which nodes should run the job. A job is skipped if
-    ``effects`` already includes a change to the job's service.
+    ``effects`` are the command's effects predicted so far. If they end one task of a global job, Swarm checks again
+    which nodes should run that job. Jobs that the command itself changes are left out.
     """
     of_tasks = [effect for effect in effects if effect.kind == "task" and effect.action is not Action.REMOVE]
     names = {effect.owner for effect in of_tasks if effect.id} - {e.name for e in effects if e.kind == "service"}

@@ -39,8 +39,8 @@ def node_updated(before: Node, after: Node) -> Iterator[PredictedEffect]:
 def quorum_risks(nodes: list[Node], snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """Yields a warning if promoting ``nodes`` to managers would put the quorum at risk.
 
-    There are two cases: the swarm could no longer survive the failure of one manager, or it would lose its quorum at
-    once.
+    It warns if the promotion lowers the number of manager failures that the swarm can survive to zero or below. Below
+    zero means that the quorum is lost.
     """
     change: QuorumChange = promoting(nodes, snapshot)
     if nodes and change.after.fault_tolerance <= 0 and change.after.fault_tolerance < change.before.fault_tolerance:
@@ -50,7 +50,8 @@ def quorum_risks(nodes: list[Node], snapshot: Snapshot) -> Iterator[PredictedEff
 def node_removed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """Predicts the effects of ``docker node rm``.
 
-    Removing a worker that is down is marked as recoverable, because only its entry in the node list is deleted.
+    Removing a worker that is down only deletes its entry in the node list. That removal is marked ``recoverable``,
+    which lowers its risk level.
     """
     idle = node.state == "down" and not is_manager(node)
     yield PredictedEffect(Action.REMOVE, "node", node.name, node.id, recoverable=idle)

@@ -110,10 +110,10 @@ def _remaining(service: Service, stopped: Collection[str], snapshot: Snapshot) -
 
 
 def stopped_services(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields a predicted ``STOP`` for each service that a docker command would leave with no tasks.
+    """Yields a predicted ``STOP`` for each service that loses its last task as a side effect of a command.
 
-    Services that the command removes or scales to 0 do not count. ``effects`` is what the command is already predicted
-    to do.
+    ``effects`` are the predictions made so far for that docker command. Services that they already stop or remove are
+    skipped, and so are jobs.
     """
     stopped = _stopped_ids(effects)
     names = {effect.owner for effect in effects if (effect.action, effect.kind) == (Action.STOP, "task")}
@@ -170,8 +170,9 @@ def _started(service: Service, count: int = 1, node: str = "") -> Iterator[Predi
 
 
 def _history_limit(service: Service, snapshot: Snapshot) -> int:
-    """Returns how many tasks the swarm keeps in the history of one replica, including the current task; negative means
-    unlimited.
+    """Returns how many tasks the swarm keeps per replica, counting the current task and past ones.
+
+    A negative number means no limit.
     """
     attempts = service.restart.max_attempts
     return attempts + 1 if attempts else snapshot.swarm.task_history if snapshot.swarm is not None else 5
@@ -287,10 +288,12 @@ def removed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 def _rolled(
     slot: _ReplicaSlot, holder: Task, service: Service, update: SpecUpdate, snapshot: Snapshot
 ) -> Iterator[PredictedEffect]:
-    """Yields the predicted effects of a rolling update on one replica slot.
+    """Predicts what a rolling update does to the tasks of one replica, such as ``web.2``.
 
-    ``service`` has the new spec, and ``holder`` is the slot's current task. A slot can have two tasks after an
-    unfinished ``start-first`` update. If one of them already matches the new spec, that one is kept.
+    ``service`` already has the new spec. ``holder`` is the replica's current task.
+
+    An unfinished ``start-first`` update can leave a replica with two tasks. If one of them already matches the new
+    spec, it is kept and the other is stopped.
     """
     tasks = [task for task in slot.tasks if _is_active(task)] or [holder]
     fits = {task.id: matches(service, snapshot.nodes.get(task.node_id)) for task in tasks}
@@ -313,7 +316,8 @@ def _rolled(
 def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """Predicts what a service update does to the service's tasks.
 
-    Tasks can be affected even if the spec is unchanged, because the request resumes a paused update or reruns a job.
+    Even an update that leaves the spec unchanged can affect tasks: it may resume a paused rolling update or rerun a
+    job.
     """
     slots = _slots(old, snapshot)
 
@@ -416,7 +420,7 @@ def _global(
 
 
 def displaced(service: Service, node_id: str, snapshot: Snapshot) -> list[Task]:
-    """The tasks of a service that stop when a node is no longer eligible for it."""
+    """Returns the active tasks of ``service`` on one node: those that would stop if the node were drained."""
     tasks = (task for slot in _slots(service, snapshot) for task in slot.tasks)
     return [task for task in tasks if _is_active(task) and task.node_id == node_id]
 
@@ -448,8 +452,8 @@ def node_changed(
 
     ``node`` is the node after the change. A paused node keeps its tasks even if it no longer meets their constraints.
 
-    When a node changes, Swarm may also replace a global service's task there if the task has an outdated spec. To
-    predict that, find such services with ``possibly_outdated``, and pass their specs in ``current``, by service ID.
+    Any update of a node also makes Swarm replace the outdated tasks of global services on that node. To predict this,
+    ``current`` must map the ID of each service from ``possibly_outdated()`` to that service's specs.
     """
     before, after = snapshot.nodes[node.id], replace(snapshot, nodes={**snapshot.nodes, node.id: node})
     for service in snapshot.services.values():
@@ -482,9 +486,10 @@ def node_changed(
 def _reconciled(
     slot: _ReplicaSlot, spec: SpecUpdate | None, snapshot: Snapshot, *, resumed: bool
 ) -> Iterator[PredictedEffect]:
-    """Predicts what happens when Swarm replaces a global service's outdated task on one node.
+    """Predicts which tasks of a global service stop and start on a node when that node changes.
 
-    Swarm replaces such a task whenever the node is updated, even if the service's update is paused.
+    After any change to a node, Swarm replaces the service's task there if the task has an outdated spec. It does so
+    even if the service's rolling update is paused.
     """
     service, task = slot.service, slot.holder
     assert task is not None
@@ -535,10 +540,10 @@ def job_reconciled(service: Service, snapshot: Snapshot) -> Iterator[PredictedEf
 
 
 def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts what happens if the swarm rejects a task that is already assigned to a node.
+    """Predicts whether ``task`` is stopped or replaced if the swarm marks it as ``rejected``.
 
-    The swarm does this, for example, when the node no longer meets the task's constraints. If the task is a completed
-    task of a job, the swarm may run it again.
+    The swarm rejects a task when, for example, its node no longer meets the service's constraints. Even a job's
+    completed task can be rejected, and may then run again.
     """
     service = snapshot.services[task.service_id]
     slot = next(slot for slot in _slots(service, snapshot) if task in slot.tasks)
@@ -555,10 +560,10 @@ def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def new_ones_rejected(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts what happens if nodes reject every new task of ``service``.
+    """Predicts what happens if the swarm rejects every new task of ``service``, as on an overcommitted node.
 
-    Each task that is still waiting for a node will be rejected once it gets one. Repeated rejections may also push
-    older tasks out of the task history.
+    Tasks that are waiting for a node are rejected as soon as they are assigned to one. The rejected tasks may then fill
+    the task history, so that Swarm deletes older tasks.
     """
     for slot in _slots(service, snapshot):
         if (task := slot.active) is not None and not task.node_id:
@@ -567,10 +572,10 @@ def new_ones_rejected(service: Service, snapshot: Snapshot) -> Iterator[Predicte
 
 
 def _history_lost(slot: _ReplicaSlot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts which of a replica's old tasks Swarm may delete from its task history.
+    """Predicts which old tasks of a replica may vanish from ``docker service ps`` if new ones keep failing.
 
-    If the replica's new tasks are rejected again and again, they fill the history and push the old tasks out. Yields
-    nothing for jobs, whose history is unlimited.
+    Swarm keeps a limited number of tasks per replica, so each rejected new task can push out an old one. Yields nothing
+    if there is no limit, as for jobs.
     """
     if not slot.service.is_job and _history_limit(slot.service, snapshot) >= 0:
         yield from _as_uncertain(
@@ -589,7 +594,10 @@ def forgotten(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def container_ended(task_id: str, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts what the swarm does when a task's container is stopped or removed by hand, such as replace it."""
+    """Predicts how Swarm reacts when a user stops or removes a task's container.
+
+    For example, Swarm may start a replacement task.
+    """
     task = snapshot.tasks.get(task_id)
     service = snapshot.services.get(task.service_id) if task is not None else None
     if task is None or service is None or not _is_active(task):

@@ -31,10 +31,10 @@ class _VolumeMount:
 
 
 async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compiled:
-    """Adds a warning to ``compiled`` for each mount whose volume already exists with different options.
+    """Warns about volume options that Docker will ignore because the volume already exists with different ones.
 
-    Docker ignores the mount's volume options in that case. This function only reads from the engines. Raises
-    ``BackendError``.
+    ``compiled`` is a docker command that is about to be sent, such as ``service create --mount``. Returns a copy of it
+    with the warnings added. Changes nothing on the nodes. Raises ``BackendError``.
     """
     mounts = await _mounts(compiled, inspector)
     node_ids = list(dict.fromkeys(node_id for mount in mounts for node_id in mount.node_ids))

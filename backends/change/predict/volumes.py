@@ -68,10 +68,10 @@ async def of_new_tasks(service: Service, inspector: Inspector) -> list[Predicted
 
 
 async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector) -> list[list[PredictedEffect]]:
-    """Predicts which anonymous volumes are deleted together with containers.
+    """Predicts which anonymous volumes a docker command deletes when it removes containers.
 
-    ``effects`` are the predicted effects of a docker command, such as a container's removal. The result has one list of
-    volume deletions for each effect, in the same order. A list may be empty.
+    ``effects`` lists what the command is predicted to do, such as removing a container. Item ``i`` of the result lists
+    the volume deletions that ``effects[i]`` causes, if any.
     """
     snapshot = inspector.snapshot
     effects = await _with_containers(effects, inspector)
@@ -116,10 +116,10 @@ async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector)
 
 
 async def _with_containers(effects: Sequence[PredictedEffect], inspector: Inspector) -> list[PredictedEffect]:
-    """Fills in missing container IDs in ``effects``, the predicted changes to tasks, by asking their nodes.
+    """Returns ``effects`` with missing container IDs filled in for the tasks that a command would discard.
 
-    A task reports its container ID only once it has started, but its container and volumes can exist before that. This
-    happens if the task is in the state ``ready``, or was stopped before it started.
+    A task reports its container ID only once it has started. Its container and volumes can exist earlier, for example
+    in the state ``ready``. So the container is looked up on the task's node.
     """
     tasks = inspector.snapshot.tasks
     discarding = [e for e in effects if e.kind == "task" and e.action is not Action.START and e.id in tasks]
@@ -165,7 +165,8 @@ def _volume_names(container: Spec) -> list[str]:
 async def _is_anonymous(mount: Spec, effect: PredictedEffect, inspector: Inspector) -> bool | None:
     """Returns whether a mount is an anonymous volume; ``None`` if unknown.
 
-    A generated name (64 hex digits) is no proof, because a user can mount an existing volume by that name.
+    The volume's name cannot settle this. Docker names anonymous volumes with 64 hex digits, but a user can also mount a
+    volume explicitly by such a name.
     """
     if (service := _service(effect, inspector)) is not None:
         return not any((own.source, own.target) == (mount["Name"], mount.get("Destination")) for own in service.mounts)
@@ -220,19 +221,20 @@ def _deleted(cause: PredictedEffect, name: str, path: str) -> PredictedEffect:
 
 
 async def _has_none(effect: PredictedEffect, inspector: Inspector) -> bool:
-    """Returns whether a task is known to have no anonymous volumes, without querying its node.
+    """Returns whether a task certainly has no anonymous volumes, so that its node need not be queried.
 
-    Looks at the service's mounts and the image's ``VOLUME`` paths. The image is inspected on the engine that receives
-    the command, not on the task's node. A tag could mean different images on the two, so the result is ``False`` unless
-    the image is pinned by digest.
+    Checks the service's mounts and the image's ``VOLUME`` paths. Returns ``False`` unless the image is pinned by
+    digest. That is because the image is inspected on the engine that receives the command, and the same tag could mean
+    a different image on the task's node.
     """
     return "@" in inspector.snapshot.tasks[effect.id].image and not await _derived(effect, inspector)
 
 
 async def _derived(effect: PredictedEffect, inspector: Inspector) -> list[PredictedEffect]:
-    """Predicts which anonymous volumes a task loses, when the task's node cannot be queried.
+    """Predicts which anonymous volumes are deleted with a task's container, without querying its node.
 
-    The mount paths are inferred from the service spec and the image. The volume names stay unknown.
+    ``effect`` is the predicted change to the task, such as its removal. The volumes' mount paths come from the service
+    spec and the image. Their names stay unknown.
     """
     service, image = _service(effect, inspector), inspector.snapshot.tasks[effect.id].image
     declared = await inspector.image_volumes(image)

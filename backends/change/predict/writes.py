@@ -42,9 +42,10 @@ _WRITE_ACTIONS = {
 
 
 async def predicted(compiled: Compiled, inspector: Inspector) -> Compiled:
-    """Returns a copy of ``compiled`` in which each API call lists its predicted effects.
+    """Predicts what a docker command would do, such as which containers it would stop or remove.
 
-    Sends only read-only requests to the engine. Raises ``BackendError``.
+    ``compiled`` holds the command's API calls. Returns a copy in which each call has its ``effects`` filled in. Sends
+    only read-only requests to the engine. Raises ``BackendError``.
     """
     predictor, initial = _Predictor(compiled, inspector), inspector.snapshot
     direct = await predictor.of_steps()
@@ -83,21 +84,26 @@ class _Predictor:
         """Names of new containers, keyed by their ID placeholders."""
 
     async def of_steps(self) -> list[list[PredictedEffect]]:
-        """Returns, for each API call, its direct effects on the object that it targets."""
+        """Returns one list of predicted effects per API call. The list is empty for a read-only call.
+
+        Knock-on effects are not included, such as a pending task of another service that can now start.
+        ``with_other_tasks`` adds those.
+        """
         return [[] if step.reads else await self._effects(step) for step in self._steps]
 
     def reaches_tasks(self, steps: list[list[PredictedEffect]]) -> bool:
-        """Returns whether the command could indirectly affect the tasks of other services.
+        """Returns whether the docker command may have side effects on tasks, such as letting a pending one start.
 
-        It could if it updates a node, or if it directly affects any task. ``steps`` holds the predicted effects of each
-        of its API requests.
+        This is assumed if the command updates a node or directly affects at least one task. ``steps`` holds the
+        predicted direct effects of each of the command's API requests.
         """
         return bool(self._written_nodes) or any(effect.kind == "task" for effects in steps for effect in effects)
 
     def nodes_with_volumes(self, steps: list[list[PredictedEffect]]) -> set[str]:
-        """Returns the IDs of the nodes on which a task with a named volume is predicted to be replaced.
+        """Returns the IDs of the nodes where the command may replace a task that mounts a named volume.
 
-        The volume's data stays behind if the new task starts on another node.
+        If the new task starts on a different node, the volume's data stays behind. Global services are skipped.
+        ``steps`` holds the predicted effects of each of the command's API requests.
         """
         owners = {
             name
@@ -251,10 +257,10 @@ class _Predictor:
         return effects
 
     def _attach(self, networks: Iterable[str]) -> None:
-        """Records that a container joins or leaves ``networks``, which can affect the tasks on its node.
+        """Adds the current node to ``_written_nodes`` if any of ``networks`` is swarm-scoped.
 
-        If one of the networks is swarm-scoped, Swarm may update the node object. Swarm then checks the node's tasks
-        again, and may reject some. So the node is added to ``_written_nodes``, the nodes that the command updates.
+        Call this when a container would join or leave ``networks``. Swarm may then update the node and re-check the
+        tasks on it. That can get tasks rejected, so the prediction must cover them too.
         """
         resolved = (find_network(self._snapshot, name) for name in networks)
         if any(network is not None and network.is_swarm for network in resolved):

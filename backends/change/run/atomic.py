@@ -140,10 +140,9 @@ class AtomicBatch(Batch):
     async def _restore_ports(
         self, requests: Sequence[tuple[Request, Tracker]], on_progress: ProgressCallback, on_accepted: AcceptedCallback
     ) -> str:
-        """Publishes again the service ports that an earlier step of this batch temporarily unpublished.
+        """Republishes the service ports that were temporarily unpublished at the start of this batch.
 
-        ``requests`` are the service updates that do this; they run concurrently. Returns a message about the updates
-        that failed, or an empty string if all succeeded.
+        Runs the service updates in ``requests`` concurrently. Returns an error message, or ``""`` if all succeed.
         """
         planned = [(request, await self._planned(request, tracker)) for request, tracker in requests]
         bad = [(request, why) for request, why in planned if isinstance(why, str)]
@@ -204,10 +203,12 @@ async def prepare_atomic(
 async def apply_concurrently(
     parts: Sequence[Part], on_progress: ProgressCallback, on_accepted: AcceptedCallback, *, keep_going: bool
 ) -> Sequence[ChangeResult]:
-    """Sends planned docker commands one by one, then waits for all of them to take effect.
+    """Sends docker commands in order, and only then waits for all of them to take effect.
 
-    If a command is rejected, the rest are not sent, unless ``keep_going`` is set. Raises ``OSError`` if the log of
-    changes (the journal) cannot be written and nothing was sent.
+    If a command is rejected, the rest are not sent, unless ``keep_going`` is set.
+
+    A command counts as rejected if dnet-tui's log of changes cannot be written. If that happens to the first command
+    and ``keep_going`` is not set, ``OSError`` is raised instead.
     """
     outcomes: list[Outcome] = []
     goals: list[tuple[Goal, ...]] = []
@@ -241,10 +242,11 @@ def refused(request: Request, message: str) -> ChangeResult:
 
 
 def _paused(prepared: Prepared, result: ChangeResult, now: Snapshot) -> bool:
-    """Returns whether the command ``prepared`` has stopped all the tasks that its service had before.
+    """Returns whether a temporary service update, such as unpublishing the service's ports, has taken effect.
 
-    New tasks need not be running, because the service may have been broken already. Tasks on nodes that are down are
-    ignored.
+    ``prepared`` is the update command. It has taken effect once all the tasks from before the update have stopped.
+    Tasks on nodes that are down are ignored. The replacement tasks need not be running, because the service may have
+    been broken already.
     """
     if result.status is ChangeStatus.DONE or result.outcome.state is not OutcomeState.DONE:
         return result.ok

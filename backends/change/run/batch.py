@@ -30,9 +30,9 @@ ORDER = "Applied one by one; after a failure the rest are skipped."
 
 @dataclass(frozen=True, slots=True)
 class Batch:
-    """Several docker commands that the user confirms together and that are then run in order.
+    """Several docker commands that the user confirms together and that then run in order.
 
-    In ``parts``, each command is paired with a ``Changer``, the object that sends it to the right node's engine.
+    ``parts`` has one pair per command: the ``Changer`` that sends it to a node's engine, and the command itself.
     """
 
     parts: tuple[tuple[Changer, Prepared], ...]
@@ -53,9 +53,9 @@ class Batch:
             return await self._apply(self.tracked(operation), on_progress, on_accepted)
 
     def tracked(self, operation: Operation) -> list[tuple[Changer, Prepared]]:
-        """Returns a copy of the batch's docker commands, set up to save their progress in ``operation``.
+        """Returns a copy of ``parts`` in which each docker command reports its progress to ``operation``.
 
-        The saved progress lets an interrupted batch be finished or undone later.
+        ``operation`` saves the progress to a file, so that an interrupted batch can be finished or undone later.
         """
         return [(replace(at, tracker=operation.part(n)), prepared) for n, (at, prepared) in enumerate(self.parts)]
 
@@ -77,7 +77,10 @@ class Batch:
         return tuple(results)
 
     def record_unsent(self, ending: ChangeStatus) -> None:
-        """Logs that these docker commands were not sent, in dnet-tui's log of changes. Raises ``OSError``."""
+        """Adds each of the batch's docker commands to dnet-tui's change log, marked as not sent.
+
+        ``ending`` says why: the user cancelled, or it was a dry run. Raises ``OSError`` if the log cannot be written.
+        """
         for changer, prepared in self.parts:
             changer.record_unsent(prepared, ending)
 
@@ -123,16 +126,16 @@ def with_step_prefix(on_progress: ProgressCallback, number: int, count: int) -> 
 async def prepare_all(
     changer: Changer, requests: Sequence[Request], *, expected: Collection[Key], in_order: bool = False
 ) -> Batch | tuple[FlagError, ...]:
-    """Builds the API requests and previews for several docker commands, without changing anything.
+    """Plans several docker commands without running them: builds their API requests and predicts their effects.
 
     If a command is invalid, returns that command's errors instead. Raises ``BackendError`` if the engine cannot be
     queried.
 
-    ``expected`` holds the objects that the user selected. It is an error if one has since been recreated under the same
-    name.
+    ``expected`` holds the Docker objects that the user selected. If one has since been replaced by a new object of the
+    same name, that is an error.
 
-    Each command's preview assumes that all the other commands have run. With ``in_order``, it assumes only the earlier
-    ones.
+    By default, each command is planned as if all the rest of ``requests`` had already run. With ``in_order``, only the
+    commands before it count as having run.
     """
     parts: list[tuple[Changer, Prepared]] = []
     seen: Snapshot | None = None
@@ -161,10 +164,10 @@ async def prepare_all(
 
 
 async def _with_joint_effects(whole: Prepared, parts: Sequence[Prepared], changer: Changer) -> Prepared:
-    """Returns ``whole`` with the predicted effects that arise only when several docker commands are combined.
+    """Predicts the extra effects of running several docker commands together, and adds them to their plan.
 
-    For example, the new tasks of two services may each fit on the nodes, but not both together. ``parts`` are the
-    commands, each planned on its own. ``whole`` is the result of merging them.
+    For example, the new tasks of two services may each fit on the nodes, but not both together. ``parts`` holds one
+    plan per command, and ``whole`` is those plans merged. Returns ``whole`` with the extra effects added.
     """
     compiled = whole.compiled
     writes = tuple(step for step in compiled.writes if step.parsed.collection in ("services", "nodes"))
@@ -241,9 +244,9 @@ def _drains(drains: Sequence[Drain]) -> Drain:
 
 
 def _node_names(parts: Sequence[Prepared]) -> str:
-    """Returns the names of the nodes on which the docker commands ``parts`` run, joined into one string.
+    """Returns the nodes that the docker commands in ``parts`` act on, as text: ``node1 and node2``.
 
-    Only commands on a single node's objects, such as containers, count.
+    Swarm-wide commands, such as ``docker service update``, are ignored.
     """
     local = [part for part in parts if verb_of(part.plan.request).is_node_local(part.plan.request, part.snapshot)]
     return listing([*dict.fromkeys(part.snapshot.node_name(part.snapshot.node_id) for part in local)])

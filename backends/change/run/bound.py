@@ -1,6 +1,7 @@
-"""Ensures that a docker command affects only the objects that the user selected, by sending their IDs.
+"""Resolves the names in a docker command to IDs, so that it affects only the objects the user selected.
 
-A name could belong to an object that was recreated in the meantime. The commands shown to the user keep the names.
+For example, the service ``web`` may be removed and recreated while the user is confirming ``service rm web``. Sending
+the old ID leaves the new service untouched. The user still sees the command with names.
 
 Volumes and image tags can be removed only by name, so they are inspected again just before removal.
 """
@@ -41,7 +42,7 @@ def named_objects(request: Request) -> tuple[NamedObject, ...]:
 
 
 def bind_one(target: NamedObject, snapshot: Snapshot) -> str:
-    """Returns the ID that a name currently resolves to, or an empty string."""
+    """Returns the current ID of ``target``, a (kind, name) pair. Empty if the name is unknown or ambiguous."""
     match = find(snapshot, *target)
     return match.id if match is not None else ""
 
@@ -59,9 +60,10 @@ def keys_of(bound: Bound) -> tuple[Key, ...]:
 def stale_target_message(request: Request, snapshot: Snapshot, expected: Collection[Key]) -> str:
     """Returns an error message if an object that the user selected has since been removed or recreated.
 
-    Returns an empty string otherwise. ``expected`` holds the keys of the selected objects. Each name in the docker
-    command ``request`` must still refer to one of them. Only the selected kinds are checked: if the user selected
-    containers, a network name is ignored.
+    ``expected`` holds the keys of the selected objects, and ``request`` is the docker command to run on them. Returns
+    an empty string if every name in the command still refers to a selected object.
+
+    Names of other kinds are not checked. For example, if the user selected only containers, a network name is ignored.
     """
     bound = bind(request, snapshot)
     for target in named_objects(request):
@@ -80,19 +82,23 @@ def removed_message(name: str, *, recreated: bool = False) -> str:
 
 
 class BoundEngine:
-    """Engine client wrapper that replaces object names in API calls with IDs.
+    """Wraps an engine client so that API calls refer to objects by ID instead of by name.
 
-    The IDs are those from when the docker command was previewed. So the command cannot affect an object that was later
-    recreated under the same name.
+    The IDs are looked up earlier, when a docker command is prepared. If the service ``web`` is removed and recreated
+    after that, the command fails instead of changing the new ``web``.
     """
 
     def __init__(
         self, engine: Lookup, bound: Bound, now: Callable[[], Snapshot], planned: Snapshot | None = None
     ) -> None:
-        """Wraps ``engine`` so that API requests use the object IDs in ``bound`` instead of names.
+        """``bound`` maps the object names in a docker command to the IDs to send instead.
 
-        ``planned`` is the cluster snapshot from when the docker command was prepared. ``now`` returns the current
-        snapshot. It is used to detect an object that has since been recreated under the same name.
+        ``now`` returns the current cluster snapshot. It lets an error message say whether a missing object was
+        recreated.
+
+        ``planned`` is the snapshot from when the command was prepared. Volumes and image tags can be removed only by
+        name. If ``planned`` is given, they are compared with it before removal, to check that they have not been
+        replaced.
         """
         self._engine, self._bound, self._now = engine, bound, now
         self._identities = Identities(engine, planned) if planned is not None else None

@@ -185,10 +185,10 @@ class Changer:
         return await _with_history_limit(snapshot, self.engine) if changes_tasks else snapshot
 
     async def _relist(self, request: Request) -> Snapshot:
-        """Fetches fresh copies of the objects that the docker command ``request`` needs, and returns the snapshot.
+        """Returns a snapshot with fresh copies of the objects that the docker command ``request`` needs.
 
-        Only a manager can list swarm objects. If the engine seems not to be one, its role is first read again from
-        ``/info``, since it may have been promoted. Otherwise that slow request is skipped.
+        Only a manager can list swarm objects, and a node can be promoted or demoted at any time. Checking its role with
+        ``GET /info`` is slow, so this method adds that check only when the cached role is in doubt.
         """
         snapshot = await self._seen_from_node(self.cluster.snapshot)
         if snapshot.engine is None or not (snapshot.is_manager or verb_of(request).needs_target_node_only):
@@ -229,9 +229,10 @@ class Changer:
         return seen_from(snapshot, self.node_id)
 
     async def _with_owners(self, request: Request, snapshot: Snapshot) -> Snapshot:
-        """Returns ``snapshot`` plus the services and tasks of the containers named in ``request``.
+        """Fetches the services that own the containers named in ``request``, along with their tasks.
 
-        Only a manager can list services and tasks. Without one, ``snapshot`` is returned unchanged.
+        Returns a copy of ``snapshot`` that includes them. If dnet-tui is not connected to a working manager, returns
+        ``snapshot`` unchanged.
         """
         containers = (find_container(snapshot, name) for kind, name in named_objects(request) if kind is Kind.CONTAINER)
         ids = sorted({container.service_id for container in containers if container and container.service_id})
@@ -243,10 +244,10 @@ class Changer:
         return await _with_history_limit(await _with_tasks_of(ids, snapshot, manager), manager)
 
     async def _with_other_tasks(self, snapshot: Snapshot) -> Snapshot:
-        """Returns ``snapshot`` plus the tasks that a docker command could affect indirectly.
+        """Returns ``snapshot`` plus the tasks of services that a docker command could affect without naming them.
 
-        For example, a pending task of another service may start when the command frees memory. The tasks are fetched
-        from the manager, for the services that ``affected_services`` selects.
+        For example, removing one service frees memory, so a pending task of a second service may start. The tasks are
+        fetched from a manager. Without one, ``snapshot`` is returned unchanged.
         """
         own, manager = self.cluster.snapshot, self.cluster.engine
         if not own.is_manager or own.manager_problem:
@@ -308,11 +309,12 @@ class Changer:
     ) -> Prepared | tuple[FlagError, ...]:
         """Builds the preview and the API calls for a docker command, or returns its errors. Changes nothing.
 
-        ``expected`` has the keys of the objects that the user selected. It is an error if a name in ``request`` now
-        refers to a different object.
+        ``expected`` identifies the objects that the user selected. For example, if the selected service ``web`` has
+        since been removed and recreated, a command that names ``web`` returns an error.
 
-        ``alongside`` lists other commands that are sent together with this one. The preview assumes that they have been
-        applied. Raises ``BackendError`` if the engine cannot be queried.
+        ``alongside`` lists commands from the same batch. The preview assumes that they have already run.
+
+        Raises ``BackendError`` if the engine cannot be queried.
         """
         env = env or self.environment
         snapshot = await self.fetch_snapshot(request)
@@ -343,10 +345,9 @@ class Changer:
         return prepared if other is None else (FlagError(removed_message(other.name, recreated=True)),)
 
     async def prepare_merged(self, compiled: Compiled) -> Prepared:
-        """Plans the retry of an update that failed because someone else changed the object first.
+        """Prepares to retry an update that failed because someone else changed the same object first.
 
-        ``compiled`` holds the API requests for the retry, which keep both our change and theirs. It comes from
-        ``Outcome.retry`` of the failed update.
+        Pass the failed update's ``Outcome.retry`` as ``compiled``. Its API requests apply our change and keep theirs.
         """
         snapshot = await self.fetch_snapshot(compiled.request)
         return self._prepared(await plan_of(compiled, self.inspector(snapshot)), snapshot)
@@ -448,13 +449,13 @@ class Changer:
         *,
         wait_forever: bool = False,
     ) -> ChangeResult:
-        """Waits until a docker command that was sent has taken full effect or failed.
+        """Waits until an already sent command, such as ``docker service update``, has taken full effect or failed.
 
         Records the result in the log of changes. With ``wait_forever``, keeps waiting even if the engine stops
         responding.
 
-        Progress is read from the cluster snapshot, so the caller must keep fetching the data that
-        ``interest_for(goals)`` names.
+        This method reads progress from cached cluster data. The caller must keep that data up to date, by calling
+        ``cluster.watch(interest_for(goals))``.
         """
         statuses: tuple[Convergence, ...] = ()
         last_text = ""

@@ -1,9 +1,9 @@
-"""Computes fingerprints that identify an object when no Docker ID can be used.
+"""Computes fingerprints (short hashes or IDs) that show whether a Docker object is the expected one.
 
-A volume has only a name, and an image tag can move to another image. A fingerprint shows whether the name still refers
-to the object that the user agreed to remove. For a volume, it is a hash of the creation time and settings.
+Before a removal, they show whether a volume name or image tag still refers to the object that the user agreed to
+remove. A volume has no ID, so its creation time and settings are hashed.
 
-Specs have fingerprints too. They show whether a create or update request was applied.
+After a create or update request, a hash of the object's spec shows whether the request was applied.
 """
 
 from __future__ import annotations
@@ -37,9 +37,10 @@ def digest(spec: object) -> str:
 
 
 def fingerprint(collection: str, value: Json, api_version: str = "") -> str:
-    """Returns a hash of an object's spec, used to recognize whether a create or update request was applied.
+    """Returns a hash of a Docker object's spec, for checking whether a create or update took effect.
 
-    ``value`` is either the request body or the object's inspect response; both give the same hash.
+    ``value`` is a request body or an inspect response. If the request took effect, both give the same hash.
+    ``collection`` is the object's type as spelled in API paths, such as ``services``.
     """
     body = as_object(value)
     spec = as_object(body.get("Spec") or body.get("Config") or body)
@@ -68,10 +69,11 @@ def _comparable(value: Any, key: str = "") -> Any:
 
 
 def planned_identity(snapshot: Snapshot, collection: str, name: str) -> str:
-    """Returns a value that identifies the volume or image called ``name`` in ``snapshot``.
+    """Returns an image's ID, or a hash of a volume's creation time and settings, as found in ``snapshot``.
 
-    It is used to detect that the name later refers to a different object. Returns an empty string unless ``collection``
-    is ``volumes`` or ``images``.
+    Comparing this with ``inspected_identity`` later shows whether ``name`` still refers to the same object.
+
+    ``collection`` is ``images`` or ``volumes``. Any other value gives an empty string.
     """
     if collection == "images":
         return ImageStore(snapshot).resolve(name)[0]
@@ -100,8 +102,8 @@ def _own_volume(snapshot: Snapshot, name: str) -> Volume | None:
 class Identities:
     """Sends a docker command's ``DELETE`` requests, taking care not to delete the wrong volume or image.
 
-    Volumes and images are deleted by name. Since the user confirmed the command, the name may have passed to a
-    different object. So each one is inspected again first.
+    Volumes and images are deleted by name. But a name can pass to a different object after the user confirms the
+    command. So each volume or image is inspected again just before it is deleted.
     """
 
     def __init__(self, engine: Lookup, planned: Snapshot) -> None:

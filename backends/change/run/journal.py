@@ -245,9 +245,10 @@ class Journal:
 
 @contextlib.contextmanager
 def _write_lock(lock: Path) -> Iterator[bool]:
-    """Locks the log of changes for writing; yields ``False`` if locking is unavailable or times out.
+    """Locks dnet-tui's log of the docker commands it has run, so that only one process writes to it at a time.
 
-    The log's lines stay intact even without the lock, because each is written in a single append.
+    Yields ``False`` if locking fails or times out. Appending a line is still safe then, because it takes a single
+    write. Rotating the log is not.
     """
     try:
         descriptor = os.open(lock, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)

@@ -15,10 +15,7 @@ from backends.state.wording import listing
 
 
 class OverwriteCheck:
-    """Detects when a later update overwrites the values that the user's command set on a service or node.
-
-    It inspects each of those services and nodes again whenever its version increases.
-    """
+    """Detects when a later update overwrites a setting that the user just changed on a service or node."""
 
     def __init__(self, compiled: Compiled, outcome: Outcome, engine: Lookup, snapshot: Callable[[], Snapshot]) -> None:
         created = [
@@ -58,9 +55,10 @@ _TIMEOUT = 5.0
 
 
 def overwritten(target: SpecChange, inspected: dict[str, object]) -> list[str]:
-    """Returns the display names of the spec fields that an update set but that have since been overwritten.
+    """Returns the names of the settings that dnet-tui changed and that a later update then overwrote.
 
-    ``target`` describes the update. ``inspected`` is the object's current ``docker inspect`` output.
+    ``target`` holds a service's or node's spec before and after dnet-tui's change. ``inspected`` is its current
+    ``docker inspect`` output.
     """
     if target.kind == "service" and inspected.get("PreviousSpec") in (None, target.before):
         return []  # ours was the last write, or Swarm itself rolled it back

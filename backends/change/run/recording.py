@@ -1,6 +1,7 @@
-"""Builds the ``ChangeRecord`` from which an interrupted change can later be finished or undone.
+"""Records the steps of a change to the swarm, so that it can be finished or undone if it is interrupted.
 
-For each API request, the record holds a docker command that applies it and one that undoes it.
+Each step of the ``ChangeRecord`` is one API request. It holds a docker command that performs the step and, where
+possible, one that undoes it.
 """
 
 from __future__ import annotations
@@ -29,10 +30,10 @@ if TYPE_CHECKING:
 
 
 def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> ChangeRecord:
-    """Returns the data to save so that an interrupted sequence of docker commands can be finished or undone.
+    """Returns a record of the docker commands ``parts``, used to finish or undo them after an interruption.
 
-    ``parts`` are the commands about to be sent. The first few may make a temporary change, such as unpublishing a port.
-    ``restores[n]`` is the command that reverts ``parts[n]`` at the end, such as by publishing that port again.
+    ``restores`` are commands that run last, to revert temporary changes: ``restores[n]`` reverts ``parts[n]``. For
+    example, ``parts[0]`` unpublishes a port, and ``restores[0]`` publishes it again.
     """
     steps: list[Step] = []
     for number, prepared in enumerate(parts):
@@ -76,10 +77,10 @@ def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:
 
 
 def step_of(write: ApiCall, prepared: Prepared) -> Step:
-    """Describes an API request as a ``Step``, which is saved so that an interrupted operation can be recovered.
+    """Returns a ``Step``: a record of one API request, used to finish or undo a command after a crash.
 
-    Fills in only what is done to which object, such as ``update`` of service ``web``. The docker commands that would
-    apply or undo the request are left empty.
+    The record names an action and its object, such as ``update service web``. Its ``line`` and ``undo`` fields are left
+    empty. They are for the docker commands that perform and revert the request.
     """
     path = write.parsed
     collection, name, action, params = path.collection, path.name, path.action, path.params
@@ -147,9 +148,10 @@ class WriteRecorder:
         self._operation.update(changed)
 
     def accepted(self, write: ApiCall, response: Json) -> None:
-        """Notes that an API request succeeded, in the data used to finish or undo an interrupted docker command.
+        """Records that the API request just sent has succeeded, for use in crash recovery.
 
-        If the request created an object, the new ID is added to every saved step that refers to that object.
+        If the request created an object, such as a network, also records its ID. Recovery can then tell it from another
+        network of the same name. The record is not written to disk until its next update.
         """
         path, steps = write.parsed, self._operation.record.steps
         state = StepState.PENDING if self._tracker.undoes else StepState.DONE
@@ -164,7 +166,10 @@ class WriteRecorder:
         self._operation.update(changed, store=False)
 
     def rejected(self) -> None:
-        """Notes that the last API request had no effect, in the data used to finish or undo an interrupted command."""
+        """Records that the last API request failed without changing anything.
+
+        ``sending`` had marked the request as sent, for crash recovery. This takes that mark back.
+        """
         self._operation.update(self._previous, store=False)
 
 
@@ -172,7 +177,11 @@ _KINDS = ("service", "node", "network", "container", "secret", "config")
 
 
 def _reverse(step: Step) -> str:
-    """Returns the docker command that undoes ``step``, a creation or a service update; empty for other steps."""
+    """Returns the docker command that undoes ``step``, or an empty string if there is none.
+
+    Creating an object is undone with ``rm``, as in ``docker network rm``. A service update is undone with ``docker
+    service rollback``.
+    """
     noun = step.collection.removesuffix("s")
     if step.action == "create" and step.name and noun in _KINDS:
         return _line(noun, "rm", step.name)

@@ -1,6 +1,6 @@
-"""Finishes or undoes a multi-step change, such as replacing the ingress network, that was interrupted.
+"""Finishes or undoes an interrupted multi-step change, such as a half-done ingress network replacement.
 
-It asks the engine which API requests took effect, and then works out the docker commands that are still needed.
+It inspects the engine to see which steps took effect. Then it works out the docker commands that are still needed.
 """
 
 from __future__ import annotations
@@ -63,9 +63,10 @@ _INSPECTED = ("services", "nodes", "networks", "secrets", "configs", "containers
 
 @dataclass(frozen=True, slots=True)
 class RecoveryCommand:
-    """A docker command that helps to finish or undo a multi-step operation that was interrupted.
+    """One docker command to run to finish or undo an interrupted operation, such as a stack deploy.
 
-    ``positions`` says which of the operation's API requests this command finishes or undoes, by index.
+    An operation is recorded as a list of steps, one per Engine API request. ``positions`` holds the indexes of the
+    steps that this command finishes or undoes. ``step`` is the first of those steps.
     """
 
     line: str
@@ -144,7 +145,11 @@ class Unfinished:
 
 
 def _replaced(step: Step) -> bool:
-    """Whether the volume or image that ``step`` was to remove has been replaced by another of the same name."""
+    """Returns whether ``step`` would remove the wrong volume or image, because its name has been reused.
+
+    For example, a command was interrupted before it removed the volume ``data``. Someone has since recreated ``data``.
+    Finishing the command must not remove that new volume.
+    """
     return step.foreign and step.action == "remove" and step.collection in ("volumes", "images")
 
 
@@ -187,9 +192,10 @@ def discard(changer: Changer, change: Unfinished) -> None:
 
 
 async def _inspect(changer: Changer, step: Step, reference: str) -> Spec | None:
-    """Inspects the Docker object that ``step``, one API call of an interrupted operation, acts on.
+    """Returns the inspect data of a Docker object, or ``None`` if it does not exist.
 
-    ``reference`` is the object's ID or name. Returns ``None`` if it does not exist. Raises ``BackendError``.
+    ``reference`` is the object's ID or name. ``step`` is an API call of an interrupted change; it supplies the object's
+    type and the node to ask. Raises ``BackendError``.
     """
     own = step.node in ("", changer.cluster.snapshot.node_id)
     engine = changer.engine if own else await changer.cluster.engine_at(step.node)
@@ -200,11 +206,13 @@ async def _inspect(changer: Changer, step: Step, reference: str) -> Spec | None:
 
 
 async def _probed(changer: Changer, step: Step) -> Step:
-    """Asks the engine whether one API call of an interrupted operation took effect. Returns ``step``, updated.
+    """Asks the engine whether ``step``, one API call of an interrupted docker command, took effect.
 
-    The state becomes ``DONE`` if the call took effect, or ``PENDING`` if it did not. It stays unchanged if the answer
-    is unknown. If someone else has modified or replaced the Docker object, the state also stays unchanged, and
-    ``step.foreign`` is set.
+    Returns ``step`` with the state ``DONE`` if it did, or ``PENDING`` if it did not. The state is unchanged if that
+    cannot be determined.
+
+    If someone else has changed or replaced the call's target, such as a service, the state is unchanged and ``foreign``
+    is set on the result.
     """
     in_flight = step.state in (StepState.SENT, StepState.UNDOING)
     # The response with the ID was lost, or the name may belong to another volume or image by now.
@@ -245,10 +253,10 @@ async def _probed(changer: Changer, step: Step) -> Step:
 
 
 def _is_our_creation(step: Step, current: Spec) -> bool:
-    """Returns whether an existing object was created by ``step``, an API request of an interrupted command.
+    """Returns whether an existing object was created by our interrupted command, rather than by someone else.
 
-    ``current`` is the object's inspect JSON. Its spec must match the one that was sent. It must also have been created
-    at most ``_IN_FLIGHT`` seconds after the request.
+    ``step`` is the command's create request. ``current`` is the object's inspect JSON. The object counts as ours if its
+    spec matches the request and it was created no later than ``_IN_FLIGHT`` seconds after the request.
     """
     created = rfc3339.parse(str(current.get("CreatedAt") or current.get("Created") or ""))
     expected = step.reverted if step.state is StepState.UNDOING else step.after
@@ -257,9 +265,10 @@ def _is_our_creation(step: Step, current: Spec) -> bool:
 
 
 async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryCommand, prepared: Prepared) -> str:
-    """Returns why a command that finishes or undoes an interrupted change is unsafe; empty if it is safe.
+    """Returns why it is unsafe to run ``command`` to recover from an interrupted change; empty if it is safe.
 
-    For example, it could overwrite or remove something that another client has changed since.
+    To recover is to finish or undo the change. For example, a rollback is unsafe if someone has updated the service
+    again since the interruption.
     """
     step, steps = command.step, recovery.unfinished.record.steps
     ours = {steps[at].target for at in command.positions}
@@ -288,10 +297,11 @@ async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryComma
 
 
 def _changed_since(record: ChangeRecord, parts: Sequence[Part]) -> list[str]:
-    """Returns the names of the objects that someone else has modified since a change was interrupted.
+    """Returns the names of objects, such as services, whose newer edits a recovery could overwrite.
 
-    ``record`` describes the interrupted change, and ``parts`` are the commands that would finish or undo it. Only the
-    objects that these commands update are checked.
+    A recovery finishes or undoes an interrupted operation, such as ``docker stack deploy``. ``record`` logs what that
+    operation did, and ``parts`` are the recovery's commands. An object that they update is listed if someone else has
+    changed or created it since the interruption.
     """
     names = []
     to_create = {step.target for step in record.steps if step.action == "create" and step.state is not StepState.DONE}
@@ -306,10 +316,10 @@ def _changed_since(record: ChangeRecord, parts: Sequence[Part]) -> list[str]:
 
 
 async def _plan(changer: Changer, recovery: Recovery, command: RecoveryCommand, request: Request) -> Part | str:
-    """Plans one docker command that helps to finish or undo an interrupted multi-step operation.
+    """Plans one of the docker commands that finish or undo an interrupted operation, such as a stack deploy.
 
-    The command must act on the same objects as the interrupted operation did. Returns an error message if the command
-    cannot be planned.
+    Returns an error message if the command cannot be planned. This happens, for example, if the service that it names
+    has since been removed and recreated.
     """
     step, noun = command.step, command.step.collection.removesuffix("s")
     creates = step.action == ("remove" if recovery.undo else "create")
@@ -435,7 +445,11 @@ class RecoveryPlan(AtomicBatch):
         return failures
 
     async def _wait_for_rollouts(self, operation: Operation, on_progress: ProgressCallback) -> None:
-        """Waits for the rolling updates that were started by the interrupted command now being finished or undone."""
+        """Waits for the rolling updates that an interrupted docker command started.
+
+        Used while finishing or undoing that command. Gives up after ``_ROLLOUT_TIMEOUT`` seconds, on an engine error,
+        or when the user skips the wait.
+        """
         clock = self.changer.clock
         end = clock.monotonic() + _ROLLOUT_TIMEOUT
         for step in operation.record.steps:

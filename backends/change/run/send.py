@@ -49,13 +49,16 @@ Pull = Callable[[ApiCall], Awaitable[Json]]
 
 
 class WriteObserver(Protocol):
-    """Is notified before and after each API request that a docker command sends.
+    """Callbacks that run before and after each API request that a docker command sends.
 
     If the outcome of a request is unknown, neither ``accepted`` nor ``rejected`` is called.
     """
 
     def sending(self, number: int, write: ApiCall, target: SpecChange | None) -> None:
-        """Called before the API request with index ``number`` is sent."""
+        """Called just before the API request ``write`` is sent.
+
+        ``number`` is its position among the docker command's requests, starting at 0.
+        """
 
     def accepted(self, write: ApiCall, response: Json) -> None:
         """Called when the engine has applied the API request."""
@@ -146,9 +149,10 @@ def _status(outcome: Outcome) -> ChangeStatus:
 
 
 async def recheck(outcome: Outcome, compiled: Compiled, engine: Lookup, reconnect: Reconnect, clock: Clock) -> Outcome:
-    """Checks whether the engine applied a request whose response was lost, and returns the updated ``outcome``.
+    """Checks whether a change took effect even though the engine's response to it was lost.
 
-    Sends only read-only requests.
+    If it did, returns a copy of ``outcome`` that counts the unanswered API call as done. Otherwise returns ``outcome``
+    unchanged. Only reads from the engine, and never sends the change again.
     """
     if outcome.unanswered_call is None:
         return outcome
@@ -295,10 +299,10 @@ class _Sender:
         return await self._engine.call(step.method, step.path, body=step.body, headers=headers, timeout=limit)
 
     def _on_error(self, step: ApiCall, error: BackendError) -> Outcome | None:
-        """Handles an API request that the engine rejected.
+        """Decides whether a docker command continues after one of its API requests has failed.
 
-        Returns the final result of the docker command if it must stop here. Returns ``None`` if its remaining requests
-        should still be sent, for example when only one of several objects cannot be removed.
+        Returns ``None`` to continue, as when ``docker rm a b`` cannot remove ``a``. Otherwise returns the command's
+        final result.
         """
         # Someone else's removal may hang, so it does not count as success for an object that the user named.
         being_removed = _REMOVAL_IN_PROGRESS in error.original and step.parsed.name not in self._request.subjects
@@ -315,10 +319,11 @@ class _Sender:
         return None if independent else self._refusal(error, independent=False)
 
     def _refusal(self, error: BackendError, *, independent: bool = True) -> Outcome:
-        """Returns the result of a docker command after the engine rejected one of its API requests.
+        """Returns the failure result for a docker command after the engine rejected one of its API requests.
 
-        Pass ``independent=False`` if the remaining requests were not sent, because they depend on the rejected one. The
-        error message then lists the requests that were already applied.
+        The error message counts the requests that succeeded, as in ``2 of 5 done``. Pass ``independent=False`` if the
+        rejection stopped the command partway. The message then also names those requests and says that the command
+        stopped.
         """
         flags = frozenset(verb_of(self._request).table)
         finding = explain_error(error, flags)
@@ -329,10 +334,12 @@ class _Sender:
         return self._outcome(OutcomeState.REFUSED, message, error=error, finding=finding, hint=hint)
 
     def _so_far(self, *, names: bool = True) -> str:
-        """Returns the start of an error message, saying how many of a command's API requests were applied.
+        """Returns a prefix for an error message, such as ``2 of 5 done (front, web), then stopped:``.
 
-        Example: ``2 of 5 done (front, web), then stopped:``. Pass ``names=False`` if sending continued after the
-        failure. That gives ``2 of 3 done; failed:``. The result is empty if no request was applied.
+        One docker command can need several API requests. The prefix says how many succeeded, and is empty if none did.
+
+        Pass ``names=False`` if the remaining requests were still sent after one failed. The prefix is then like ``2 of
+        3 done; failed:``.
         """
         done = [str(nested(one.body, "Name") or one.path) for one in self._done]
         rest = f" ({listing(done, 8)}), then stopped" if names else "; failed"
@@ -348,11 +355,10 @@ class _Sender:
     ) -> tuple[ApiCall, SpecChange] | Outcome | None:
         """Handles an update that the engine rejected because the object's version is out of date.
 
-        If the spec is unchanged and only the version is newer, returns the request to retry. This happens during a
-        rollout.
+        If only the version changed, not the spec, returns the API call to retry. This happens during a rollout.
 
-        If someone else changed the spec, returns a ``CONFLICT`` result. If the docker command modifies nothing else,
-        that result also offers a request that merges their change with ours.
+        If someone else changed the spec, returns a ``CONFLICT`` outcome. If this update is the docker command's only
+        write, the outcome includes a retry that merges their change with ours.
 
         Returns ``None`` if our update was in fact applied. This happens when the Raft leader changes: the old leader
         applies the update, and the new leader rejects a resent copy of it.

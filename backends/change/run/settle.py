@@ -55,7 +55,10 @@ def inconclusive_reason(step: ApiCall, error: BackendError) -> str:
 async def poll_for_effect(
     request: Request, step: ApiCall, target: SpecChange | None, engine: Lookup, reconnect: Reconnect, clock: Clock
 ) -> WriteResult:
-    """Polls the engine for up to half a minute to see whether a request without a response was applied."""
+    """Finds out whether an API request took effect after its response was lost.
+
+    Polls the engine for up to about 30 seconds.
+    """
     probe, result = verb_of(request).check_applied, WriteResult.UNSURE
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(_TIMEOUT):

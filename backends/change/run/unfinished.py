@@ -110,7 +110,7 @@ class ChangeRecord:
     steps: tuple[Step, ...]
 
     def belongs_to(self, snapshot: Snapshot) -> bool:
-        """Whether these saved docker commands were run on the swarm or standalone engine that ``snapshot`` shows."""
+        """Returns whether this change was started on the swarm or standalone engine that ``snapshot`` describes."""
         swarm, engine = cluster_ids(snapshot)
         return self.swarm == swarm if self.swarm else bool(engine) and self.engine == engine
 
@@ -129,10 +129,10 @@ def folder_of(journal: Journal) -> Path | None:
 
 
 def abandoned(folder: Path | None) -> tuple[list[ChangeRecord], list[Path]]:
-    """Finds the progress files in ``folder`` that were left behind by interrupted cluster changes.
+    """Finds multi-step changes that were interrupted, by reading their progress files in ``folder``.
 
-    A file counts as left behind if no running dnet-tui has locked it. Returns (the files' contents, oldest first; the
-    paths of files that could not be read).
+    A change counts as interrupted if no running dnet-tui holds its lock. Returns two lists: the interrupted changes,
+    oldest first, and the paths of unreadable files.
     """
     records, unreadable = [], []
     for path in sorted(folder.glob("*.json")) if folder is not None else ():
@@ -150,7 +150,7 @@ def abandoned(folder: Path | None) -> tuple[list[ChangeRecord], list[Path]]:
 
 
 def read(path: Path) -> ChangeRecord:
-    """Loads the saved steps of a multi-step change from a file.
+    """Loads the progress file of an operation that takes several API requests, such as a stack deploy.
 
     Raises ``OSError``, ``ValueError`` or ``MsgspecError``.
     """
@@ -180,9 +180,9 @@ def _remove(path: Path) -> None:
 
 
 class InUse(Exception):
-    """Another dnet-tui process is using an interrupted change's progress file, or has just modified it.
+    """An interrupted cluster change cannot be resumed, because another dnet-tui process has taken it over.
 
-    The file lets dnet-tui finish or undo the change.
+    Raised if the file that records the change's progress cannot be locked, or has changed since it was read.
     """
 
 
@@ -191,18 +191,18 @@ class Operation:
 
     After a crash, the file lets dnet-tui finish or undo the change.
 
-    The file is normally deleted on exit. It is kept if the change is half done, and either ``keep`` is set or an
-    exception or signal ended the block.
+    Leaving the ``with`` block normally deletes the file. The file of a half-done change is kept after an exception or a
+    termination signal, or if ``keep`` is set.
 
-    If the file cannot be written, the change continues without asking the user. The log of changes (``Journal``) is in
-    the same directory, so its own write error already triggers a question.
+    Errors in writing the file are ignored. ``Journal`` logs changes to the same directory, and the user is already
+    asked whether to continue when that fails.
     """
 
     def __init__(self, record: ChangeRecord, folder: Path | None, *, resumes: ChangeRecord | None = None) -> None:
-        """Prepares to save ``record``, the progress of a sequence of docker commands, to a file in ``folder``.
+        """Prepares to save the progress of a multi-step change (``record``) to a file in ``folder``.
 
-        To continue an interrupted sequence, pass its saved progress as ``resumes``. ``__enter__`` then raises ``InUse``
-        if another process is using the saved file or has modified it.
+        To resume an interrupted change, pass the record that was read from its file as ``resumes``. Entering the
+        ``with`` block then raises ``InUse`` if another process has locked or modified that file.
         """
         self.record, self._resumes = record, resumes
         self.resumed = resumes is not None
@@ -249,17 +249,17 @@ class Operation:
             self._descriptor = None
 
     def part(self, number: int, *, undoes: bool = False) -> Tracker:
-        """Returns a ``Tracker`` that records the progress of one docker command in this sequence of commands.
+        """Returns a ``Tracker`` that saves the progress of one docker command in this multi-step change.
 
-        ``number`` is the command's index. Set ``undoes`` if the command is being reverted.
+        ``number`` is the command's index within the change. Set ``undoes`` to track undoing the command instead.
         """
         return Tracker(self, [at for at, step in enumerate(self.record.steps) if step.part == number], undoes)
 
     def update(self, changed: dict[int, Step], *, store: bool = True) -> None:
-        """Records the progress of this sequence of docker commands, and saves it to a file for crash recovery.
+        """Records the progress of this operation's steps, and saves it to the crash recovery file.
 
-        ``changed`` maps indexes in ``record.steps`` to their new values. If ``store`` is false, saving is left to the
-        next update. Once all steps are done, the file is deleted instead.
+        ``changed`` maps an index in ``record.steps`` to the updated step. Once all steps are done, the file is deleted.
+        With ``store=False``, the file is not touched.
         """
         steps = tuple(changed.get(at, step) for at, step in enumerate(self.record.steps))
         self.record = replace(self.record, steps=steps)
@@ -275,19 +275,24 @@ class Operation:
 
 @dataclass(frozen=True, slots=True)
 class Tracker:
-    """Saves the progress of one docker command in a multi-step change, for recovery after a crash."""
+    """Records how far one docker command got, so that it can be finished or undone after a crash.
+
+    The command is part of ``operation``, a sequence of commands. ``positions`` are the indexes of its API requests in
+    ``operation.record.steps``. ``undoes`` is true if the command is being reverted.
+    """
 
     operation: Operation
     positions: Sequence[int]
     undoes: bool = False
 
     def sent(self, outcome: Outcome) -> None:
-        """Saves a docker command's result in the file that lets dnet-tui finish or undo an interrupted change.
+        """Records whether the docker command succeeded, so that an interrupted change can be recovered later.
 
-        On success, the command's API requests are marked as done. A successful undo marks them as pending again.
+        If it succeeded, its API requests are marked as done in the change's progress file. If the command was an undo
+        (``self.undoes``), the requests that it reverted are marked as pending again instead.
 
-        If it is unknown whether the command took effect, the file is kept. It can then be compared with the engine's
-        state later.
+        If it is unknown whether the command took effect, the progress file is kept, to be checked against the engine
+        later.
         """
         self.operation.keep |= outcome.state is OutcomeState.UNKNOWN
         done = self.positions if outcome.state is OutcomeState.DONE else ()

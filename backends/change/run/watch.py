@@ -38,9 +38,10 @@ def is_watched(request: Request) -> bool:
 
 
 def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goal, ...]:
-    """Returns the states that services and nodes must reach before a sent docker command counts as finished.
+    """Returns what to wait for after sending a docker command: one goal per affected service or node.
 
-    ``before`` is a snapshot taken before the command was sent. It must include the tasks of the affected services.
+    For example, the goal of ``docker service update --image`` is that the new tasks are running. ``before`` is a
+    snapshot from before the command was sent. It must include the tasks of the affected services.
     """
     if outcome.state is not OutcomeState.DONE:
         return ()
@@ -70,9 +71,10 @@ def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goa
 
 
 def _unchanged(service: Service, before: Snapshot) -> Watch:
-    """Returns the state to wait for after ``docker stack deploy``, for a service that it did not change.
+    """Returns what ``docker stack deploy`` must wait for in a service whose spec it left unchanged.
 
-    If an earlier update of the service is still in progress, that update must finish too.
+    Such a service may still be in the middle of an earlier rolling update. The deploy then waits for that update to
+    finish.
     """
     state, started = (service.update.state, service.update.started) if service.update is not None else ("", None)
     finished = state in ("completed", "rollback_completed")
@@ -114,10 +116,11 @@ _DISCONNECTED = frozenset({LinkState.STALE, LinkState.UNREACHABLE, LinkState.DEN
 
 
 class _Freshness:
-    """Checks whether a snapshot is recent enough to show the result of a command, such as ``service update``.
+    """Checks whether the cached cluster state is recent enough to show the result of a docker command.
 
-    Services, nodes and tasks are fetched separately, so any of these lists may be from before the command. The check
-    compares the lists' fetch times with each other, never with this machine's clock.
+    Services, nodes and tasks are fetched separately. After ``service update``, for example, the service may be up to
+    date while its task list is still from before the update. To detect this, the class checks that the tasks were
+    fetched no earlier than the updated service. It never compares these times with the local clock.
     """
 
     def __init__(self, goal: Goal) -> None:
@@ -131,10 +134,11 @@ class _Freshness:
         """Timestamps of the service or node listings from which the watched object was missing."""
 
     def awaited(self, snapshot: Snapshot) -> str:
-        """Returns a "Waiting for …" message while the snapshot is too old to show a command's result.
+        """Checks whether ``snapshot`` is recent enough to show the result of a docker command.
 
-        Returns an empty string once the needed data has arrived. Call this for every new snapshot, because the answer
-        also depends on the earlier ones.
+        Returns an empty string if it is. Otherwise returns a message such as "Waiting for the tasks of web."
+
+        Call this for every new snapshot, because it compares each one with the earlier ones.
         """
         key, goal = self._key, self._goal
         current = snapshot.services.get(key.id) or snapshot.nodes.get(key.id)
@@ -166,7 +170,11 @@ class ChangeWatcher:
     """
 
     def __init__(self, target: Goal, clock: Clock, *, wait_forever: bool = False) -> None:
-        """``wait_forever`` disables the timeouts for an unresponsive engine and for unschedulable tasks."""
+        """Starts watching for a service or node to reach the state ``target``.
+
+        By default, the watcher gives up if the engine stays disconnected, or if no node can run a task for too long.
+        With ``wait_forever``, it keeps waiting in both cases.
+        """
         self.target, self._clock, self._wait_forever = target, clock, wait_forever
         self._started = clock.monotonic()
         self._since: dict[str, float] = {}
@@ -184,7 +192,7 @@ class ChangeWatcher:
         return self._clock.monotonic() - self._started
 
     def evaluate(self, snapshot: Snapshot) -> Convergence:
-        """Returns the progress in ``snapshot`` of the service or node update that is being watched.
+        """Returns how far the watched change, such as a service update, has progressed according to ``snapshot``.
 
         After a final status, such as converged or failed, all later calls return that same status.
         """
@@ -218,10 +226,10 @@ class ChangeWatcher:
         return self._if_connected(self._if_fresh(status, snapshot), snapshot, now)
 
     def _if_fresh(self, status: Convergence, snapshot: Snapshot) -> Convergence:
-        """Returns ``status``, the progress of a docker command, unless it is a final result based on outdated data.
+        """Keeps a docker command from being reported as succeeded or failed on the basis of outdated data.
 
-        The data is outdated if ``snapshot`` was fetched before the command was applied. A ``WORKING`` status is then
-        returned instead, so that the caller keeps waiting.
+        If ``status`` is final but ``snapshot`` is too old to show the command's result, returns a ``WORKING`` status so
+        that the caller keeps waiting. Otherwise returns ``status`` unchanged.
         """
         awaited = self._freshness.awaited(snapshot)
         # A manager that demoted itself gets no further listings.
@@ -243,10 +251,11 @@ class ChangeWatcher:
         return now - self._since.setdefault(condition, now)
 
     def _with_reason(self, status: Convergence, now: float) -> Convergence:
-        """Reports a paused or rolled-back update as still in progress until the failed task's error is known.
+        """Returns ``status``, changed to "in progress" while the cause of a failed service update is unknown.
 
-        The error arrives later than the service's new state, because tasks emit no events and must be polled. The wait
-        is limited to ``_REASON_TIMEOUT`` seconds.
+        Swarm reports a paused or rolled-back update at once. The failed task's error comes later, because tasks must be
+        polled. Waiting for it lets the user see why the update failed. After ``_REASON_TIMEOUT`` seconds, ``status`` is
+        returned unchanged.
         """
         if status.failures or status.progress not in (ConvergenceState.PAUSED, ConvergenceState.ROLLED_BACK):
             return status
@@ -267,10 +276,10 @@ class ChangeWatcher:
         return replace(status, progress=ConvergenceState.FAILED, message=status.waiting)
 
     def _if_connected(self, status: Convergence, snapshot: Snapshot, now: float) -> Convergence:
-        """Returns ``status``, the progress of a docker command, unless the engine is unreachable.
+        """Adjusts ``status``, the progress of a docker command, if the engine is unreachable.
 
-        While the engine is unreachable, a ``WORKING`` status is returned, so that the caller keeps waiting. After
-        ``_DISCONNECT_TIMEOUT`` seconds the status becomes ``LOST``, unless ``wait_forever`` was set.
+        For the first ``_DISCONNECT_TIMEOUT`` seconds of an outage, the progress is ``WORKING``, so that the caller
+        keeps waiting. After that it is ``LOST``, unless the watcher was created with ``wait_forever``.
         """
         lost = snapshot.link.state in _DISCONNECTED
         left = _DISCONNECT_TIMEOUT - self._duration("disconnected", lost, now)
@@ -355,7 +364,10 @@ def progress_text(targets: Sequence[Goal], statuses: Sequence[Convergence]) -> s
 
 
 def interest_for(targets: Sequence[Goal]) -> Interest:
-    """Returns which data must be kept up to date to follow the service or node updates in ``targets``."""
+    """Returns what to keep fetching from the cluster while waiting for service or node updates to finish.
+
+    For example, waiting for a node to drain needs the lists of nodes and tasks. Pass the result to ``cluster.watch``.
+    """
     services = frozenset(target.service_id for target in targets if isinstance(target, Watch))
     nodes = any(isinstance(target, NodeWatch) for target in targets)
     drained = any(isinstance(target, NodeWatch) and target.drained for target in targets)
@@ -365,7 +377,10 @@ def interest_for(targets: Sequence[Goal]) -> Interest:
 
 
 async def _pause(events: Sequence[asyncio.Event], clock: Clock, wait: float | None, left: float | None) -> None:
-    """Waits until any of ``events`` is set, or for the shorter of ``wait`` and ``left`` seconds."""
+    """Waits until any of ``events`` is set or a timeout expires.
+
+    ``wait`` and ``left`` are both timeouts in seconds, and the shorter one applies. A timeout of ``None`` is ignored.
+    """
     times = [seconds for seconds in (wait, left) if seconds is not None]
     tasks: list[asyncio.Future[Any]] = [asyncio.ensure_future(event.wait()) for event in events]
     tasks += [asyncio.ensure_future(clock.sleep(max(0.05, min(times))))] if times else []

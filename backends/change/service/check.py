@@ -49,15 +49,16 @@ class CheckedService:
     updating: bool
 
     def flag(self, name: str) -> str:
-        """Returns the docker flag that adds an item to the list setting ``name``.
+        """Returns the name of a repeatable flag as the checked docker command spells it.
 
-        For ``network``, this is ``network`` in ``service create`` and ``network-add`` in ``service update``.
+        For example, ``flag("network")`` is ``network`` for ``service create``, but ``network-add`` for ``service
+        update``.
         """
         return f"{name}-add" if self.updating else name
 
 
 def checked_service(spec: Spec, id: str = "", updating: bool = False) -> CheckedService:
-    """Wraps a service spec for validation, together with the ``Service`` that it would produce.
+    """Returns the input for the service checks: ``spec`` and the ``Service`` parsed from it. Runs no checks.
 
     ``id`` is the service's ID if the service already exists.
     """
@@ -124,8 +125,10 @@ def _ports(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
 
 
 def taken_ports(spec: Spec, others: Mapping[str, Spec]) -> Iterator[Diagnostic]:
-    """Yields an error for each port in ``spec`` that cannot be published, such as one that another service uses.
-    ``others`` maps service IDs to specs.
+    """Yields errors for the ports that the service spec ``spec`` cannot publish.
+
+    For example, another service may already publish the same port. ``others`` holds the specs of the swarm's other
+    services, by service ID.
     """
     services = (checked_service(other, id).service for id, other in others.items())
     snapshot = Snapshot(services={service.id: service for service in services})

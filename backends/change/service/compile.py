@@ -50,9 +50,13 @@ def new_spec(request: ServiceCreate, env: CommandEnvironment) -> Build:
 
 
 def updated_spec(before: Spec, options: OptionSet, env: CommandEnvironment) -> Build:
-    """Returns a copy of a spec with the ``service update`` flags applied, except those that need an engine lookup.
+    """Applies ``docker service update`` flags to a copy of the service spec ``before``.
 
-    Everything else is preserved, including unknown fields and list order.
+    Returns a ``Build`` that holds the new spec. Settings that no flag changes are kept, including unknown fields and
+    list order.
+
+    The engine is not queried. The caller must still apply the flags that need a lookup, such as ``--network-add``,
+    which needs the network's ID.
     """
     build = Build(copy.deepcopy(before), env, updating=True)
     _apply(build, ServiceUpdate.flags, options)
@@ -133,7 +137,7 @@ async def rollback(request: ServiceRollback, recorder: Recorder, env: CommandEnv
 
 
 async def scale(request: ServiceScale, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker service scale``: queues one update request per service in ``recorder``, unsent."""
+    """Adds the API requests for ``docker service scale`` to ``recorder``, to be sent later: one per service."""
     for name, count in request.replicas:
         service = await _service(name, recorder)
         spec = copy.deepcopy(service.get("Spec") or {})
@@ -155,7 +159,7 @@ async def _service(name: str, recorder: Recorder) -> Spec:
 def _replace(
     service: Spec, after: Spec, recorder: Recorder, params: dict[str, str] | None = None, auth: str = ""
 ) -> None:
-    """Adds the API request that replaces a service's spec with ``after`` to ``recorder``, to be sent later."""
+    """Queues an API request in ``recorder`` that sets the service's spec to ``after``. Nothing is sent yet."""
     recorder.update("service", service, after, str(nested(service, "Spec", "Name") or ""), params, _headers(auth))
 
 
@@ -273,10 +277,10 @@ async def _resolve_image(build: Build, options: OptionSet, recorder: Recorder, a
 
 
 def _platform(platform: Spec) -> Spec:
-    """Converts an image's platform, as the registry reports it, to an entry of ``Placement.Platforms``.
+    """Converts an image platform reported by a registry to an entry of a service's ``Placement.Platforms``.
 
-    The variant, such as ``v7``, is dropped. So is the architecture ``arm``, because nodes report it under other names,
-    such as ``armv7l``.
+    Only the OS and architecture are kept. For ``arm``, the architecture is left out too. Nodes report names such as
+    ``armv7l`` instead, so none of them would match.
     """
     result: Spec = {}
     architecture = str(platform.get("architecture", ""))

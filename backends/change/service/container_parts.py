@@ -197,8 +197,10 @@ class HostPart:
         build.container["Hosts"] = _entries(flag_values["host"])
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Applies ``--host-rm`` and ``--host-add``. ``--host-rm NAME:IP`` removes the name only from entries with that
-        IP.
+        """Applies ``--host-rm`` and ``--host-add``.
+
+        ``--host-rm db`` removes the name ``db`` from every entry. ``--host-rm db:10.0.0.5`` removes it only from
+        entries for 10.0.0.5.
         """
         removed = [text.partition(":") for text in flag_values.get("host-rm", ())]
         entries: list[str] = []

@@ -52,7 +52,7 @@ class ConvergenceState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Watch:
-    """The data needed to tell when a created or updated service has converged, such as its earlier task IDs."""
+    """Facts recorded about a service create or update, used later to tell whether the service has converged."""
 
     service_id: str
     replaces: bool = True
@@ -243,13 +243,13 @@ def _without_tasks(service: Service, facts: _Facts, elapsed: float) -> Convergen
 def _one_shot(
     service: Service, rollout: str | None, tasks: Sequence[Task], facts: _Facts, done: int, elapsed: float
 ) -> Convergence | None:
-    """Returns the progress of a service update, for a service whose tasks run once and exit.
+    """Returns the progress of a change to a service whose tasks run once and exit.
 
-    During an update, Swarm counts even exit code 0 as a failure and pauses. So a paused update may in fact have
-    succeeded.
+    Returns ``None`` if the caller should apply the rules for long-running services instead, such as during a rollback.
+    ``done`` is the number of replicas that exited with code 0 and will not be restarted.
 
-    ``done`` is the number of replicas that exited with code 0 and will not be restarted. Returns ``None`` if the caller
-    should treat the service like a long-running one.
+    Swarm pauses an update when a new task exits, even with code 0. If all replicas are done, this function still
+    reports success.
     """
     count, desired, failures, _ = facts
     if done == desired and rollout in (None, "updating", "paused", "completed"):

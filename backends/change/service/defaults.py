@@ -109,7 +109,10 @@ def _normalized(path: Path, value: Any, api_version: str) -> Any:
 
 
 def _address(text: Any, api_version: str) -> Any:
-    """Returns a DNS server address as the engine stores it: in canonical form since API 1.52."""
+    """Returns a DNS server's IP address in the form in which the Docker engine would store it.
+
+    Since API 1.52, the engine normalizes IPv6 addresses: ``2001:DB8:0::1`` becomes ``2001:db8::1``.
+    """
     if not requires_newer_api("1.52", api_version) and "." not in str(text):
         with contextlib.suppress(ValueError):
             return str(ipaddress.IPv6Address(text))

@@ -139,10 +139,10 @@ def update_of(
 
 
 def _unset(flag: Flag) -> str:
-    """Returns the value that resets a flag to its default.
+    """Returns the value that resets a ``docker service update`` flag to its default.
 
-    ``flag.default`` is text for the user, such as ``0, unlimited``; the value is the part before the comma. A flag with
-    no documented default gets the empty value of its type.
+    For example, if the help text ``flag.default`` is ``0, unlimited``, returns ``0``. Without such a text, the result
+    depends on the flag's type: ``false`` for a boolean, ``0s`` for a duration.
     """
     return flag.default.partition(",")[0] or _EMPTY.get(flag.type.name, "")
 
@@ -169,7 +169,11 @@ KEYS: Mapping[str, Callable[[str], str]] = {
 
 
 def _list_diff(name: str, old: tuple[str, ...], new: tuple[str, ...]) -> tuple[list[str], list[str]]:
-    """Returns (``--NAME-rm`` values, ``--NAME-add`` values) that change a repeatable flag from ``old`` to ``new``."""
+    """Returns the values to remove and to add so that a repeatable flag changes from ``old`` to ``new``.
+
+    For example, if ``name`` is ``env``, these are the values for ``--env-rm`` and ``--env-add`` of ``docker service
+    update``.
+    """
     if name == "placement-pref":
         # Order matters, so all are rewritten.
         return list(old), list(new)
@@ -213,10 +217,11 @@ _PAIRS = ("cap-add", "cap-drop", "log-driver", "log-opt")
 
 
 def _health(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, list[str]]) -> None:
-    """Adjusts the health check flags in ``flag_values`` so that ``service update`` accepts them together.
+    """Adjusts the health check flags in ``flag_values`` so that ``docker service update`` accepts them.
 
-    If ``edited`` disables the health check, the ``--health-*`` flags are dropped. If ``edited`` re-enables the health
-    check, ``--health-cmd`` is always sent. An empty ``--health-cmd`` restores the image's health check.
+    ``original`` and ``edited`` are the service's settings before and after the user's edit. If the edit turns the
+    health check off, all ``--health-*`` flags are removed. If it turns the check back on, ``--health-cmd`` is set even
+    if empty. An empty command restores the image's health check.
     """
     if edited.options.flag("no-healthcheck"):
         for name in [n for n in flag_values if n.startswith("health-")]:

@@ -68,8 +68,9 @@ MOUNT_TYPES = ("volume", "bind", "tmpfs", "npipe", "cluster")
 
 
 def parse_mount(value: str) -> Spec:
-    """Parses a ``--mount`` value into the API's mount object, leaving a relative source unresolved. Raises
-    ``BadValue``.
+    """Parses a ``--mount`` value into the Docker API's mount object.
+
+    A relative path, as in ``source=./data``, is not made absolute. Raises ``BadValue`` for invalid input.
     """
     mount: Spec = {"Type": "volume"}
     if not value.strip():

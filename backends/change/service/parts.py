@@ -63,12 +63,16 @@ class Build:
 
 
 class SpecPart(Protocol):
-    """Converts between a group of related ``service create`` or ``update`` flags and their fields in a service spec."""
+    """Converts a group of related docker flags to fields of a service spec, and back.
+
+    The flags are those of ``docker service create`` and ``docker service update``.
+    """
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
-        """Sets fields of a new service's spec from ``service create`` flags. May raise ``BadCommand``.
+        """Applies ``service create`` flags to the new service spec in ``build``. May raise ``BadCommand``.
 
-        ``flag_values`` holds only the flags that this ``SpecPart`` handles, and always at least one.
+        Called only if the command has at least one flag that this class handles. ``flag_values`` holds only those
+        flags.
         """
         ...
 
@@ -79,9 +83,9 @@ class SpecPart(Protocol):
         ...
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Returns the ``service create`` flags that reproduce the fields of ``spec`` that this object handles.
+        """Converts a service spec back to ``service create`` flags, such as ``{"hostname": ["db"]}``.
 
-        ``networks`` maps network IDs to names.
+        Returns only the flags that this ``SpecPart`` handles. ``networks`` maps network IDs to names.
         """
         ...
 
@@ -176,8 +180,8 @@ class Policy:
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
         """Returns the CLI flags that reproduce one policy of a service spec, such as its ``UpdateConfig``.
 
-        Fields that have their default value get no flag. If all of them do, one flag is still returned, because a
-        service created without any would lack the policy altogether.
+        Flags with default values are left out. However, a policy that has only defaults still gets one flag. Without
+        that flag, a service created from the result would not have the policy at all.
         """
         policy = nested(spec, *self.path)
         if not isinstance(policy, dict):
@@ -196,9 +200,9 @@ class Policy:
 
 @dataclass(frozen=True)
 class TextList:
-    """Handles a repeatable flag that fills a list of strings in a service spec, such as ``--constraint``.
+    """Handles a repeatable flag, such as ``--constraint``, whose values form a string list in a service spec.
 
-    Like the docker CLI, ``update`` sorts a list that it changes; an unchanged list keeps its order.
+    The ``update`` method sorts the list only if it adds or removes a value, as the docker CLI does.
     """
 
     flag: str
@@ -228,7 +232,10 @@ class TextList:
 
 
 def _sorted(key: str, values: Iterable[str]) -> list[str]:
-    """Sorts name servers by address, IPv4 first, and other lists as text."""
+    """Sorts the values of the service spec field ``key``.
+
+    ``Nameservers`` are sorted by IP address, IPv4 first. Any other field is sorted as text.
+    """
     texts = sorted(values)
     if key == "Nameservers":
         with suppress(ValueError):  # older engines store any text

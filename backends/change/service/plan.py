@@ -103,7 +103,10 @@ def update(request: ServiceUpdate, snapshot: Snapshot, compiled: Compiled | None
 
 
 def _task_lines(service: Service | None, name: str, compiled: Compiled, snapshot: Snapshot) -> list[str]:
-    """Describes the predicted effects on a service's tasks, other than a change in replica count."""
+    """Returns sentences that tell the user how a command will restart, move or stop a service's tasks.
+
+    Tasks that start or stop only because ``--replicas`` changes are not mentioned.
+    """
     if service is None:
         return []
     counts, lines = task_counts(compiled.effects, service.name), []
@@ -137,9 +140,9 @@ def _rolls_back(compiled: Compiled) -> bool:
 
 
 def after_update(request: ServiceUpdate, snapshot: Snapshot) -> Snapshot:
-    """Returns the snapshot as it would be after the update's ``--publish-rm``; other flags are ignored.
+    """Predicts the cluster's state after ``docker service update``. Only ``--publish-rm`` is simulated.
 
-    A service that has no ingress ports left is detached from the ingress network.
+    If no ingress port remains, the service also loses its virtual IP on the ingress network.
     """
     service, removed = find_service(snapshot, request.name), set(request.options.values("publish-rm"))
     if service is None or not removed:

@@ -198,9 +198,9 @@ class ReferencePart:
         pending[at:at] = [{**reference, "File": dict(reference["File"])} for reference in references]
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Returns the ``--secret`` or ``--config`` values that reproduce ``spec``.
+        """Returns the ``--secret`` or ``--config`` values for the secrets or configs that ``spec`` mounts.
 
-        A config that only holds a credential spec is left out, because ``--credential-spec`` adds that config itself.
+        Skips configs that are not mounted as files. Those come from ``--credential-spec``, not from ``--config``.
         """
         references = nested(spec, *CONTAINER, self._field) or ()
         return {self.flag: [self.show(reference) for reference in references if reference.get("File") is not None]}

@@ -150,10 +150,7 @@ async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironme
 
 
 def is_digest_warning(text: str) -> bool:
-    """Returns whether ``text`` is the docker CLI's warning that it could not pin an image to a digest.
-
-    The warning is irrelevant if the deploy creates or updates no service.
-    """
+    """Returns whether ``text`` is the warning that an image's digest could not be fetched from its registry."""
     return "could not be accessed on a registry" in text
 
 
@@ -164,10 +161,10 @@ async def _record_writes(
     env: CommandEnvironment,
     files: Sequence[ComposeFile],
 ) -> None:
-    """Queues the create, update and delete requests of ``stack deploy`` in ``recorder`` without sending them.
+    """Queues the API requests of a ``stack deploy`` in ``recorder``, in dependency order, without sending them.
 
-    The requests come from ``responder``, which intercepted them during a run of the real docker CLI. They are queued in
-    dependency order. Updates that change nothing are skipped.
+    The real docker CLI has already been run against ``responder``, a stand-in for the engine. Its create, update and
+    delete requests are taken from there. Updates that change nothing are skipped.
     """
     swarm = await swarm_id(recorder)
     last = load_deploy(env.state, swarm, request.name)
@@ -262,8 +259,9 @@ def _has_credentials(call: CliRequest) -> bool:
 
 
 async def _is_running(recorder: Recorder, id: str) -> bool:
-    """Whether all of a service's tasks are running and its update is not paused; false if the engine reports no task
-    counts.
+    """Returns whether all of a service's desired tasks are running.
+
+    Returns ``False`` if the service's update is paused, or if the engine reports no task counts.
     """
     for service in await recorder.list(f"/services{query(filters=filters(id=[id]), status='true')}"):
         status = service.get("ServiceStatus")
@@ -273,10 +271,13 @@ async def _is_running(recorder: Recorder, id: str) -> bool:
 
 
 async def _network_ids(recorder: Recorder, listed: Sequence[Spec], writes: Sequence[CliRequest]) -> dict[str, str]:
-    """Returns a map from network name to the ID that the engine stores in service specs.
+    """Returns swarm network IDs by name. The engine stores these IDs, not the names, in service specs.
 
-    Networks that are missing from ``listed`` are looked up one by one. That is needed for ``host``, ``bridge`` and
-    ``none``, whose swarm-scoped IDs are never listed, and for networks that a compose file refers to by ID.
+    ``listed`` is the response of ``GET /networks``. ``writes`` holds the API requests that deploy the stack.
+
+    A service in ``writes`` may use an existing network that has no swarm-scoped entry of that name in ``listed``. Its
+    ID is then fetched separately. This happens for ``host``, ``bridge`` and ``none``, and when a compose file gives a
+    network's ID instead of its name.
     """
     ids = {network["Name"]: network["Id"] for network in listed if network.get("Scope") == "swarm"}
     created = {nested(call.body, "Name") for call in writes if call.path == "/networks/create"}

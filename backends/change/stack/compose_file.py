@@ -81,8 +81,9 @@ class ComposeFile:
         return self.at(node.start_mark.line + 1, node.start_mark.column)
 
     def at(self, line: int, column: int = 0) -> FilePosition:
-        """Returns a ``FilePosition`` for a 1-based line, with the file's text for display. Multi-line secrets are
-        redacted.
+        """Returns a position in this compose file, for use in an error message. ``line`` starts at 1.
+
+        The result includes the file's lines, so that the error can quote them. Multi-line secrets in them are redacted.
         """
         shown = _without_secret_blocks(self.text.splitlines())
         lines = tuple(text if len(text) <= _MAX_SHOWN else f"{text[:_MAX_SHOWN]}…" for text in shown)
@@ -201,9 +202,10 @@ def _is_complete(use: re.Match[str]) -> bool:
 
 
 def _values(node: yaml.Node | None, key: str = "") -> Iterator[tuple[str, yaml.ScalarNode, str]]:
-    """Yields (key, node, redacted text) for each scalar below a YAML node.
+    """Yields (key, scalar node, its text with secrets redacted) for each scalar in a YAML tree.
 
-    For a list item ``KEY=value``, the key is ``KEY``.
+    The key is the name that the value is set under. It is ``PORT`` for both ``PORT: 80`` and the list item ``-
+    PORT=80``.
     """
     if isinstance(node, yaml.ScalarNode):
         yield key, node, redacted_value(key, node.value)
@@ -241,8 +243,8 @@ def blame_missing_variables(error: FlagError, environ: Mapping[str, str]) -> Fla
 def _clean_message(text: str) -> str:
     """Shortens a docker CLI error message for display.
 
-    Removes prefixes such as ``yaml: line 3:`` and ``rpc error: …``. Also removes values that the message quotes from
-    the file.
+    Removes prefixes such as ``yaml: line 3:`` and ``rpc error: …``. Also hides values from the compose file: ``parsing
+    "abc"`` becomes ``parsing its value``.
     """
     text = re.sub(r"^(?:failed to parse \S+: |yaml: |line \d+: |decoding failed due to .*?: )+", "", text)
     text = re.sub(r"rpc error: code = \w+ desc = ", "", text)
@@ -276,10 +278,9 @@ def _hint(named: Mapping[str, str], text: str) -> str:
 
 
 def _node(root: yaml.Node, named: Mapping[str, str], file: ComposeFile) -> yaml.Node | None:
-    """Returns the YAML node of the Compose file that a docker CLI error is about, or ``None``.
+    """Returns the YAML node in a Compose file that caused a docker CLI error, or ``None`` if not found.
 
-    ``named`` holds the parts of the error message, such as the service name. They are the named groups of a regex in
-    ``_MESSAGES``.
+    ``named`` holds the values that a regex in ``_MESSAGES`` captured from the error, such as ``{"service": "web"}``.
     """
     field = named.get("field") or named.get("field2")
     if field:
@@ -356,8 +357,10 @@ def _scalars(node: yaml.Node | None) -> Iterator[yaml.ScalarNode]:
 def variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
     """Yields warnings about a compose file's use of environment variables.
 
-    It warns about ``${NAME}`` if ``NAME`` is not set. It also warns about a variable without a value, as in
-    ``environment: [TOKEN]``, because the docker CLI takes the value from ``environ``.
+    ``environ`` is the user's environment. There are two kinds of warning:
+
+    - The file uses ``${NAME}``, but ``NAME`` is not set.
+    - The file has ``environment: [TOKEN]`` with no value, so docker would pass the user's own ``TOKEN`` to the service.
     """
     warnings = list(islice(_variable_warnings(file, environ), _MAX_WARNINGS + 1))
     yield from warnings[:_MAX_WARNINGS]

@@ -1,7 +1,7 @@
 """Exports a running stack as a compose file. Deploying that file should leave the stack unchanged.
 
-The user is told about settings that could not be exported. To find them, each field is deleted from a copy of the
-service spec as it is exported. Whatever remains was not exported. This also catches fields added by newer engines.
+The exporter works on a copy of each service spec, and deletes each field that it exports. The leftover fields are
+reported to the user as not exported. This way, even a field from a newer Docker version is not lost silently.
 """
 
 from __future__ import annotations
@@ -179,10 +179,10 @@ def _labels(labels: Mapping[str, str] | None) -> dict[str, str]:
 
 
 def _remaining(value: Any, path: str = "") -> Iterator[str]:
-    """Yields the path of each field that is set in ``value``, using the names of ``docker service inspect``.
+    """Yields the path of each field that is set in ``value``, such as ``Mounts[0].Consistency``.
 
-    The compose export removes each field that it handles from the service spec. This lists the rest, which the compose
-    file will lack.
+    Used to list the settings that an exported compose file lacks. The export removes each field that it writes from the
+    service spec, then passes what is left as ``value``.
     """
     if isinstance(value, dict):
         for key, member in value.items():
@@ -214,8 +214,10 @@ class _Writer:
         return bool(nested(item, "Labels", STACK_LABEL) == self._stack)
 
     def _new_key(self, section: str, name: str) -> str:
-        """Returns an unused, schema-valid compose key for ``name``, which may be a template such as
-        ``data-{{.Task.Slot}}``.
+        """Turns ``name`` into a valid key that is not yet used in a compose file section, such as ``volumes``.
+
+        Invalid characters are dropped: ``data-{{.Task.Slot}}`` becomes ``data-.Task.Slot``. A key that is taken gets a
+        suffix, such as ``-2``.
         """
         base = re.sub(r"[^A-Za-z0-9._-]+", "", name) or section
         keys = (base if number == 1 else f"{base}-{number}" for number in count(1))

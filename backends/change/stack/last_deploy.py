@@ -37,9 +37,11 @@ class LastDeploy:
     """Short digests of the spec values, keyed by service and then by path."""
 
     def manual_changes(self, name: str, before: Spec, after: Spec) -> frozenset[tuple[str, ...]]:
-        """Returns the spec paths of the manual changes that an update of the service ``name`` would overwrite.
+        """Returns the manually changed fields that an update of the service ``name`` would overwrite.
 
         A field counts as manually changed if it no longer has the value that the last ``docker stack deploy`` gave it.
+        Each field is returned as a path of keys in the service spec, such as ``("Mode", "Replicated", "Replicas")``.
+
         ``before`` is the service's current spec, and ``after`` is its spec after the update.
         """
         digests = self.values.get(name)

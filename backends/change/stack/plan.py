@@ -73,7 +73,10 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
 
 
 def deployed(request: StackDeploy, compiled: Compiled) -> str:
-    """Returns the phrase that follows the stack's name in a deploy's result message, such as ``deployed``."""
+    """Returns the outcome of a ``stack deploy`` as the end of a sentence that starts with the stack's name.
+
+    Examples: ``deployed``, or ``already matches the file; nothing changes``.
+    """
     if not compiled.ignored:
         return "deployed" if compiled.writes else "already matches the file; nothing changes"
     names = listing(compiled.ignored)

@@ -68,10 +68,13 @@ def _comparable(path: Path, value: Any) -> Any:
 
 
 def _merged(path: Path, before: Any, stored: Any, after: Any) -> Any:
-    """Returns the new spec value ``after``, but keeps the old notation wherever the meaning is the same.
+    """Returns the value to send for one field of a service spec, reusing the old parts that mean the same.
 
-    A mere difference in notation would restart the tasks. ``before`` is the old value. ``stored`` is the old value as
-    normalized by the engine, and is what ``after`` is compared with.
+    Swarm restarts tasks even for a meaningless change, such as a reordered ``Env`` list. Reusing the old parts avoids
+    that.
+
+    ``path`` locates the field in the spec. ``before`` is its current value, and ``after`` is the wanted value.
+    ``stored`` is ``before`` passed through ``normalized``, so that it can be compared with ``after``.
     """
     if _comparable(path, stored) == _comparable(path, after):
         return before

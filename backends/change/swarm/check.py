@@ -38,7 +38,8 @@ def init(request: SwarmInit, snapshot: Snapshot, context: CheckContext) -> Itera
 def _membership(snapshot: Snapshot, leave: str) -> Iterator[Diagnostic]:
     """Yields errors if the engine cannot create or join a swarm: it is already in one, or uses live-restore.
 
-    ``leave`` is the fix to suggest if it is already in a swarm. Pass an empty string to skip that check.
+    ``leave`` is the advice shown with the "already part of a swarm" error, such as ``run docker swarm leave --force
+    first``. If ``leave`` is empty, being in a swarm is not an error.
     """
     if snapshot.in_swarm and leave:
         yield error("This node is already part of a swarm.", "", leave)

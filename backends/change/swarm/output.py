@@ -38,7 +38,7 @@ async def unlock_key(
 
 
 async def update(request: SwarmUpdate, compiled: Compiled, responses: Sequence[Any], engine: Lookup) -> dict[str, str]:
-    """Returns the unlock key if autolock was just turned on."""
+    """Returns the output of ``docker swarm update``: the unlock key if it turned autolock on, else ``{}``."""
     before = nested(as_object(compiled.targets[0].before), "EncryptionConfig", "AutoLockManagers")
     return await _unlock_key(engine) if request.options.flag("autolock") and not before else {}
 

@@ -35,7 +35,7 @@ def add_node(
     info: dict[str, Any] | None = None,
     key: str = "",
 ) -> FakeHost:
-    """Adds a swarm node to the simulation and returns the node's host."""
+    """Adds a node to the simulated swarm, and returns the simulated machine that it runs on."""
     node_id = key or swarm_id(f"node/{hostname}")
     manager = role == "manager"
     node: Obj = {

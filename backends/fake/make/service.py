@@ -1,4 +1,4 @@
-"""Builders for services, their specs (as the CLI writes them) and related objects."""
+"""Builds the services of the simulated cluster. Their specs look like those that the docker CLI sends."""
 
 from __future__ import annotations
 

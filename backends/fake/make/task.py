@@ -162,7 +162,10 @@ def add_attachment(world: World, container_id: str, network_id: str, node: str, 
 
 
 def endpoint_json(seed: str, network: Obj, address: str, aliases: list[str] | None = None) -> Obj:
-    """Returns an entry of a container's ``NetworkSettings.Networks``; ``address`` in CIDR form or empty."""
+    """Returns one entry of a container's ``NetworkSettings.Networks``.
+
+    ``address`` is the container's address on that network, such as ``10.0.1.5/24``; empty if it has none.
+    """
     bare, _, prefix = address.partition("/")
     configs = network["IPAM"].get("Config") or [{}]
     local = network["Scope"] == "local"

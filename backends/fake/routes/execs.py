@@ -182,7 +182,7 @@ async def run(api: Api, execution: Execution, container: Obj, pipe: Pipe) -> int
 
 
 async def _dd(pipe: Pipe, files: Files, execution: Execution) -> int:
-    """Simulates ``dd``: writes the input to the ``of=`` file. Empty input changes nothing."""
+    """Simulates ``dd``: writes stdin to the ``of=`` file. Does nothing if stdin is not attached."""
     received = b""
     while execution.stdin and (data := await pipe.read()):
         received += data

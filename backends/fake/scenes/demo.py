@@ -69,7 +69,7 @@ def _dotted(attributes: dict[str, str]) -> dict[str, str]:
 
 
 def _container_history(world: World) -> None:
-    """Adds the containers' start, exit and health events on each host, in order."""
+    """Fills each simulated host's event history with its containers' recent start, exit and health events."""
     now = world.now()
     for host in world.hosts.values():
         events: list[tuple[float, str, dict[str, Any], dict[str, str]]] = []

@@ -242,8 +242,9 @@ def _worker(world: World) -> None:
 def _standalone_containers(world: World) -> None:
     """Adds standalone containers to the simulated demo swarm.
 
-    Seven of them are Prometheus exporters that nearly fill the network ``observe_metrics`` (27 of 29 addresses). They
-    run on the node that dnet-tui connects to, because an engine does not list other nodes' standalone containers.
+    Seven are Prometheus exporters that help to nearly fill the network ``observe_metrics`` (27 of 29 addresses). They
+    run on ``manager-1``, the node that the demo connects to. On another node, dnet-tui could miss them: each engine
+    lists only its own containers.
     """
     metrics = next(n for n in world.networks.values() if n["Name"] == "observe_metrics")
     node = "manager-1"

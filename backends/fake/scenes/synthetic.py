@@ -25,11 +25,13 @@ _BATCH_INTERVAL = 0.01
 
 
 def scene(world: World, count: int, rate: float) -> Scene:
-    """Builds the benchmark scenario on a single manager.
+    """Builds a simulated one-node swarm for benchmarks.
 
-    It has ``count`` containers and tasks, ``count / 10`` services and networks, ``count / 2`` images and ``count / 5``
-    volumes. It emits ``rate`` events per second: 60% exec, 20% start and die, 10% network connect and 10% service
-    update.
+    It has ``count`` tasks, each with a container. For every 10 tasks, it has 1 service, 1 network, 5 images and 2
+    volumes.
+
+    It emits ``rate`` Docker events per second: 60% exec, 20% container start or die, 10% network connect and 10%
+    service update.
     """
     add_cluster(world, "synthetic")
     for n in range(_NODES):

@@ -15,7 +15,7 @@ class Terminal(Protocol):
     """Input and output channel of the simulated shell."""
 
     def write(self, data: bytes) -> None:
-        """Queues output until the next ``read`` or ``flush``."""
+        """Buffers the shell's output. It is sent when ``flush`` or ``read`` is next called."""
 
     async def flush(self) -> None:
         """Sends the queued output."""
@@ -256,7 +256,7 @@ class Shell:
 
 
 def _protected(line: str) -> str:
-    """Protects dollar signs within single quotes from expansion."""
+    """Replaces each ``$`` inside single quotes with a placeholder, so that ``'$HOME'`` is not expanded."""
     return re.sub(r"\"[^\"]*\"|'[^']*'", lambda m: m[0] if m[0][0] == '"' else m[0].replace("$", _LITERAL), line)
 
 

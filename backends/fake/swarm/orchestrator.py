@@ -146,7 +146,12 @@ class Orchestrator:
         delay: float = 0.0,
         then: Done | None = None,
     ) -> Obj:
-        """Creates a task for a slot or node; ``delay`` is how long it stays in the ``ready`` state."""
+        """Creates a simulated task for ``service`` and schedules its start.
+
+        For a replicated service, ``slot`` is the replica number, such as 2 for ``web.2``. For a global service,
+        ``slot`` is 0 and ``node`` is a hostname. The task waits ``delay`` seconds in the ``ready`` state. ``then`` is
+        called once the task is running or has failed.
+        """
         task = add_task(self.world, service, slot, node=node, spec=spec, desired="ready" if delay else "running")
         if then is not None:
             self.watchers[task["ID"]] = then
@@ -166,7 +171,7 @@ class Orchestrator:
         return self.world.services[task["ServiceID"]]
 
     def reschedule(self) -> None:
-        """Schedules pending tasks again after a node has changed."""
+        """Retries finding a node for each pending task. Called after a node joins or is updated."""
         for task in list(self.world.tasks.values()):
             if task["Status"]["State"] == "pending" and task["DesiredState"] in ("running", "ready"):
                 self._after(0.1, task, lambda t=task: self._place(t, 0.0))  # type: ignore[misc]
@@ -213,7 +218,10 @@ class Orchestrator:
             self._wake(task)
 
     def restart(self, task: Obj) -> None:
-        """Applies the restart policy to a simulated task that was created directly in the ``failed`` state."""
+        """Replaces a failed simulated task with a new one, if its restart policy allows that.
+
+        Use it for a task that was created as ``failed``. Such a task never ran, so nothing else triggers its restart.
+        """
         self._replace(task)
 
     def _wake(self, task: Obj) -> None:

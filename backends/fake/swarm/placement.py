@@ -57,7 +57,10 @@ def candidates(world: World, task: Obj) -> list[Obj]:
 
 
 def refusal(world: World, task: Obj) -> str:
-    """Returns swarmkit's "no suitable node" message (``manager/scheduler/pipeline.go``)."""
+    """Returns the "no suitable node (...)" error for a task that cannot be scheduled.
+
+    The wording follows swarmkit's ``manager/scheduler/pipeline.go``.
+    """
     constraints = task["Spec"].get("Placement", {}).get("Constraints") or ()
     nodes = list(world.nodes.values())
     unavailable = sum(not available(n) for n in nodes)

@@ -1,4 +1,7 @@
-"""Captures packets in containers' network namespaces for as long as dnet-tui sends keep-alive (``hold``) requests."""
+"""Captures containers' network packets. This code runs on the containers' node.
+
+dnet-tui must keep calling ``hold`` as a keep-alive. When the calls stop, the capture ends.
+"""
 
 import binascii
 import select
@@ -154,9 +157,10 @@ def capture(request: "dict[str, Any]", write: "Callable[[dict[str, Any]], None]"
 
 
 def _read(sock: socket.socket, number: int, snaplen: int, records: "list[bytes]") -> None:
-    """Appends the packets waiting on a capture socket to ``records``.
+    """Appends the packets waiting on a container's capture socket to ``records``.
 
-    Each packet is prefixed with a header (``RECORD``) that holds ``number``, the direction, the time and the length.
+    ``number`` is the container's index in the capture request. Each packet gets a ``RECORD`` header with that index and
+    the packet's direction, time and length.
     """
     for _ in range(_BATCH_SIZE):
         try:

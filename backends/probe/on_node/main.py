@@ -72,7 +72,10 @@ def _ping(request: "dict[str, Any]") -> "dict[str, Any]":
 
 
 def _run_parallel(function: "Callable[..., None]", calls: "list[Any]", namespace: str) -> None:
-    """Calls ``function`` concurrently in ``namespace``, once for each argument tuple in ``calls``."""
+    """Runs ``function(*args)`` in a separate thread for each ``args`` in ``calls``, and waits for them all.
+
+    Each thread first enters the Linux network namespace ``namespace``.
+    """
 
     def run(arguments: Any) -> None:
         enter(namespace)
@@ -124,7 +127,7 @@ def handle(line: str) -> None:
 
 
 def main() -> None:
-    """Handles requests until end of input."""
+    """Handles JSON requests from stdin, one per line. Exits at EOF or after ``IDLE`` seconds without input."""
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)
     write({"hello": os.getuid(), "python": "%d.%d" % sys.version_info[:2], "sudo": bool(sys.argv[2:])})
     rest, last = b"", time.monotonic()

@@ -116,7 +116,7 @@ class Processes:
         return pids
 
     def refresh(self) -> None:
-        """Rescans the cgroups of all processes."""
+        """Rebuilds ``self.by_container``, which maps each container ID to its PIDs, from ``/proc/PID/cgroup``."""
         by_container = {}  # type: dict[str, list[int]]
         for pid in _pids():
             match = _CONTAINER.search(read("/proc/%d/cgroup" % pid))

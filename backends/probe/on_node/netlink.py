@@ -132,9 +132,10 @@ def route_to(address: str) -> "dict[str, Any]":
 
 
 def neighbours() -> "dict[str, str]":
-    """Returns the ARP table as MAC addresses by IP address. An empty MAC address means a recent failed lookup.
+    """Returns the ARP table as ``{IP address: MAC address}``.
 
-    Older failures are skipped, since the kernel keeps such entries indefinitely.
+    The MAC address is empty if an ARP lookup failed in the last 15 seconds. Older failures are left out, because the
+    kernel keeps them indefinitely.
     """
     macs = {}
     for _fixed, attributes in _all(_NEIGHBOUR, socket.AF_INET):

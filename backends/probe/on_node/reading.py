@@ -36,9 +36,10 @@ _MAX_ENVIRONMENT = 2 << 20
 
 
 def container(id: str, terms: "list[str]") -> "dict[str, Any]":
-    """Returns a container's network state as a ``responses.ContainerNetState`` dict.
+    """Returns a container's interfaces, DNS settings, sockets and other network state.
 
-    Environment variables are included only if they are proxy settings or their value contains one of ``terms``.
+    The dict has the fields of ``responses.ContainerNetState``. One of them holds some of the container's environment
+    variables: its proxy settings, and any variable whose value contains a string from ``terms``.
     """
     pids = PROCESSES.of(id)
     if not pids:
@@ -101,10 +102,12 @@ def _counters(*files: str) -> "dict[str, int]":
 
 
 def sockets(pids: "list[int]") -> "list[dict[str, Any]]":
-    """Returns the current network namespace's sockets as ``responses.Socket`` dicts.
+    """Returns the TCP and UDP sockets of the current network namespace, as ``responses.Socket`` dicts.
 
-    Connections that differ only in their local port are merged and counted. The process that owns each socket is looked
-    for among ``pids``.
+    Connections that differ only in their local port share one dict. For example, ten open connections from one program
+    to ``10.0.0.5:5432`` give one dict with ``count`` 10.
+
+    A socket's ``process`` name is filled in only if one of ``pids`` owns the socket.
     """
     owners = _owners(pids)
     groups = {}  # type: dict[tuple[Any, ...], dict[str, Any]]
@@ -180,9 +183,10 @@ def overlay(network: str) -> "dict[str, Any]":
 
 
 def balancer(namespace: str) -> "dict[str, Any]":
-    """Reads the state of one of the swarm's IPVS load balancers, as the fields of ``responses.Balancer``.
+    """Returns the state of a Swarm IPVS load balancer, such as the task addresses behind each virtual IP.
 
-    The calling thread must already be in the load balancer's network namespace.
+    The keys of the dict are field names of ``responses.Balancer``. The calling thread must already be in the load
+    balancer's network namespace.
     """
     marks, backends = {}, {}  # type: dict[str, str], dict[str, list[str]]
     for rule in rules("mangle"):
@@ -280,9 +284,10 @@ def node() -> "dict[str, Any]":
 
 
 def namespace_addresses() -> "list[list[Any]]":
-    """Returns [namespace name, IP address, veth peer index] for each address in Docker's network namespaces.
+    """Lists the IP addresses in Docker's network namespaces on this node, except ``127.0.0.1`` and ``::1``.
 
-    A container's namespace is named after the start of its sandbox ID.
+    Each entry is ``[namespace name, IP address, peer]``. ``peer`` is the interface index of the other end of the veth
+    pair. For a container, the namespace name is a prefix of its ``SandboxID`` in ``docker inspect``.
     """
     entries = []  # type: list[list[Any]]
     for name in sorted(os.listdir(NETNS_DIR))[:_MAX_ITEMS] if os.path.isdir(NETNS_DIR) else []:

@@ -1,4 +1,4 @@
-"""Captures packets in the current thread's network namespace, both before and after they pass the firewall."""
+"""Captures packets on a node to diagnose network problems, such as a firewall that drops overlay traffic."""
 
 import ctypes
 import select
@@ -100,13 +100,13 @@ def connect_attempts(seconds: float) -> "dict[str, Any]":
 
 
 def sniff(port: int, seconds: float, ready: "Callable[[], None]", marks: int = 0) -> "dict[str, Any]":
-    """Counts the overlay packets that reach this node, and how many of them pass its firewall.
+    """Counts overlay network packets on this node, both before and after its firewall.
 
-    Calls ``ready`` as soon as it is listening, then listens for ``seconds``. Returns the fields of
+    Calls ``ready`` once it is listening, then listens for ``seconds``. Returns a dict with the fields of
     ``responses.SniffResult``.
 
-    ``marks`` is the number of test packets that dnet-tui sends to this node. If it is not 0, only test packets are
-    counted, and listening stops once all of them have passed the firewall.
+    With ``marks`` above 0, it counts only the test packets that dnet-tui sends from other nodes. It stops early once
+    ``marks`` different ones have passed the firewall.
     """
     packet_socket = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ALL))
     attach(packet_socket, _MARKED if marks else overlay_filter(port))
@@ -133,10 +133,10 @@ def sniff(port: int, seconds: float, ready: "Callable[[], None]", marks: int = 0
 
 
 def _mark(data: bytes, stage: str) -> "tuple[str, ...]":
-    """Parses a captured test packet into (``stage``, source IP, destination IP, payload text).
+    """Parses a firewall test packet into (``stage``, source IP, destination IP, payload text).
 
-    Another node sent the packet to test whether it gets through. ``stage`` says where it was captured: ``arrived``
-    means at the network interface, and ``passed`` means behind the firewall.
+    dnet-tui sends these packets between nodes to see whether they get through. ``stage`` says where this node captured
+    the packet: ``sent`` (going out), ``arrived`` (before its firewall) or ``passed`` (after its firewall).
     """
     text = data[(data[0] & 15) * 4 + (8 if data[9] == _UDP else 0) :].decode("ascii", "replace")
     return (stage, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]), text)

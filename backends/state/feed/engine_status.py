@@ -64,9 +64,10 @@ class EngineStatus:
         return self._clock.time() + (self._offset or 0.0)
 
     def on_event(self, time: float) -> None:
-        """Updates the estimated offset between the engine's clock and this machine's, given a new event's ``time``.
+        """Checks whether the engine's clock was set back, using the timestamp of an event that just arrived.
 
-        The offset changes only if ``time`` shows that the engine's clock was set back.
+        If it was, corrects the stored difference between the engine's clock and this machine's. It also schedules a
+        reload of the engine's objects.
         """
         offset = time - self._clock.time()
         if self._offset is not None and offset < self._offset - _STEP:

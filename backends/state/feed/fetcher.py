@@ -81,12 +81,12 @@ class Fetcher:
         return self._clock.monotonic() - min(self._in_flight) if self._in_flight else 0.0
 
     async def fetch(self, fetch: EngineQuery) -> BackendError | None:
-        """Sends the API request ``fetch``, and stores the response in the cached cluster state.
+        """Sends one API request, and stores the response in the cached cluster state.
 
-        Most errors are handled here. An error that may mean a lost connection, such as a timeout, is returned instead.
-        If the engine turns out to be reachable, the caller must pass that error to :meth:`on_unanswered`.
+        Returns an error only if the connection may be lost, as after a timeout. The caller must then ping the engine.
+        If the ping succeeds, the caller must pass the error to :meth:`on_unanswered`.
 
-        Raises ``WrongEngine`` if a different node than expected responds.
+        Raises ``WrongEngine`` if the response comes from the wrong node. Other API errors are handled here.
         """
         try:
             await self._send_limited(fetch)

@@ -54,9 +54,10 @@ class EventListener:
         on_dirty: Callable[[], None],
         on_problem: Callable[[], None],
     ) -> None:
-        """``on_dirty`` is called when an event shows that some data must be fetched again.
+        """Creates the listener with two callbacks.
 
-        ``on_problem`` is called whenever ``self.problem`` changes.
+        ``on_dirty`` is called when data may need to be fetched again, such as after an event that reports a change.
+        ``on_problem`` is called when the event stream's error message, ``self.problem``, changes.
         """
         self._engine, self._store, self._schedule, self._clock = engine, store, schedule, clock
         self._status, self._on_dirty, self._on_problem = status, on_dirty, on_problem
@@ -201,10 +202,10 @@ class EventListener:
         return newest
 
     def _seen_events(self) -> dict[object, bool]:
-        """Returns the recently received Docker events, used to recognize events that the engine sends again.
+        """Returns a record of recently received Docker events, to detect duplicates after a reconnect.
 
-        The keys are ``identity(event)``. The value is ``True`` for an event that concerns only one node, and ``False``
-        for a swarm-scoped event.
+        Each key is an event's hash, from ``identity``. The value is ``True`` for a node-local event, such as a
+        container start. It is ``False`` for a swarm event, such as a service update.
         """
         self._seen.update({identity(e): e.scope != "swarm" for e in self._unindexed})
         self._unindexed.clear()
@@ -227,13 +228,13 @@ class EventListener:
         self._was_down = True
 
     def _check_continuity(self, replayed: Sequence[Event]) -> None:
-        """Checks whether Docker events were missed while disconnected, and notes a possible gap in the event log.
+        """After a reconnect, adds a warning to the event log if Docker events may have been missed.
 
-        ``replayed`` are the past events that the engine sent after the reconnect. If we had already received one of
-        them, the replay reaches back far enough, so nothing was missed.
+        ``replayed`` holds the recent events that the engine resent on reconnecting. If one of them is a node-local
+        event that we had already received, such as a container start, nothing was missed.
 
-        That event must not be swarm-scoped. A restarted manager still replays old swarm events, even though it has lost
-        its other events, such as those of containers.
+        An already received swarm event, such as a service update, is not enough proof. A restarted manager still
+        resends those, although it has lost its node-local events.
         """
         seen = self._seen_events()
         known = [e for e in replayed if identity(e) in seen]
@@ -244,23 +245,25 @@ class EventListener:
             self._resolve_gap(continuous=self._swarm_events_suffice(new), before=replayed)
 
     def _swarm_events_suffice(self, new: int) -> bool:
-        """Returns whether swarm-scoped events are enough to prove that no event was missed during a reconnect.
+        """Returns whether we can be sure that no Docker events were missed while we were disconnected.
 
-        After a reconnect, the engine resends its last 256 events. ``new`` is how many of them we had not seen before.
-        Normally, finding an already seen node-local event among them proves that there is no gap. If there is none, all
-        of these must be true:
+        After a reconnect, the engine resends its last 256 events. ``new`` is how many of them are new to us. Call this
+        only if none of the resent events is a node-local event (such as a container start) that we already have.
 
-        - The resent events include a swarm-scoped event that we had seen.
-        - The engine was never down.
-        - Every node-local event that we had seen is too old to be among the last 256.
+        The result is true if all of these hold:
+
+        - We already have one of the resent swarm events, such as a service update.
+        - We did not see the engine go down. A restart keeps swarm events but loses node-local ones.
+        - All our node-local events are too old to be resent. A recent one that was not resent would suggest a restart.
         """
         retained = islice(reversed(self._seen_events().values()), max(0, _ENGINE_EVENT_LIMIT - new))
         return self._seen_again and not self._was_down and not any(retained)
 
     def _resolve_gap(self, *, continuous: bool, before: Sequence[Event] = ()) -> None:
-        """After a reconnect, adds an "events may be missing" marker to the event log.
+        """Adds an "events may be missing" marker to the event log if events may have been lost while disconnected.
 
-        ``continuous`` means that no events were missed, so no marker is added.
+        Pass ``continuous=True`` if none were lost. ``before`` holds the events that the engine replayed after the
+        reconnect. The gap ends at the oldest of them, or now if there are none.
         """
         since, self._possible_gap_since = self._possible_gap_since, None
         self._was_down = False

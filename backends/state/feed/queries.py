@@ -47,7 +47,10 @@ class PollRate(NamedTuple):
     longest: float
 
     def interval(self, size: int) -> float:
-        """Returns the seconds between polls for a response of ``size`` bytes. Larger responses are polled less."""
+        """Returns the seconds to wait between polls, given that a response is ``size`` bytes long.
+
+        The larger the response, the longer the wait.
+        """
         return min(self.longest, max(self.shortest, size / self.rate))
 
 
@@ -115,10 +118,10 @@ NEVER = float("-inf")
 
 
 class EngineQuery(NamedTuple):
-    """A Docker API request that lists the objects of one kind, or inspects one network.
+    """A Docker API request that either lists objects of one kind, such as tasks, or inspects a network.
 
-    ``scope`` limits the list to certain objects; ``None`` lists all. If ``network`` is set, the request inspects that
-    network instead.
+    If ``network`` is set, it inspects that network. Otherwise it lists objects, optionally filtered by ``scope``: for
+    example, only the tasks of one service.
     """
 
     kind: Kind
@@ -186,10 +189,10 @@ class PollState:
         self.needs_full_newest = now
 
     def settle_all(self, settled: float) -> None:
-        """Marks all objects of this kind as up to date, because a request for the full list has been sent.
+        """Cancels the pending refetches that a request for the full list of objects makes unnecessary.
 
-        Its response will include all changes up to the time ``settled``. An object that changed later stays marked for
-        fetching.
+        Call it when sending that request. The response is assumed to include every change up to the time ``settled``.
+        Objects that changed after that time will still be refetched.
         """
         self.settle(tuple(self.dirty), settled)
         self.needs_full = self.needs_full and self.needs_full_newest > settled
@@ -202,9 +205,10 @@ class PollState:
         self.event_count += 1
 
     def settle(self, ids: Iterable[str], settled: float) -> None:
-        """Marks the objects ``ids`` as up to date, so that they are not fetched again.
+        """Takes the objects ``ids`` off the list of objects that need to be refetched.
 
-        An object that changed after the timestamp ``settled`` stays marked for fetching.
+        ``settled`` is a cutoff time. An object whose latest Docker event came after it stays on the list, because the
+        request being sent may miss that change.
         """
         for id in ids:
             if (newest := self.newest.pop(id, self.dirty.get(id))) is None:

@@ -148,7 +148,10 @@ class QuerySchedule:
         self._inspected.clear()
 
     def left_swarm(self) -> None:
-        """Resets the polling of swarm objects, such as services, after the engine has left the swarm."""
+        """Marks swarm objects, such as services, as never loaded, and drops their scheduled refetches.
+
+        Called when the engine reports that it is not in a swarm.
+        """
         for name in _MANAGED:
             self._kinds[name].full_at = NEVER
             self._kinds[name].clean()
@@ -166,7 +169,11 @@ class QuerySchedule:
     # -- deciding ---------------------------------------------------------------------------------------
 
     def next(self, now: float, snapshot: Snapshot) -> tuple[float | None, list[EngineQuery]]:
-        """Returns the time at which the next query is due (``None`` if unknown), and the queries to send now."""
+        """Decides which Docker API queries to send now, and when to check again.
+
+        Returns ``(time, queries to send now)``. ``time`` is when the first of the queries that are not yet due can be
+        sent, or ``None`` if that is unknown.
+        """
         slow = now < self.slow_until
         if slow and any(kind.busy for kind in (*self._kinds.values(), self._endpoints)):
             return None, []
@@ -248,9 +255,9 @@ class QuerySchedule:
         return min((due, EngineQuery(name, Scope(ids=ids))), repair, key=_due_time) if ids else repair
 
     def _urgent_ids(self, name: Kind, kind: PollState, snapshot: Snapshot) -> set[str]:
-        """Returns the IDs of the changed objects to fetch first when events arrive faster than they can be processed.
+        """Returns the IDs of the changed containers or services to fetch first during a flood of Docker events.
 
-        These are new objects, containers that are on screen, and a few of the objects that have waited longest.
+        It picks those that are not in ``snapshot`` yet, the containers on screen, and a few that have waited longest.
         """
         known, shown = snapshot.containers if name is Kind.CONTAINER else snapshot.services, self.interest.visible
         kind.maybe_urgent = {id for id in kind.maybe_urgent if id not in known or id[:ID_LENGTH] in shown}
@@ -280,9 +287,9 @@ class QuerySchedule:
         return (WITHOUT_EVENTS if self.no_events else REPAIR[name]).interval(kind.size)
 
     def _counted_by_tasks(self, snapshot: Snapshot) -> bool:
-        """Returns whether replicas can be counted from the polled tasks, instead of asking the engine for counts.
+        """Returns whether every service's tasks are polled often enough to keep its replica count current.
 
-        This is possible only while the tasks of all services are polled frequently.
+        If so, the replicas are counted from those tasks, and the service list can be polled less often.
         """
         if Kind.TASK in self.interest.kinds:
             return TASKS.interval(self._kinds[Kind.TASK].size) <= 2 * TASKS.shortest

@@ -51,17 +51,22 @@ class TaskPolls:
             self._newest[id] = now
 
     def pace(self, services: int, rate: PollRate = TASKS_VISIBLE) -> float:
-        """Returns the seconds between task polls when ``services`` services are polled together."""
+        """Returns the seconds to wait between polls that each fetch the tasks of several services.
+
+        ``services`` is the number of services. More services mean a larger response, and so a longer wait.
+        """
         size = (self._size or 5.0 * TYPICAL_SIZE[Kind.TASK]) * min(services, MAX_SERVICES)
         return rate.interval(int(size))
 
     def due(
         self, now: float, snapshot: Snapshot, seen: frozenset[str], flooded: bool = False
     ) -> tuple[float | None, tuple[str, ...]]:
-        """Returns when to poll for tasks next, and for which services; ``(None, ())`` if there are none.
+        """Returns (time of the next task poll, IDs of the services to poll), or ``(None, ())`` if none is needed.
 
-        ``seen`` has the IDs of the services whose tasks are on screen. ``flooded`` means that services change too fast
-        to poll them all. In that case, only the services in ``seen`` and those with missing replicas are polled.
+        ``seen`` holds the IDs of the services whose tasks are on screen.
+
+        Set ``flooded`` when services change too fast to poll them all. A backlog of changed services is then polled
+        only for those that are on screen or have missing replicas.
         """
         self._hot = {id: end for id, end in self._hot.items() if end > now}
         services = snapshot.services
@@ -107,7 +112,7 @@ class TaskPolls:
         return first, tuple(id for _, id in soon[:MAX_SERVICES])
 
     def on_sent(self, services: Iterable[str], now: float) -> None:
-        """Records that the tasks of these services were requested."""
+        """Records that a poll for the tasks of ``services`` was sent at ``now``, for scheduling the next poll."""
         services = tuple(services)
         if self.backlogged and not self._dirty.keys().isdisjoint(services):
             self._backlog_sent_at = now
@@ -137,10 +142,10 @@ class TaskPolls:
         self._settle(tuple(self._dirty), now)
 
     def _settle(self, services: Iterable[str], sent_at: float) -> None:
-        """Records that the tasks of ``services`` were fetched by a request sent at ``sent_at``.
+        """Takes ``services`` off the list of changed services whose tasks still need to be fetched.
 
-        If a service changed after that time, or just before it, the response may have missed the change. That service's
-        tasks will be polled again.
+        ``sent_at`` is when their tasks were requested. A service that changed after that time, or just before it, stays
+        on the list, because the response may miss the change.
         """
         for id in services:
             newest = self._newest.pop(id, NEVER)

@@ -35,9 +35,9 @@ class _Received(NamedTuple):
     """Bytes received over the underlying SSH connection, including those not consumed yet."""
 
     def more_than(self, before: _Received) -> bool:
-        """Returns whether the engine has sent any data, even part of a response, since an earlier count.
+        """Returns whether the engine has sent more data since the counts in ``before`` were taken.
 
-        ``before`` holds the amounts received at that earlier time.
+        Part of a response is enough. SSH keepalives alone are not.
         """
         return self[:2] != before[:2] or self.shared_bytes - before.shared_bytes > _MIN_PROGRESS_BYTES
 
@@ -54,10 +54,12 @@ class EngineWatchdog:
         on_change: Callable[[], None],
         min_idle: Callable[[], float] = lambda: 0.0,
     ) -> None:
-        """Creates a watchdog that pings an idle engine to detect a hang. It does not detect broken connections.
+        """Creates a watchdog that detects a hung engine by pinging it. It does not detect broken connections.
 
-        ``on_change`` is called whenever ``self.problem`` changes. ``min_idle`` returns the minimum idle time in seconds
-        before a ping. A longer time means fewer pings when many engines are monitored.
+        ``on_change`` is called whenever the status message, ``self.problem``, changes.
+
+        ``min_idle`` returns how many seconds an idle engine must at least be silent before it is pinged. Use it to send
+        fewer pings when monitoring many engines.
         """
         self._min_idle = min_idle
         self._engine, self._clock, self._status, self._fetcher = engine, clock, status, fetcher
@@ -82,9 +84,8 @@ class EngineWatchdog:
     async def ping(self, limit: float = PING_TIMEOUT) -> bool:
         """Pings the engine, and returns whether it is alive.
 
-        It is alive if any data arrives from it within ``limit`` seconds, even an error response. It is also assumed to
-        be alive if the ping cannot be sent because all SSH sessions are in use. A lost SSH connection is reported
-        elsewhere.
+        Any data from the engine within ``limit`` seconds counts as alive, even an error or a response to a different
+        request. Also returns ``True`` if the ping could not be sent because the SSH connection had no free session.
         """
         sent_at, before = self._clock.monotonic(), self._received()
         try:

@@ -88,7 +88,7 @@ _BY_NODE: dict[Kind, Grouping[Any]] = {kind: Grouping(lambda one: (one.node_id,)
 
 
 class _Fields(dict[str, Any]):
-    """The fields of the snapshot being built, by name. Fields that were not set are read from ``base``."""
+    """Maps field names to values for the next ``Snapshot``. Unset fields are read from the snapshot ``base``."""
 
     def __init__(self, base: Snapshot) -> None:
         self._base = base
@@ -98,7 +98,10 @@ class _Fields(dict[str, Any]):
 
 
 def writable(source: Mapping[K, V]) -> dict[K, V]:
-    """Returns a mutable copy of a mapping. Has a fast path for the mapping proxies in snapshots."""
+    """Returns a mutable copy of a mapping.
+
+    For a ``MappingProxyType``, ``copy()`` is faster than ``dict()``.
+    """
     return source.copy() if isinstance(source, MappingProxyType) else dict(source)
 
 
@@ -129,7 +132,7 @@ class SnapshotDraft:
     # -- reading ----------------------------------------------------------------------------------------
 
     def all(self, kind: Kind) -> Mapping[str, Value]:
-        """Returns the objects of a kind by ID."""
+        """Returns all objects of one kind, such as all services, as a mapping from ID to object."""
         return cast("Mapping[str, Value]", self.field(FIELDS[kind]))
 
     def get(self, kind: Kind, id: str) -> Value | None:
@@ -163,14 +166,19 @@ class SnapshotDraft:
         return cast("Mapping[str, Task]", self.field("tasks"))
 
     def reported_at(self, key: Key) -> float | None:
-        """Returns when an event or a query by ID last updated or removed the object ``key``; ``None`` if never.
+        """Returns when the object ``key`` was last updated or removed by an event or a single-object query.
 
-        Fetching the full list, such as all services, does not count.
+        Callers use this time to keep a late API response from overwriting newer data. Returns ``None`` if no time is
+        recorded. Fetching a full list, such as all services, does not record one.
         """
         return cast("Mapping[Key, float]", self.field("as_of")).get(key)
 
     def listed(self, kind: Kind, node_id: str, swarm: bool = False) -> float | None:
-        """Returns when all objects of ``kind`` were last fetched from a node or, with ``swarm``, swarm-wide."""
+        """Returns when the full list of ``kind`` objects was last fetched from node ``node_id``; ``None`` if never.
+
+        If ``swarm`` is true, ignores ``node_id`` and returns the time for the swarm-wide list, such as the list of all
+        services.
+        """
         if swarm:
             return cast("Mapping[Kind, float]", self.field("listed")).get(kind)
         return cast("Mapping[tuple[Kind, str], float]", self.field("listed_on")).get((kind, node_id))
@@ -228,10 +236,9 @@ class SnapshotDraft:
                 self._restack = True
 
     def mark(self, key: Key, at: float) -> None:
-        """Records that the object ``key`` is up to date as of time ``at``.
+        """Records that the snapshot's data for the object ``key`` was up to date at time ``at``.
 
-        This keeps a late response to an older request from overwriting the object with stale data. It is called when an
-        event or a query has updated individual objects.
+        This keeps a slow response to an earlier request from overwriting the object with stale data.
         """
         previous = self.reported_at(key)
         if previous is None or previous < at:
@@ -256,9 +263,10 @@ class SnapshotDraft:
         self._kinds.add(kind)
 
     def link_changed(self) -> None:
-        """Records that the status of an engine has changed, so that subscribers are notified.
+        """Records that the status of a Docker engine has changed, so that snapshot subscribers are notified.
 
-        The status is its connection state, its ``docker info`` data, or the reason why the managers are unavailable.
+        For example, the engine has disconnected, its ``docker info`` output has changed, or it can no longer reach the
+        swarm's managers.
         """
         self._links = True
 
@@ -270,7 +278,7 @@ class SnapshotDraft:
     # -- the result -------------------------------------------------------------------------------------
 
     def snapshot(self) -> Snapshot:
-        """Returns the changed snapshot, or the original object if nothing changed."""
+        """Returns a new snapshot with this draft's changes applied, or ``self.base`` if nothing changed."""
         if self._restack:
             self._rebuild_stacks()
         fields: dict[str, Any] = {name: MappingProxyType(mapping) for name, mapping in self._maps.items()}
@@ -283,7 +291,10 @@ class SnapshotDraft:
         return replace(self.base, **fields)
 
     def changes(self) -> Changes:
-        """Returns what differs from the original snapshot. Call ``self.snapshot()`` first."""
+        """Returns the differences between this draft and the snapshot that it started from.
+
+        Call ``self.snapshot()`` first, because that call detects which stacks have changed.
+        """
         return Changes(frozenset(self._keys), frozenset(self._kinds), self._links, len(self.events))
 
     def _rebuild_stacks(self) -> None:

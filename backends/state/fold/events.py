@@ -42,8 +42,9 @@ def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool =
 def _remove(draft: SnapshotDraft, event: Event, kind: Kind, id: str) -> None:
     """Removes an object from the snapshot, and records when it was removed.
 
-    A response that was requested before the removal may still list the object. The recorded time prevents such a
-    response from bringing it back. Use this only for kinds of objects whose IDs are never reused.
+    A slow API response may still list the object. The recorded time keeps that response from adding it back.
+
+    Use this only for objects whose IDs are never reused.
     """
     if draft.get(kind, id) is None:
         base = draft.listed(kind, event.node_id) or draft.listed(kind, "", swarm=True)
@@ -55,7 +56,7 @@ def _remove(draft: SnapshotDraft, event: Event, kind: Kind, id: str) -> None:
 
 
 def _is_outdated(draft: SnapshotDraft, event: Event, key: Key) -> bool:
-    """Returns whether ``draft`` already has data about the object ``key`` that is newer than ``event``.
+    """Returns whether ``event`` is older than the data that the snapshot ``draft`` has on the object ``key``.
 
     Used for objects that belong to one node, such as containers.
     """
@@ -183,10 +184,11 @@ def _network(draft: SnapshotDraft, event: Event) -> None:
 
 
 def _left_node(draft: SnapshotDraft, event: Event) -> bool:
-    """Returns whether a network's ``destroy`` event only means that a swarm network left one node.
+    """Returns whether a network still exists in the swarm despite its ``destroy`` event.
 
-    A node drops an overlay network when its last task on that network ends, but the network still exists in the swarm.
-    A worker's engine sees only its own copy of the network, so there the event counts as a real removal.
+    A node destroys its local copy of an overlay network when its last task on that network ends. That also emits
+    ``destroy``. When dnet-tui is connected to a worker, it sees only the local copy, so the event counts as a real
+    removal.
     """
     network = draft.networks.get(event.id)
     sees_swarm = draft.listed(Kind.NODE, "", swarm=True) is not None

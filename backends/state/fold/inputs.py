@@ -30,9 +30,9 @@ class Dirty(NamedTuple):
 
 
 class Scope(Struct, frozen=True):
-    """The filter of a list request, which limits the request to certain objects.
+    """Records which objects a filtered list request asked for, such as only the tasks of one service.
 
-    If an object matches the filter but is missing from the response, it no longer exists.
+    If an object was asked for but is missing from the response, it no longer exists.
     """
 
     ids: frozenset[str] = frozenset()
@@ -118,7 +118,10 @@ class ManagerProblem(Struct, frozen=True):
 
 
 class ClockChanged(Struct, frozen=True):
-    """Reports that an engine's clock was set back to ``at``. Stored timestamps later than ``at`` become ``at``."""
+    """Reports that an engine's clock was set back, and now reads ``at``.
+
+    The snapshot records when its data was last fetched. Any such time that is now in the future is reset to ``at``.
+    """
 
     at: float
     node_id: str = ""
@@ -126,7 +129,10 @@ class ClockChanged(Struct, frozen=True):
 
 
 class ClockMeasured(Struct, frozen=True):
-    """Offset of an engine's clock from this machine's clock, used to sort the events that arrive afterwards."""
+    """A new measurement of how far an engine's clock is ahead of or behind this machine's clock.
+
+    It is used to put events from different nodes in time order. Events that have already arrived are not adjusted.
+    """
 
     clock: ClockOffset
     node_id: str = ""

@@ -7,9 +7,9 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies
 
 
 def _is_edit_form(context: ActionContext) -> Applies:
-    """Condition for actions that work only in forms that edit an existing object.
+    """Returns ``True``, or the reason why an edit-only action is unavailable.
 
-    Returns the message ``only available when editing`` if the open form creates a new object, and otherwise ``True``.
+    The action is unavailable when the open form creates a new object instead of editing an existing one.
     """
     name = context.location.argument
     if context.location.view != "form" or not name:

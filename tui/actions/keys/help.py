@@ -1,4 +1,4 @@
-"""Renders the help page: key groups in columns, or search results."""
+"""Renders the help page, which lists the keyboard shortcuts, or only those that match a search."""
 
 from __future__ import annotations
 

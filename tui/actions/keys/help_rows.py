@@ -93,7 +93,7 @@ def help_groups(
 ) -> tuple[HelpGroup, ...]:
     """Returns the sections of the keyboard help, starting with those for the current page.
 
-    With ``fold``, related actions share a row.
+    With ``fold``, related shortcuts such as "page down" and "page up" share one row.
     """
     view = context.location.view
     visible = _unshadowed(keymap, view, keymap.actions_in(view=view, kind=kind))

@@ -119,7 +119,7 @@ class Keymap:
         return normalize_key(key) in self._global_keys
 
     def is_bound_to(self, key: str, action_id: str) -> bool:
-        """Returns whether a key (a Textual name) is bound to an action."""
+        """Returns whether a key is bound to an action. ``key`` is named as in Textual, such as ``escape``."""
         action = self.by_id(action_id)
         return action is not None and normalize_key(key) in map(normalize_key, action.keys)
 
@@ -365,7 +365,7 @@ def _pairs(actions: Sequence[ActionSpec]) -> Iterable[tuple[ActionSpec, ActionSp
 
 
 def _shared_view(first: ActionSpec, second: ActionSpec) -> str:
-    """Returns a view in which the two actions would conflict if they had the same shortcut; empty if none."""
+    """Returns the name of a view where the two actions cannot share a shortcut; empty if they always can."""
     if first.mode or second.mode:
         return _shared_mode(first, second)
     if first.panes and second.panes and not first.panes & second.panes:
@@ -376,14 +376,14 @@ def _shared_view(first: ActionSpec, second: ActionSpec) -> str:
 
 
 def _shared_mode(first: ActionSpec, second: ActionSpec) -> str:
-    """Returns the view in which two actions would conflict if bound to the same key; empty if there is none.
+    """Returns the name of the page on which two actions cannot share a key; empty if they can share one.
 
-    At least one of the actions must belong to a ``KeyMode``: a page state with its own keys, such as an open dropdown
-    list. If both do, ``modes_overlap`` decides.
+    At least one action must belong to a mode. A mode is a page state with its own keys, such as an open dropdown list.
 
-    If only one does, the mode's key normally wins, so there is no conflict. There are two exceptions. Quit, help and
-    the command palette must work in every mode. "Back" must too, except in temporary modes such as the dropdown list
-    (``KeyMode.overlay``).
+    If both actions belong to a mode, ``modes_overlap`` decides.
+
+    If only one does, they can normally share a key, because the mode's action takes priority. But no mode may take the
+    key for quit, help or the command palette. Only a temporary mode (``KeyMode.overlay``) may take the key for "back".
     """
     if first.mode and second.mode:
         return MODES[first.mode].view if modes_overlap(first.mode, second.mode) else ""

@@ -121,7 +121,7 @@ def mode_action(
 
 
 class ModeKeys:
-    """Lookup table for the key bindings that apply only in a certain page state (``KeyMode``), such as a form."""
+    """Looks up the key bindings that apply only in one ``KeyMode``, such as while a dropdown list is open."""
 
     def __init__(self, actions: Iterable[ActionSpec]) -> None:
         self.actions = tuple(action for action in actions if action.mode)
@@ -140,10 +140,10 @@ class ModeKeys:
         return next((found for mode in modes if (found := self._keys.get(mode, {}).get(name)) is not None), None)
 
     def of(self, modes: Sequence[str]) -> tuple[ActionSpec, ...]:
-        """Returns the actions whose keys work while the groups of key bindings named in ``modes`` are active.
+        """Returns the actions that the user can trigger with a key in ``modes``.
 
-        If two groups bind the same key, the earlier group wins. An action is omitted if all of its keys are taken by
-        other actions.
+        A mode is a named set of key bindings, such as ``form``. If two modes bind the same key, the first in ``modes``
+        wins. An action that loses all of its keys is left out.
         """
         return tuple(
             action
@@ -160,7 +160,11 @@ class ModeKeys:
         return tuple(action for action in self.actions if view in action.views)
 
     def pairs(self, modes: Sequence[str]) -> list[tuple[str, str]]:
-        """Returns (keys, label) hints for a dialog's bottom border. Includes only actions that have ``footer`` set."""
+        """Returns the key hints for a dialog's bottom border, such as ``[("^s", "send"), ("1 2", "choose")]``.
+
+        ``modes`` names the active sets of key bindings, such as ``form``. Actions with the same label share one hint.
+        An action whose ``footer`` is 0 gets no hint.
+        """
         by_label: dict[str, list[str]] = {}
         for action in (one for one in self.of(modes) if one.footer):
             by_label.setdefault(action.shared or action.title, []).append(display(action.keys[0]))
@@ -178,9 +182,11 @@ class ModeKeys:
 def modes_overlap(first: str, second: str) -> bool:
     """Returns whether binding the same key in both modes would be a conflict.
 
-    A mode is a state of a page that has its own key bindings. A mode conflicts with itself. It also conflicts with its
-    parent mode, because both are active together. The exception is a mode with ``overlay`` set, such as ``form.list``
-    (an open dropdown list): its keys override those of its parent ``form``.
+    A mode is a page state with its own key bindings, such as ``form``. Modes nest: ``form.list`` (an open dropdown
+    list) is a child of ``form``, and both are active together.
+
+    Returns true for the same mode twice, and for a parent and its child. But a child with ``overlay`` set, such as
+    ``form.list``, is meant to override its parent's keys, so that pair gives false.
     """
     if first == second:
         return True

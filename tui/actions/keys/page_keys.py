@@ -1,6 +1,6 @@
-"""Key bindings for the dialog that resolves conflicting edits, and for pages that have their own keys.
+"""Key bindings for the edit conflict dialog and four pages.
 
-These pages are for joining machines to the swarm, showing join tokens, unlocking the swarm and editing SSH settings.
+The pages are: add machines to the swarm, show join tokens, unlock the swarm, and edit SSH settings.
 """
 
 from __future__ import annotations

@@ -8,10 +8,12 @@ from tui.actions.registry import ACTIONS
 
 
 def remapped(keymap: Keymap) -> dict[str, str]:
-    """Returns the lookup table that makes on-screen key hints follow the user's key bindings.
+    """Returns a dict for looking up which key to show in an on-screen hint, given the user's key bindings.
 
-    For each action that the user rebound, it maps the default key to the new key. For each form or dialog action, it
-    maps the action's ID, such as ``form.send``, to its current key. Keys are in display form, such as ``^s``.
+    Most actions are looked up by their default key, and are included only if rebound. For example, ``{"d": "x"}`` means
+    that the user moved an action from ``d`` to ``x``.
+
+    Form and dialog actions are looked up by ID, and are always included: ``{"form.send": "^s"}``.
     """
     defaults = {action.id: display(action.keys[0]) for action in ACTIONS if action.keys and not action.mode}
     now = {action.id: display(action.keys[0]) for action in keymap.actions if action.keys}

@@ -86,8 +86,8 @@ def parse_batch(commands: Sequence[str], line_ctx: LineContext) -> ParsedCommand
 def _short_verb_action(verb: str, rest: str, line_ctx: LineContext) -> ActionSpec | None:
     """Returns the action for a ``:`` command that changes something, such as ``:scale``; otherwise ``None``.
 
-    One command can have several actions, such as restarting a service or a container. The choice then depends on the
-    object named in ``rest``, or else on the first selected row.
+    The action can depend on the kind of object: ``:restart`` has one for services and one for containers. The object is
+    named by ``rest``, the text after the verb. If ``rest`` is empty, the first selected row is used.
     """
     actions = [one for one in verbs(line_ctx.keymap).get(verb, ()) if one.lines is not None]
     if len(actions) < 2:
@@ -102,10 +102,10 @@ def _is_change(line: str) -> bool:
 
 
 def _first_invalid(commands: Sequence[str]) -> tuple[int, str]:
-    """Returns (index, error message) for the first invalid command among several pasted ones, or ``(0, "")``.
+    """Returns (index, error message) for the first invalid command in a paste; ``(0, "")`` if there is none.
 
-    Only the syntax is checked, not whether the named objects exist. The first command's arguments are not checked here,
-    because the callers do that.
+    Each must be a supported docker command that changes something, such as ``docker service update``. Arguments are
+    checked for syntax only. The arguments of ``commands[0]`` are skipped, because callers check them.
     """
     count = len(commands)
     for number, line in enumerate(commands, 1):

@@ -59,10 +59,10 @@ class LineContext:
     """The snapshot from when the ``:`` prompt was opened; ``None`` means the same as ``snapshot``."""
 
     def context(self, targets: tuple[Key, ...], arguments: Sequence[str] = ()) -> ActionContext:
-        """Builds the ``ActionContext`` for running an action on ``targets``.
+        """Returns the ``ActionContext`` for running a typed command on the objects ``targets``.
 
-        A typed command can name objects other than the selected rows. In that case the context keeps only the current
-        view, without its filter or parent object. For example, "tasks of service web" becomes "tasks".
+        If a target is not among the selected rows, the action does not inherit what the list was narrowed to. For
+        example, it sees the location "tasks" instead of "tasks of service web".
         """
         location = self.location if all(key in self.targets for key in targets) else Location(self.location.view)
         return ActionContext(self.ui, self.snapshot, location, targets, arguments)

@@ -60,8 +60,8 @@ class Suggestion:
 def complete(text: str, cursor: int, line_ctx: LineContext) -> tuple[Suggestion, ...]:
     """Returns the tab completions for input at the ``:`` prompt, best first.
 
-    Most completions replace the whole line. In a docker command that changes something, they replace only the word at
-    the cursor.
+    A completion usually replaces the whole line. In docker commands that make changes, such as ``docker run``, it
+    replaces only the word at the cursor.
     """
     change = complete_change_line(text, cursor, line_ctx)
     if change is not None and (change.has_verb or change.planned):

@@ -56,7 +56,7 @@ _MAX_CACHED = 50_000
 
 
 class Filter(Struct, frozen=True):
-    """A compiled ``/`` filter, which selects the rows of one list."""
+    """A compiled row filter for one table, built from the text that the user types after pressing ``/``."""
 
     predicate: Test
     error: str = ""
@@ -69,9 +69,10 @@ class Filter(Struct, frozen=True):
     """Names of the metrics that the filter compares. Load metrics change over time, and so can the matches."""
 
     def broader_predicate(self, other: Filter | None) -> Test | None:
-        """Returns ``other.predicate`` if this filter only narrows ``other``; otherwise ``None``.
+        """Returns the predicate of the previous filter, ``other``, if it matches every row that this filter does.
 
-        For example, ``web`` narrows ``we``. The caller then needs to test only the rows that ``other`` matched.
+        This speeds up filtering as the user types. When ``we`` becomes ``web``, only the rows that matched ``we`` need
+        to be tested again. Returns ``None`` if this filter might match additional rows.
         """
         if other is None or not (self.plain and other.plain):
             return None
@@ -251,9 +252,9 @@ def _not(test: Test) -> Test:
 
 
 def _or_name(test: Test, matcher: Callable[[str, str], bool], spec: TableSpec[Any]) -> Test:
-    """Returns a row predicate that is true if ``test`` accepts the row or ``matcher`` accepts the row's name.
+    """Extends the row filter ``test`` so that a row also passes if ``matcher`` matches its full name.
 
-    This lets a filter match a container's full name, even though the table shows a shortened one.
+    This is needed because the table shows shortened container names.
     """
     read = spec.filters.get("name")
     if read is None:
@@ -291,9 +292,10 @@ def _unknown(what: str, name: str, spec: TableSpec[Any], valid: Iterable[str]) -
 
 
 def _measure(term: str, spec: TableSpec[Any]) -> tuple[str, Test | None, str]:
-    """Parses a filter term such as ``cpu>50%`` into (metric, predicate, error).
+    """Parses a numeric table filter such as ``cpu>50%`` into (metric name, row predicate, error message).
 
-    The predicate is ``None`` unless the term compares one of the metrics of the table ``spec``.
+    The predicate is ``None`` if ``term`` is not a comparison, or if the table has no such metric. If the value is
+    invalid or not yet typed, the predicate matches every row.
     """
     match = _MEASURE.fullmatch(term)
     if match is None:
@@ -338,9 +340,10 @@ def _text(column: Column[Any], row: Any, ctx: RenderContext) -> str:
 
 
 def _label(value: str, open_end: bool) -> Test:
-    """Returns a predicate for a label filter: ``env`` tests that the label exists, ``env=prod`` its value.
+    """Returns a predicate for a label filter such as ``env`` (the label exists) or ``env=prod``.
 
-    With ``open_end``, the last part is a prefix, so ``env=pr`` also matches ``env=prod``.
+    ``open_end`` means that the user is still typing ``value``. Then ``en`` also matches the label ``env``, and
+    ``env=pr`` also matches ``env=prod``.
     """
     key, equals, expected = value.partition("=")
 
@@ -355,10 +358,11 @@ def _label(value: str, open_end: bool) -> Test:
 
 
 def _joined_label(read: Callable[[Any, RenderContext], str], value: str, open_end: bool) -> Test:
-    """Returns a predicate that tests a table row against the filter ``label=KEY`` or ``label=KEY=VALUE``.
+    """Returns a predicate for a ``label=`` filter, for tables whose rows give their labels as one string.
 
-    ``value`` is the text after ``label=``. If ``open_end`` is true, a label only has to start with that text. ``read``
-    returns a row's labels as one string, such as ``a=b c=d``.
+    ``read`` returns that string, such as ``env=prod tier=web``. ``value`` is the label to find: ``env`` or
+    ``env=prod``. ``open_end`` is true while the user is still typing ``value``. Then ``env=pr`` also matches
+    ``env=prod``.
     """
     needle = f" {value}" if open_end else f" {value} " if "=" in value else f" {value}="
     return lambda row, ctx: needle in f" {read(row, ctx)} "
@@ -393,9 +397,9 @@ class _Haystack:
         return whole, lowered
 
     def _invalidate(self, snapshot: Snapshot) -> None:
-        """Clears the cached search text of all rows if related objects have changed.
+        """Clears the cached text of all rows if objects that the table depends on have changed.
 
-        For example, a row's text may include the name of its node, so a changed node makes the text outdated.
+        For example, a task's row includes its node's name, so the cached text may be outdated after a node changes.
         """
         depends = self._spec.depends
         maps = (snapshot.links, *(getattr(snapshot, f"{kind.value}s", None) for kind in depends)) if depends else ()

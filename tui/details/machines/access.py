@@ -61,10 +61,10 @@ def access_line(node: Node, ctx: RenderContext) -> Line:
 
 
 def access_text(node: Node, ctx: RenderContext) -> str:
-    """Returns the status of the connection to a node as plain text.
+    """Returns the status of the connection to a node, with details, as plain text.
 
-    If the node is connected, the text adds the SSH address, where that address was configured, and how the engine is
-    accessed. Otherwise it adds the connection error.
+    For a live SSH connection, the details are the address, where that address was configured, and the way to the Docker
+    engine, such as ``forwarded socket``. For a failed connection, the detail is the error message.
     """
     status = plain(access_line(node, ctx))
     link, access_status = ctx.snapshot.links.get(node.id), ctx.access_status.get(node.id)
@@ -140,7 +140,10 @@ def _is_about(question: Question, target: SshTarget) -> bool:
 
 
 def logins_waiting(ctx: RenderContext) -> int:
-    """Counts the SSH logins waiting for user input. A prompt shared by several nodes counts once per node."""
+    """Returns the number of SSH logins that are waiting for the user to answer a prompt.
+
+    If three nodes are waiting for the same key passphrase, that counts as three logins.
+    """
     nodes = [question_of(access_status, ctx) for access_status in ctx.access_status.values()] if ctx.ssh_prompts else []
     return sum(max(1, count, nodes.count(question)) for question, count in ctx.ssh_prompts)
 
@@ -177,11 +180,13 @@ def host_label(host: str, ctx: RenderContext) -> str:
 
 
 def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line, Line]:
-    """Builds the note that explains why a node's data is missing. The note is shown below a list.
+    """Builds the note, shown below a list, that explains why a node's data is missing.
+
+    ``cached`` describes the node's old data that the list still shows, such as ``5 containers``. It is empty if there
+    is none.
 
     Returns (sort rank, message, keyboard shortcut hint). Nodes that wait for user input sort first, then nodes with
-    errors, then nodes with stale data. ``cached`` describes the old data that is still shown for the node, such as ``5
-    containers``. It is empty if there is none.
+    errors, then nodes with stale data.
     """
     link, access_status = ctx.snapshot.links.get(node.id), ctx.access_status.get(node.id)
     if link is None:

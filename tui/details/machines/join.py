@@ -153,11 +153,11 @@ def _header(rows: Sequence[JoinCandidate], wide: bool) -> Line:
 
 
 def _check_id(row: JoinCandidate, column: str) -> str:
-    """Returns the ID of the check whose result appears in ``column`` for ``row``, a machine about to join.
+    """Returns the ID of the check to show in ``column`` of the table of machines about to join the swarm.
 
-    The ID is usually the column's name. But a port check has an ID such as ``2377/tcp``, and two of the ports are
-    configurable. Their checks are found by position: the manager port is the first TCP check, and the overlay data port
-    is the last UDP check.
+    The ID is usually ``column`` itself. The manager port and the overlay data port are exceptions: their IDs, such as
+    ``2377/tcp``, depend on the swarm's settings. In ``row.checks``, the manager port must be the first TCP check, and
+    the data port the last UDP check.
     """
     if column not in _CONFIGURABLE_PORTS:
         return column
@@ -214,7 +214,11 @@ def _detail_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Lin
 
 
 def _matrix(row: JoinCandidate, cells: int) -> list[Line]:
-    """Renders a table of which ports are reachable between a joining machine and each node, in both directions."""
+    """Renders the port test results for a machine that is about to join the swarm.
+
+    The table has a row per swarm node and a column per port. Each cell shows whether the port is reachable inbound and
+    outbound.
+    """
     results = row.preflight.ports
     if results is None or not results.probes:
         return []

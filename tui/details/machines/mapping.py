@@ -161,10 +161,10 @@ def login_rows(
     ctx: RenderContext,
     cells: int,
 ) -> list[Line]:
-    """Renders the SSH settings used for a node, and where each comes from, such as ssh_config.
+    """Renders a node's SSH connection status and settings, with each setting's source, such as ssh_config.
 
-    ``tested`` is the result of a connection test with the settings that the user is editing. If given, it is shown
-    first.
+    The user can test edited settings before saving them. ``trying`` is the progress message while that test runs, and
+    ``tested`` is its result. Either one is shown at the top.
     """
     sheet = Sheet(ctx, cells, label=11)
     if trying:

@@ -154,7 +154,10 @@ def secret_of(response: object, which: str) -> str:
 
 
 def clipboard_text(which: str, secret: str, ctx: RenderContext) -> str:
-    """Returns the text to copy: the ``docker swarm join`` command for a token, or the unlock key by itself."""
+    """Returns the clipboard text for ``secret``, which is a swarm join token or the swarm's unlock key.
+
+    A token is wrapped in a ``docker swarm join`` command. The unlock key (``which == UNLOCK``) is returned unchanged.
+    """
     if which == UNLOCK:
         return secret
     return command_line("docker swarm join --token", secret, *filter(None, [join_address(ctx.snapshot)]))

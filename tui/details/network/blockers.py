@@ -29,11 +29,13 @@ def blocker_rows(
     engine_error: str,
     tasks: bool = True,
 ) -> list[Line]:
-    """Renders why a network cannot be removed.
+    """Renders the explanation of why a network cannot be removed.
 
-    ``held`` lists the objects that use the network. The user can select one by pressing a digit; ``numbers`` maps
-    ``id(object)`` to that digit. ``missing`` lists the nodes that could not be checked. ``lost`` describes the
-    connections that removing the network would break. With ``tasks``, each service's tasks are listed too.
+    - ``held``: the objects that still use the network. Tasks are left out unless ``tasks`` is true.
+    - ``numbers``: maps ``id(object)`` to the digit key that selects that object.
+    - ``missing``: a (node name, reason) pair for each node that could not be checked.
+    - ``lost``: descriptions of the connections that removing the network would break.
+    - ``tried``: the ``docker network rm`` command to show.
     """
     held = [h for h in held if tasks or h.kind is not UsageKind.TASK]
     rows: list[Line] = [BLANK, *_wrapped(f"{sym('fail')} {message}", cells, "err"), BLANK]

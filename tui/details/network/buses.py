@@ -94,9 +94,10 @@ class _CallGraph:
         return (clean(service.stack) if short != service.name else ""), clean(short)
 
     def sides(self, focus: Side, room: int) -> list[Side]:
-        """Returns the clients and servers to draw in the traffic diagram, in drawing order.
+        """Returns at most ``room`` clients and servers to draw in the traffic diagram, from left to right.
 
-        If there are more than ``room``, keeps those that are the fewest connections away from ``focus``.
+        If not all fit, prefers ``focus`` (the selected service), then its own clients and servers, then theirs, and so
+        on.
         """
         near = [focus] if focus in self._order else []
         for side in near:
@@ -188,12 +189,13 @@ def _tops(
     focus: Side,
     height: int,
 ) -> dict[str, int]:
-    """Returns the row of the traffic diagram at which each network starts.
+    """Maps each network's name to the row of the traffic diagram where its horizontal line is drawn.
 
-    Networks are sorted by their leftmost client, that is, the leftmost service that opens connections on them.
+    Services are laid out from left to right. The further left a network's first client service is, the higher the
+    network is drawn.
 
-    If not all networks fit in ``height``, some are left out, and the last row stays empty. The networks of the selected
-    service, ``focus``, have priority.
+    Networks that do not fit in ``height`` rows are left out, and the last row is kept free for a note such as ``2 more
+    networks``. The networks of the selected service, ``focus``, are given space first.
     """
 
     def sort_key(name: str) -> tuple[bool, int, str]:
@@ -253,10 +255,11 @@ def _arrow(canvas: Canvas, y: int, start: int, end: int, pair: _BusPair, own: bo
 
 
 def path(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: int) -> tuple[Line, ...]:
-    """Draws the busiest chain of connections through ``focus``, which is a client or server such as ``web``.
+    """Draws a chain of who connects to whom, such as ``outside ━━ 61 ━━▸ traefik ━━ 54 ━━▸ web``.
 
-    Example: ``outside ━━ 61 ━━▸ traefik ━━ 54 ━━▸ web``. Each arrow points from a client to a server. The network's
-    name appears below it.
+    The chain starts with ``focus``, for example the service ``traefik``. It grows by adding the busiest client on the
+    left and the busiest server on the right, while they fit. Each arrow shows the number of open connections, with the
+    network's name below it.
     """
     graph = _call_graph(traffic, ctx.snapshot)
     chain: list[Side] = [focus]
@@ -296,5 +299,8 @@ def path(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: 
 
 
 def _link_width(pair: _BusPair) -> int:
-    """Returns the width in cells of the diagram's arrow from a client to a server, with its connection count."""
+    """Returns the width, in terminal cells, of one client-to-server arrow in the traffic diagram.
+
+    The width includes the arrow's label, which is the number of open connections.
+    """
     return 9 + len(pair.label)

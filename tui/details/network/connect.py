@@ -1,4 +1,4 @@
-"""Effects of connecting a container to a network: interfaces, default gateway, reachable containers."""
+"""Renders a preview of what ``docker network connect`` will change for a container."""
 
 from __future__ import annotations
 

@@ -18,7 +18,7 @@ from tui.text.span import Line, line
 
 
 class DriverRow(Value, frozen=True, kw_only=True):
-    """A built-in network driver, or a plugin reported by a node."""
+    """A row in the table of network drivers. The driver is either built in or a plugin."""
 
     name: str
     position: int
@@ -26,7 +26,7 @@ class DriverRow(Value, frozen=True, kw_only=True):
 
     @property
     def key(self) -> Key:
-        """The table row's key. It is made up from the driver's name, since Docker gives drivers no ID."""
+        """The key that identifies this table row. It uses the driver's name, because drivers have no ID."""
         return Key(Kind.ENGINE, f"driver/{self.name}")
 
     @property

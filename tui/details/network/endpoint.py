@@ -1,4 +1,7 @@
-"""Endpoints of a network: tasks on all nodes, containers on connected nodes, load balancers."""
+"""Lists and describes a network's endpoints: the tasks, containers and load balancers attached to it.
+
+Tasks are known for the whole swarm. Containers are known only on the nodes that dnet-tui is connected to.
+"""
 
 from __future__ import annotations
 
@@ -122,7 +125,7 @@ def task_endpoint(task: Task, network: Network, snapshot: Snapshot) -> EndpointR
 
 
 def container_endpoint(container: Container, network: Network, snapshot: Snapshot) -> EndpointRow:
-    """Returns the endpoint of a standalone container."""
+    """Returns a standalone container's row in the table of ``network``'s endpoints."""
     attached = relations(snapshot).attachment(container, network) or Attachment(network=network.name)
     return EndpointRow(
         key=container.key,
@@ -156,7 +159,11 @@ def _inspected_endpoint(endpoint: Endpoint, network: Network) -> EndpointRow:
 
 
 def endpoint_state(row: EndpointRow, ctx: RenderContext) -> tuple[str, str]:
-    """Returns an endpoint's state name and display text, such as ``("running", "in use")``."""
+    """Returns ``(state, label)`` for a task, container or load balancer in a network's endpoint list.
+
+    For example, a running task gives ``("running", "in use")``. The label is the text that the user sees. The state
+    selects its symbol and colour.
+    """
     if row.balancer:
         return "none", "balancer"
     if row.task is not None:

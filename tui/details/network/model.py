@@ -1,6 +1,6 @@
-"""Draws the existing networks in terms of Docker's Container Network Model.
+"""Draws Docker networks and their containers as a tree diagram.
 
-Its layers are controller, driver, network, endpoint and sandbox.
+The tree's levels are those of Docker's Container Network Model: controller, driver, network, endpoint and sandbox.
 """
 
 from __future__ import annotations
@@ -146,10 +146,11 @@ _SIZES: tuple[tuple[int, ...], ...] = ((1,), (2,), (2, 1), (2, 2))
 
 
 def _trees(ctx: RenderContext, room: int, driver: str) -> list[_Tree]:
-    """Selects the networks to draw in a diagram that is ``room`` cells wide, grouped by network driver.
+    """Chooses the networks that fit in a diagram ``room`` terminal columns wide. Returns one tree per driver.
 
-    One network is drawn per driver, as long as there is room. Any space left is used for more networks of the driver
-    named ``driver``, or of the leftmost driver if that argument is empty.
+    Each network driver, such as ``overlay`` or ``bridge``, gets one network if it fits. The driver named in ``driver``
+    is served first, and may get a second network if space remains. If ``driver`` is empty, the leftmost driver has that
+    priority.
     """
     by_driver: dict[str, list[Network]] = {}
     related = relations(ctx.snapshot)

@@ -52,8 +52,8 @@ class TopologyModel:
     def _follow(self, ctx: RenderContext, *, by_user: bool = False) -> None:
         """Rebuilds the service-by-network matrix, keeping the cursor on the same service and network.
 
-        If the selected service disappears from the list, it is saved in ``self.removed``. Pass ``by_user`` if the user
-        hid it, for example with a filter. The cursor then simply moves to another service.
+        If the selected service is gone, it is kept in ``self.removed``, and nothing is selected until the cursor moves.
+        With ``by_user``, another service is selected instead. Pass it when the user has changed the filter.
         """
         at, across = self.removed or self.service, self.network
         self.ctx = ctx
@@ -144,7 +144,10 @@ class TopologyModel:
     # Rendering
 
     def lines(self, cells: int, height: int) -> tuple[Line, ...]:
-        """Renders the service-by-network matrix, ``cells`` wide and ``height`` high, scrolled to show the cursor."""
+        """Renders a grid that shows which services (rows) are attached to which networks (columns).
+
+        The grid scrolls to keep the cursor visible within ``cells`` terminal columns and ``height`` lines.
+        """
         if self.ctx is None:
             return ()
         if not self.services:

@@ -99,7 +99,7 @@ def compact_networks(ctx: RenderContext, cells: int, height: int) -> tuple[Line,
 
 
 def ports_block(ctx: RenderContext, cells: int) -> Block:
-    """Renders the published ports and their nodes, conflicts first."""
+    """Renders a table of the published ports and the nodes they are open on. Conflicting ports come first."""
     ports = relations(ctx.snapshot).ports
     clashes = [p for p in ports if p.conflict]
     target = max(10, min(24, cells - 13 - 11 - 14))

@@ -165,7 +165,11 @@ def _wide(ctx: RenderContext, width: int, height: int) -> list[Line]:
 
 
 def _column(upper: Block, lower: Block, height: int) -> Block:
-    """Stacks two blocks in one column. The lower block is omitted if there is no room for both."""
+    """Combines two titled sections of the overview page into one, with ``upper`` above ``lower``.
+
+    Both are shortened to fit in ``height`` lines. Returns ``upper`` unchanged if ``lower`` is empty or there is too
+    little room for both.
+    """
     room = height - 1
     below = min(len(lower.rows), max(room - 1 - len(upper.rows), room // 3, 2))
     above = min(len(upper.rows), room - below - 1)

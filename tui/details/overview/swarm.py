@@ -1,4 +1,4 @@
-"""The Overview's swarm-wide blocks: quorum and settings, nodes, services and stacks."""
+"""Renders the swarm's sections of the Overview page: quorum and settings, nodes, services and stacks."""
 
 from __future__ import annotations
 

@@ -19,10 +19,10 @@ from tui.text.span import Line, line
 
 
 def attempt_detail(replica: Replica, task: Task, number: int, run: Rollout, ctx: RenderContext, cells: int) -> Detail:
-    """Builds the detail pane for ``task``, one of the tasks that ``replica`` has had during a rolling update.
+    """Builds the detail pane for one task in a rolling update.
 
-    ``number`` is 1 for the replica's first new task, 2 for the first retry, and so on. It is 0 for a task from before
-    the update.
+    ``number`` counts the attempts to update ``replica``: 1 if ``task`` is the first attempt, 2 if it is the second, and
+    so on. It is 0 if ``task`` is from before the update.
     """
     sheet = Sheet(ctx, cells, label=13)
     sheet.fact("state", _state(task, ctx))
@@ -80,9 +80,10 @@ def _compact(task: Task, run: Rollout, ctx: RenderContext, cells: int) -> tuple[
 
 
 def rollout_command(run: Rollout) -> str:
-    """Returns the docker command equivalent to a rollout: ``service update --image`` or ``service rollback``.
+    """Returns the docker command to show for a rolling update or rollback.
 
-    For any other kind of change, returns ``docker service ps`` instead.
+    This is ``docker service update --image`` for a new image, and ``docker service rollback`` for a manual rollback. In
+    all other cases it is ``docker service ps``, which only lists the tasks.
     """
     name = run.service.name
     if run.phase.is_rollback and run.sides.manual:

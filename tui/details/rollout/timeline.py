@@ -46,7 +46,10 @@ class Scale:
         return int((when - self.start) / self.unit * MARK)
 
     def head(self, now: float) -> Line:
-        """Renders the time axis labels. Within the same minute, only seconds are shown: ``14:31:20   :30``."""
+        """Renders the labels of the time axis, such as ``14:31:20   :30``.
+
+        A label shows only the seconds if it is in the same minute as the previous label.
+        """
         out, previous = "", ""
         for at in range(0, self.cells - 8, MARK):
             when = self.start + at / MARK * self.unit

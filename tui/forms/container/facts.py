@@ -44,9 +44,9 @@ def _node(view: FormView) -> Node | None:
 
 
 def _nodes(view: FormView) -> dict[str, str]:
-    """Maps each node ID to the reason why the node cannot run the container; empty if it can.
+    """Maps each node ID to the reason why that node is unreachable, such as ``it is down``.
 
-    The node that dnet-tui is directly connected to comes first.
+    A reachable node maps to an empty string. The node that dnet-tui is directly connected to comes first.
     """
     snapshot = view.ctx.snapshot
     nodes = sorted(snapshot.nodes.values(), key=lambda n: (n.id != snapshot.node_id, n.name))
@@ -89,7 +89,10 @@ def node_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def node_verdict(view: FormView) -> Line | None:
-    """Returns the hint beside the node field: the number of eligible nodes, or ``this node`` for an empty field."""
+    """Returns the hint beside the form's node field, such as ``3 eligible`` (nodes that can run the container).
+
+    If the field is empty, the hint is ``this node`` or ``this engine``.
+    """
     nodes = _nodes(view)
     if not view.text("node"):
         return quiet("this node" if len(nodes) > 1 else "this engine")
@@ -105,7 +108,7 @@ def node_below(view: FormView) -> Line | None:
 
 
 def node_offer(view: FormView) -> FieldOffer | None:
-    """Suggests another node if the ports to publish are already in use on the chosen one."""
+    """Suggests another node for a new container if a port it publishes is taken on the node chosen in the form."""
     if not _ports_taken(view, view.snapshot.node_id):
         return None
     free = next((one.text for one in node_list(view, "") if "in use" not in one.detail), "")
@@ -182,7 +185,7 @@ def publish_verdict(view: FormView) -> Line | None:
 
 
 def publish_offer(view: FormView) -> FieldOffer | None:
-    """Suggests a free port to replace the first port that is already in use."""
+    """Suggests a free host port for the first ``--publish`` value in the form whose port is already taken."""
     texts, published = list(view.list("publish")), relations(view.snapshot).ports
     for port in _ports_taken(view, view.snapshot.node_id):
         free = next_free_port(port + 1, "tcp", published)
@@ -194,7 +197,10 @@ def publish_offer(view: FormView) -> FieldOffer | None:
 
 
 def volume_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Returns completions for the volume field: the node's volumes as ``NAME:``, to be followed by a path."""
+    """Suggests volumes on the engine that dnet-tui is connected to.
+
+    Each suggestion ends in a colon, such as ``pgdata:``, so that the user can type the mount path next.
+    """
     names = (v.name for v in view.snapshot.volumes.values() if v.node_id in ("", view.snapshot.node_id))
     return tuple(Candidate(f"{name}:", "volume", more=True) for name in sorted(names) if typed.lower() in name.lower())
 
@@ -225,7 +231,10 @@ def command_verdict(view: FormView) -> Line | None:
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
-    """Renders the side panel: the container's node, what it can reach, and its addresses."""
+    """Renders the side panel of the form that creates a container.
+
+    It shows where the container will run, which services and containers it can reach, and its published ports.
+    """
     node = _node(view)
     where = node.name if node is not None else "this engine"
     rows: list[Line] = [heading("Where it runs", quiet(where), cells)]

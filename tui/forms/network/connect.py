@@ -218,9 +218,10 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
 
 
 def seen_from_node(view: FormView) -> Snapshot:
-    """Returns the cluster state as seen from the node of the container that is chosen in the form.
+    """Returns the cluster state as seen from the node that runs the container chosen in the form.
 
-    The result has only the networks that this node's engine can see.
+    Every node has its own ``bridge`` network, for example. In the result, that name means the one on the container's
+    node.
     """
     extra = view.gathered.extra
     snapshot = extra.snapshot if isinstance(extra, Survey) else view.ctx.snapshot

@@ -104,7 +104,10 @@ def from_flags(values: Values) -> Values:
 
 
 def locate(view: FormView, finding: Diagnostic) -> Diagnostic:
-    """Assigns an error about an ``--opt`` value to the form field that supplied the value, such as ``mtu``."""
+    """Moves an ``--opt`` error to the form field in which the user entered the value.
+
+    For example, the form's ``mtu`` field becomes an ``--opt`` flag, so an error about that option belongs at ``mtu``.
+    """
     if finding.flag != "opt":
         return finding
     name = next((field for field, key in KEYS.items() if key == finding.key), "")
@@ -113,7 +116,10 @@ def locate(view: FormView, finding: Diagnostic) -> Diagnostic:
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
-    """Fetches the routes and interfaces of all reachable nodes."""
+    """Fetches the routes and interfaces of all reachable nodes, for the ``docker network create`` form.
+
+    The form uses them to check the user's input, for example for a subnet that overlaps a node's route.
+    """
     routes = await cluster.routes.fetch()
     machine = routes.machine(cluster.snapshot.node_id)
     addresses = (

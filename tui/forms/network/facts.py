@@ -87,10 +87,9 @@ def nodes(view: FormView) -> Sequence[Candidate]:
 
 
 def node_verdict(view: FormView) -> Line | None:
-    """Returns the hint beside the node field of the network create form.
+    """Returns the hint shown beside the node field of the form that creates a network.
 
-    For an overlay network, this is ``all nodes``. If the arrow keys can pick among three nodes, it is ``← → 3
-    choices``.
+    Examples: ``all nodes`` for an overlay network, or ``← → 3 choices`` while the user is picking a node.
     """
     if driver(view) == "overlay":
         return quiet("all nodes")
@@ -175,7 +174,10 @@ def subnet_verdict(view: FormView) -> Line | None:
 
 
 def subnet_offer(view: FormView) -> FieldOffer | None:
-    """Suggests the next free subnet if the field is empty or the subnet is in use."""
+    """Suggests a value for the network form's subnet field when that field is empty or has a problem.
+
+    The suggestion is a free subnet, or a correction of the typed one, such as ``10.0.1.0/24`` for ``10.0.1.5/24``.
+    """
     texts = view.list("subnet")
     if texts and not any(f.severity > Severity.NOTE for f in view.errors("subnet")):
         return None
@@ -224,7 +226,7 @@ def range_verdict(view: FormView) -> Line | None:
 
 
 def attachable_below(view: FormView) -> Line | None:
-    """Returns the hint below the focused "attachable" field: which containers could connect to the network."""
+    """Returns a hint on which containers can connect to the network, if the "attachable" field has the focus."""
     if view.focused != "attachable":
         return None
     return quiet("standalone containers can connect" if is_overlay(view) else "any container of the node can connect")
@@ -285,7 +287,10 @@ def encrypted_verdict(view: FormView) -> Line | None:
 
 
 def parent_verdict(view: FormView) -> Line | None:
-    """Returns the hint beside the macvlan or ipvlan ``parent`` field: which nodes have the typed interface."""
+    """Returns a hint such as ``on worker-1`` for the ``parent`` field of a macvlan or ipvlan network.
+
+    The hint lists the nodes that have the network interface named in that field.
+    """
     if driver(view) not in ("macvlan", "ipvlan"):
         return quiet("macvlan, ipvlan only")
     name = view.text("parent")
@@ -353,7 +358,10 @@ def _parents(view: FormView, request: NetworkCreate) -> Iterator[Diagnostic]:
 
 
 def subnet_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Suggests free subnets that match the typed text, or the next free subnets in the pools if nothing is typed."""
+    """Returns free subnets as completions for ``typed``.
+
+    If nothing is typed, they come from Docker's default address pools.
+    """
     subnet = subnets.read(typed)
     free = [*free_subnets(view)]
     if subnet is not None and subnet.prefixlen:
@@ -466,10 +474,11 @@ def _row(subnet: Subnet, what: str, entry: UsedSubnet, chosen: Subnet | None, vi
 
 
 def _groups(taken: Iterable[UsedSubnet], snapshot: Snapshot) -> list[tuple[Subnet, str, UsedSubnet]]:
-    """Returns the rows for a list of the subnets in use. Each row is (subnet, label, entry of ``taken``).
+    """Groups the subnets in use into rows for display, with one row per subnet and network or interface name.
 
-    Identical subnets on several nodes share one row if their network or interface name is also the same. Subnets from
-    the nodes' routing tables come first, then swarm networks, then single-node networks such as bridges.
+    Each row is (subnet, label, the group's first item in ``taken``). A label looks like ``bridge, 3 nodes``.
+
+    Subnets from the nodes' routing tables come first, then swarm networks, then local networks such as bridges.
     """
     nodes = max(1, len(snapshot.nodes))
     rows: dict[tuple[str, str], tuple[int, UsedSubnet, set[str]]] = {}
@@ -498,7 +507,7 @@ def _node_suffix(entry: UsedSubnet, where: set[str], nodes: int, snapshot: Snaps
 
 
 def _pool(view: FormView, cells: int) -> list[Line]:
-    """Renders the address pools that the subnet is allocated from, and their usage."""
+    """Renders the address pools from which Docker picks a new network's subnet, and how full they are."""
     overlay = is_overlay(view)
     if not overlay and driver(view) != "bridge":
         return []

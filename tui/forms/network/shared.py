@@ -101,10 +101,12 @@ def _validate_rows(view: FormView) -> Iterator[_NodeRow]:
 
 
 def _part(view: FormView, field: str, subnet: Subnet, part: Subnet) -> tuple[NodeAllocation, Diagnostic | None]:
-    """Parses the form field that sets one node's parent interface and IP range: ``eth0 10.30.130.16/28``.
+    """Parses one node's field in the macvlan or ipvlan form, such as ``eth0 10.30.130.16/28``.
 
-    Returns the result and any validation error. If the interface is omitted, the node's interface in ``subnet`` is
-    used. If the range is omitted, ``part`` is used.
+    Returns the node's parent interface and IP range, plus a validation error or ``None``.
+
+    The range defaults to ``part``, this node's share of the network's addresses. The interface defaults to the form's
+    parent field. If that is empty too, the interface is detected from the node's addresses and ``subnet``.
     """
     name, words = field.removeprefix(_NODE_PREFIX), view.text(field).split()
     node, seen = find_node(view.ctx.snapshot, name), facts.known_routes(view)
@@ -181,9 +183,12 @@ def _checks(view: FormView) -> Sequence[Diagnostic]:
 
 
 def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
-    """Builds the docker commands that create a config-only network on each node, then the swarm-scoped network.
+    """Builds the docker commands that create a macvlan or ipvlan network across the swarm.
 
-    Returns an empty tuple if no node has a valid IP range. The form's fields already show those errors.
+    They create a ``--config-only`` network on each node, then one swarm-scoped network that uses them.
+
+    Returns an empty tuple if the subnet is invalid or no node has a valid IP range. The form already shows those
+    errors.
     """
     shares, subnet = (
         [row.allocation for row in _rows(view) if row.allocation is not None and row.problem is None],

@@ -105,7 +105,10 @@ def specs(view: FormView, desired: Request) -> tuple[Spec, Spec] | None:
 
 
 def _applied(stored: StoredService, options: OptionSet, environment: CommandEnvironment, snapshot: Snapshot) -> Spec:
-    """Returns the spec with the ``service update`` flags applied. Raises ``BadCommand`` and ``BadValue``."""
+    """Returns the spec that the service ``stored`` would have after ``service update`` with ``options``.
+
+    Raises ``BadCommand`` or ``BadValue`` if the options are invalid.
+    """
     build = updated_spec(stored.spec, options, environment)
     spec = build.spec
     ids = {network.name: network.id for network in snapshot.networks.values()}
@@ -261,7 +264,10 @@ def _tasks(view: FormView) -> int:
 
 
 def _rollout(view: FormView, diffs: Sequence[FieldChange], cells: int) -> list[Line]:
-    """Describes how the tasks would be replaced under the update policy; empty if the edit restarts none."""
+    """Renders the "Rollout" section of the service edit form: how swarm would replace the service's tasks.
+
+    An example is ``1 at a time, pause on failure``. Returns no lines if the edit would not restart any task.
+    """
     if strongest_effect(diffs) is not Effect.RESTARTS:
         return []
     after = facts.service(view)

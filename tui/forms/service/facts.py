@@ -51,7 +51,10 @@ def candidate(view: FormView) -> CheckedService | None:
 
 
 def placement_of(view: FormView) -> Placement | None:
-    """Returns which nodes can run the service in the form; ``None`` if the values are invalid or no nodes are known."""
+    """Returns which nodes can run the service that the user is creating or editing.
+
+    Returns ``None`` if the form's values are invalid or no nodes are known.
+    """
 
     def make() -> Placement | None:
         checked = candidate(view)
@@ -110,7 +113,7 @@ def nodes_with_image(view: FormView) -> tuple[set[str], set[str]]:
 def _full(reference: str) -> str:
     """Normalizes an image reference for comparison: ``docker.io/library/nginx`` becomes ``nginx:latest``.
 
-    A digest is removed, and no default tag is added in its place.
+    A reference with a digest loses the digest and does not get ``:latest``: ``nginx@sha256:…`` becomes ``nginx``.
     """
     name, at, digest = reference.partition("@")
     name = name.removeprefix("docker.io/").removeprefix("library/")
@@ -238,9 +241,9 @@ def env_verdict(view: FormView) -> Line | None:
 
 
 def exist(name: str) -> Callable[[FormView], Line | None]:
-    """Returns a function that builds the hint for ``name``, a form field that lists secrets or configs.
+    """Returns a function that gives the ``✓ exists`` hint beside a service form's secrets or configs field.
 
-    The hint is ``✓ exists`` if the field is valid.
+    ``name`` is the field: ``secret`` or ``config``. There is no hint if the field is empty or has an error.
     """
 
     def verdict(view: FormView) -> Line | None:

@@ -1,6 +1,6 @@
 """Hints, suggestions and the side panel of the ``swarm init`` form.
 
-They are based on the machine's network interfaces and ports.
+They are based on the network interfaces and ports of the host that will become the first manager.
 """
 
 from __future__ import annotations
@@ -74,7 +74,11 @@ def address_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def listen_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Suggests the wildcard address, then each of the machine's addresses."""
+    """Suggests values for ``docker swarm init --listen-addr`` that start with ``typed``.
+
+    ``0.0.0.0:2377`` comes first, then the Docker host's addresses. Interfaces that reach only the host's own
+    containers, such as ``docker0``, are left out.
+    """
     options = [Candidate("0.0.0.0:2377", "all addresses, the default")]
     options += [
         Candidate(f"{_shown(one.text)}:2377", one.interface) for one in machine(view).addresses if not one.local_only
@@ -111,7 +115,10 @@ def advertise_below(view: FormView) -> Line | None:
 
 
 def advertise_offer(view: FormView) -> FieldOffer | None:
-    """Suggests the machine's most suitable advertise address, unless the field already contains it."""
+    """Suggests an address of the engine's host for the form's ``--advertise-addr`` field.
+
+    Returns ``None`` if no address is known, or if the field already holds the best one.
+    """
     addresses = machine(view).addresses
     if not addresses or addresses[0].text == _host(view.text("advertise-addr")):
         return None
@@ -188,7 +195,10 @@ def pool_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def pool_verdict(view: FormView) -> Line | None:
-    """Returns the hint for the address pools: whether they overlap the machine's networks, such as ``✓ no overlap``."""
+    """Returns the hint for the ``--default-addr-pool`` field, such as ``✓ no overlap``.
+
+    The hint warns if a pool overlaps a subnet in use. Returns ``None`` if the field's value is invalid.
+    """
     if view.list("default-addr-pool") and not view.is_valid("default-addr-pool"):
         return None
     if overlapped(view):
@@ -198,7 +208,7 @@ def pool_verdict(view: FormView) -> Line | None:
 
 
 def pool_offer(view: FormView) -> FieldOffer | None:
-    """Suggests a free address pool if the current one overlaps a subnet in use."""
+    """Suggests a free ``--default-addr-pool`` if a pool in the ``swarm init`` form overlaps a subnet in use."""
     free = free_pools(view)
     return FieldOffer(free[0], (free[0],)) if overlapped(view) and free else None
 
@@ -243,7 +253,10 @@ def _checks(view: FormView) -> Iterator[Diagnostic]:
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
-    """Renders the side panel: machine details, the effects of ``swarm init``, and the next steps."""
+    """Renders the side panel of the ``swarm init`` form.
+
+    It describes the machine, what the command will change, and what to do afterwards.
+    """
     return [
         *_machine(view, cells),
         BLANK,

@@ -84,7 +84,7 @@ _OUTSIDE = "192.0.2.1"
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
-    """Fetches the interfaces, routes and ports of the engine's host."""
+    """Fetches the data that the ``swarm init`` form needs: the host's interfaces, routes and ports."""
     routes = await cluster.routes.fetch(force=True)
     node_id = cluster.snapshot.node_id
     host_facts = await _facts(cluster)

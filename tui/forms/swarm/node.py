@@ -75,7 +75,10 @@ def build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
 
 
 def _to_flags(values: Values) -> Values:
-    """Converts the form's ``label`` field to ``--label-add`` values, so that the flag's checks apply to them."""
+    """Returns the form's values with the key ``label`` renamed to ``label-add``.
+
+    The labels are then validated like values of ``docker node update --label-add``.
+    """
     return {**{name: texts for name, texts in values.items() if name != "label"}, "label-add": values.get("label", ())}
 
 
@@ -181,7 +184,11 @@ def _label_verdict(view: FormView) -> Line | None:
 
 
 def fill(view: FormView, request: Request) -> Values | str:
-    """Returns the field values after applying a pasted ``node update`` command, or an error message."""
+    """Converts a pasted ``docker node update`` command into values for the node form's fields.
+
+    Settings that the command does not change keep the node's existing values. Returns an error message if the node has
+    not loaded yet.
+    """
     if view.original is None or not isinstance(request, NodeUpdate):
         return "The node is still loading."
     values: dict[str, tuple[str, ...]] = {name: tuple(texts) for name, texts in view.original.values.items()}

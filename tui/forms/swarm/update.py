@@ -1,4 +1,7 @@
-"""``docker swarm update`` as a form, prefilled with the current settings; sends only changes."""
+"""The form for ``docker swarm update``.
+
+It is prefilled with the swarm's current settings. Only the fields that the user changes become flags of the command.
+"""
 
 from __future__ import annotations
 

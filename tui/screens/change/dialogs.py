@@ -1,4 +1,7 @@
-"""Opens the prompt or dialog that an action requests by name through ``Ui.prompt``, such as ``scale``."""
+"""Opens a prompt or dialog by name. For example, ``scale`` opens the prompt for a replica count.
+
+Actions request these by calling ``Ui.prompt``.
+"""
 
 from __future__ import annotations
 
@@ -72,7 +75,11 @@ def open_prompt(screen: ScreenUi, what: str, keys: tuple[Key, ...], label: str =
 
 
 def disconnect(screen: ScreenUi, network_key: Key, holder: Key) -> None:
-    """Asks for inline confirmation, then disconnects a container or force-removes a stale endpoint from a network."""
+    """Disconnects a container from a network, after asking the user to confirm.
+
+    ``holder`` identifies the container, or an endpoint that a deleted container left behind. Such an endpoint is
+    removed with ``--force``.
+    """
     snapshot, holder_id = screen.ctx.snapshot, holder.id
     network = snapshot.networks.get(network_key.id)
     if network is None:

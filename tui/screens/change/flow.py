@@ -98,9 +98,9 @@ class ChangeFlow:
     """Takes each cluster change that the user requests through planning, confirmation, sending and reporting."""
 
     def __init__(self, screen: ScreenUi, underway: ActiveChanges) -> None:
-        """``underway`` tracks the docker commands that are still in progress.
+        """``underway`` lists the unfinished docker commands, so that the user can be warned before quitting.
 
-        The caller owns it, so that it survives a switch to another Docker context.
+        It is passed in because it must outlive this object when the user switches to another Docker context.
         """
         self._screen, self._underway = screen, underway
         self._session = session = screen.session
@@ -115,10 +115,11 @@ class ChangeFlow:
         """
 
     def lines(self, lines: Sequence[str], targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
-        """Runs docker command lines, such as ``docker service scale web=3``, with one confirmation for all.
+        """Runs docker commands, such as ``docker service scale web=3``, with one confirmation for all.
 
-        The last item of ``lines`` may be a pasted script with several commands. The confirmation covers only the first
-        of those. The rest are prepared after the engine has accepted the confirmed commands.
+        Only the last item of ``lines`` may hold several commands, such as a pasted script. The script's first command
+        is confirmed together with the earlier items. Each later command is planned and confirmed separately, once the
+        engine has accepted the command before it.
         """
         requests: list[Request] = []
         rest: Sequence[str] = ()
@@ -180,10 +181,10 @@ class ChangeFlow:
     # Planning
 
     async def _plan(self, change: _Change) -> Batch | None:
-        """Works out a docker command's API requests and predicted effects, without sending anything.
+        """Returns a docker command's API requests and predicted effects, for the user to confirm.
 
-        The user confirms the result afterwards. Returns ``None`` if the command is invalid, was cancelled, is a dry
-        run, or has no effect. The user is told why.
+        Changes nothing in the cluster. If the command is invalid, was cancelled, is a dry run or has no effect, tells
+        the user so and returns ``None``.
         """
         screen = self._screen
         try:
@@ -299,9 +300,9 @@ class ChangeFlow:
         warned: list[str] = []
 
         def warn(outcome: Outcome) -> None:
-            """Shows the docker command's warnings that the user has not seen yet.
+            """Shows any warnings about the docker command that the user has not seen yet.
 
-            They are shown without waiting for the command to take effect, because by then the user may be busy with
+            Called as soon as the engine accepts the command. By the time a rollout ends, the user may be doing
             something else.
             """
             if new := [text for text in dict.fromkeys((*unseen, *outcome.warnings)) if text not in seen]:
@@ -393,9 +394,10 @@ class ChangeFlow:
             self._underway.sent.remove(change)
 
     def with_goals(self, interest: Interest) -> Interest:
-        """Returns ``interest``, the cluster data to keep up to date, plus what is needed to follow sent commands.
+        """Returns ``interest`` plus the data needed to show the progress of docker commands already sent.
 
-        For example, following a service update needs that service's tasks.
+        An ``Interest`` says which cluster data to keep up to date. For example, after ``docker service update web``,
+        the tasks of ``web`` are added to it.
         """
         need = interest_for([goal for change in self._sent for goal in change.goals])
         return replace(interest, kinds=interest.kinds | need.kinds, services=interest.services | need.services)
@@ -490,10 +492,9 @@ def _is_long(plan: Plan) -> bool:
 
 
 def _changed_since(prepared: Prepared, read: Json) -> Outcome | None:
-    """Checks whether someone else has changed the object that a form edits since the form opened.
+    """Returns a ``CONFLICT`` outcome if someone else changed an object while the user edited it in a form.
 
-    Returns an ``Outcome`` in the state ``CONFLICT`` if so, and otherwise ``None``. ``read`` is the object's spec as the
-    form loaded it.
+    ``read`` is the object's spec from when the form opened. Returns ``None`` if there is no conflict.
     """
     targets = prepared.compiled.targets
     if not isinstance(read, dict) or not targets or targets[0].before == read:
@@ -510,9 +511,10 @@ def _with_left_out(prepared: Prepared, change: _Change) -> Prepared:
 
 
 def _skipped_commands(then: str, prefix: str) -> str:
-    """Returns a message such as ``2 more commands were not run``, starting with ``prefix``.
+    """Returns a message such as ``2 more commands were not run``, or an empty string if none was skipped.
 
-    ``then`` is the text of the commands that were skipped. Returns an empty string if there are none.
+    ``then`` holds the skipped docker commands as one command line. ``prefix`` is a separator, such as ``"; "``, to put
+    before the message.
     """
     commands = separate_commands(then)
     count = len(commands) if isinstance(commands, tuple) else 1

@@ -46,10 +46,11 @@ class ConnectDialog(Dialog):
     def __init__(
         self, screen: ScreenUi, key: Key, form: Form | None = None, taken: Sequence[tuple[str, str]] = ()
     ) -> None:
-        """Creates the dialog. To reopen it after a rejected attempt, pass that attempt's ``form``.
+        """Creates the dialog for the container or network ``key``.
 
-        ``taken`` lists (network ID, IP address) pairs that the engine rejected as already in use, although no known
-        container has them.
+        If ``docker network connect`` fails, the dialog is created again. ``form`` then holds what the user had entered.
+        ``taken`` holds the (network ID, IP address) pairs that Docker rejected as "already in use". The dialog treats
+        these addresses as used, even if it knows of no container that has them.
         """
         super().__init__()
         self._screen, self._key = screen, key
@@ -102,7 +103,10 @@ class ConnectDialog(Dialog):
             self._screen.dialog.redraw()
 
     def _follow(self, ctx: RenderContext) -> None:
-        """Updates the form with the latest cluster state, as the engine on the container's node sees it."""
+        """Refreshes the form's containers and networks from the latest cluster state.
+
+        A name such as ``bridge`` exists on every node. The form resolves it on the node of the chosen container.
+        """
         latest = self._survey.snapshot if self._survey is not None else ctx.snapshot
         snapshot = seen_from(latest, self._node_id)
         now = self._form.ctx.snapshot
@@ -248,10 +252,9 @@ class ConnectDialog(Dialog):
         return True
 
     def _reload_if_network_changed(self) -> None:
-        """Fetches the endpoints of the selected network if the user has just selected a different one.
+        """Fetches the selected network's endpoints, if the user has just selected a different network.
 
-        They are needed to tell which IP addresses are free. The addresses of the network's load balancers are listed
-        nowhere else.
+        The endpoints show which IP addresses are taken. They are the only source for the addresses of load balancers.
         """
         network = network_of(self._form.view)
         if network is not None and network.id != self._surveyed_network:

@@ -191,10 +191,9 @@ class PruneDialog(Dialog):
         return True
 
     def paste(self, text: str) -> None:
-        """Pastes text into the label filter, if that is being edited.
+        """Pastes text into the label filter while the user is editing it. Ignores a paste at any other time.
 
-        Otherwise the text is ignored. On a production cluster, the user must type ``prune`` to confirm, and may not
-        paste it.
+        This keeps the user from pasting the word ``prune``, which must be typed to confirm on a production cluster.
         """
         if self._typing_label:
             self._edit = self._edit.insert(text)

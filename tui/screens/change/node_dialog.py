@@ -46,10 +46,10 @@ class NodeDialog(Dialog):
     confirm_act, confirm_label = "choose", "select"
 
     def __init__(self, screen: ScreenUi, keys: Sequence[Key], title: str, options: Sequence[NodeChange]) -> None:
-        """Creates the dialog, with ``options`` as the node changes to choose from.
+        """Creates a dialog that offers ``options``, such as drain or promote, for the nodes in ``keys``.
 
-        The options are not refreshed while the dialog is open. Otherwise, the selected option could change when someone
-        else modifies the node.
+        The options stay fixed while the dialog is open. A refresh could swap the option under the cursor when someone
+        else modifies a node.
         """
         super().__init__()
         self._screen, self._keys, self._title, self._options = screen, tuple(keys), title, options

@@ -193,10 +193,11 @@ class DryRunDialog(Dialog):
 
 
 def _copy_keys(plan: Plan, key: str) -> Sequence[tuple[str, str]]:
-    """Returns the (key, label) hints for copying the previewed docker command to the clipboard.
+    """Returns the key hints for copying a dialog's docker command, such as ``("c", "copy command")``.
 
-    ``key`` is the key that copies it: a letter, or ``^y`` (ctrl+y) in a dialog with a text field. If the command
-    contains secrets, a letter copies it with the secrets redacted, and ``^y`` copies it in full.
+    ``key`` is the dialog's copy key: ``c``, or ``^y`` (ctrl+y) while the user is typing in a text field.
+
+    If the command contains secrets, ``c`` copies it with the secrets redacted, and ``^y`` copies it in full.
     """
     if plan.redacted_command == plan.command:
         return ((key, "copy command"),)

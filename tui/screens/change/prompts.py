@@ -91,7 +91,7 @@ class _ServicePrompt(Prompt):
         self.edit = self.edit.insert(text)
 
     def open_form(self) -> None:
-        """Opens the service's edit form, prefilled with the current input."""
+        """Closes this prompt and opens the service's edit form, prefilled with what the user has typed."""
         from tui.actions.line.command import LineContext
         from tui.actions.line.line_form import form_location_of
 
@@ -161,9 +161,10 @@ class ScalePrompt(_ServicePrompt):
         self.screen.prompt_pane.redraw()
 
     def _render_context(self) -> RenderContext:
-        """Returns the screen's render context, extended with the swarm tasks that this prompt fetched itself.
+        """Returns the data for drawing the preview of how many more replicas fit on the nodes.
 
-        The fetched tasks are used only if the cluster's snapshot has no task list yet.
+        The preview needs the list of all swarm tasks. Until the cluster snapshot has that list, the one fetched by
+        ``_load_tasks`` is used.
         """
         ctx = self.screen.ctx
         snapshot = self.screen.cluster.snapshot
@@ -274,10 +275,9 @@ class ImagePrompt(_ServicePrompt):
         return tags(self.services[0], self.edit.text, images, self.screen.ctx)
 
     def right(self) -> str:
-        """Returns a summary of the rolling update, such as ``3 tasks restart, 1 at a time``.
+        """Returns the note at the right of the prompt's title, such as ``3 tasks restart, 1 at a time``.
 
-        It is shown at the right end of the prompt's title line. Other prompts show their docker command there, but the
-        command that updates an image is too long.
+        It is empty until the user edits the image name.
         """
         return rollout_estimate(self.service) if self.service is not None and self.edit.text != self._current else ""
 

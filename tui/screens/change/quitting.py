@@ -44,7 +44,10 @@ class SentChange:
 
 @dataclass(slots=True)
 class ActiveChanges:
-    """The docker commands that are being prepared or sent, in the current or an earlier Docker context."""
+    """The user's unfinished docker commands, tracked in order to warn about them on quit.
+
+    Commands stay listed here even if the user switches to another Docker context.
+    """
 
     sent: list[SentChange] = field(default_factory=list)
     planned: list[WaitingForPlan] = field(default_factory=list)
@@ -85,8 +88,10 @@ class ActiveChanges:
 def confirm_quit(screen: ScreenUi, underway: ActiveChanges) -> bool:
     """Asks the user to confirm quitting if a docker command is in progress or a form is partly filled in.
 
-    Returns ``False`` if there is no need to ask. Commands that have not been sent yet are discarded, even if the user
-    decides to stay.
+    Returns ``True`` if the question is on screen, or ``False`` if the app can quit at once.
+
+    Asking cancels docker commands that are still being prepared, even if the user then stays. Otherwise their
+    confirmation prompts would replace the question.
     """
     if isinstance(screen.prompt_pane.prompt, QuitPrompt):
         screen.hint("y: quit; n or esc: stay")

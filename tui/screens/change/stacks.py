@@ -1,4 +1,4 @@
-"""Redeploys a stack from its last Compose file, and exports a stack to a Compose file."""
+"""Repeats a stack's last ``docker stack deploy``, and exports a stack to a Compose file."""
 
 from __future__ import annotations
 

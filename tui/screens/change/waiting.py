@@ -129,10 +129,11 @@ async def show_pending(screen: ScreenUi, change: SentChange, *, takes_time: bool
 
 
 def status_row(text: str, title: str, name: str, cells: int, *, rollout: bool) -> str:
-    """Formats the status ``text`` of a cluster change as one line.
+    """Returns the one-line progress message for a running docker command, in the form ``title: text``.
 
-    The line starts with ``title``, unless ``text`` already mentions the changed object's ``name``. With ``rollout``,
-    the hint ``see :rollouts`` is appended if the line still fits in ``cells`` columns.
+    ``name`` is the object being changed, such as the service ``web``. If ``text`` contains it, ``title`` is left out.
+
+    If ``rollout`` is true, ``; see :rollouts`` is appended, provided that the line still fits in ``cells`` columns.
     """
     named = text if name and name in text else f"{title}: {text}"
     more = f"{named.rstrip('.')}; see :rollouts"

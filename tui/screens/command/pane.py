@@ -240,10 +240,10 @@ class CommandPane(FooterPopup):
         return bool(word) and word not in verbs(keymap) and word not in keymap.aliases
 
     def _runnable(self, suggestion: Suggestion) -> ParsedCommand | None:
-        """Returns the command to run when an abbreviated command name is completed to ``suggestion``.
+        """Returns the parsed command of an autocomplete suggestion, if it is safe to run at once.
 
-        Returns ``None`` if the command is invalid or would change the cluster. The caller then completes the name
-        without running the command.
+        For example, typing ``ne`` and pressing Enter runs the suggestion ``networks``. Returns ``None`` if the command
+        is invalid or would change the cluster. Enter then only completes the name.
         """
         from tui.actions.line.command import parse
 
@@ -318,7 +318,10 @@ class CommandPane(FooterPopup):
         self.redraw()
 
     def rows(self, cells: int) -> Sequence[tuple[Line, str]]:
-        """Renders the completions and the preview of what ``enter`` would do."""
+        """Renders the completions, command preview and key hints shown above the ``:`` prompt.
+
+        Returns a (line, background style) pair for each row. ``cells`` is the width in terminal cells.
+        """
         width, height = self._screen.size
         shown = CommandLineState(
             self.text, self._candidates, self._at, self._preview_rows(cells), self._error_span, self._has_form
@@ -369,9 +372,10 @@ class CommandPane(FooterPopup):
 
 
 class CompletionCache:
-    """Caches objects whose names are needed for tab completion, but that the current view does not load.
+    """Fetches and caches Docker objects so that their names can be tab-completed.
 
-    Each kind of object, such as images, is fetched only once.
+    For example, completing an image name needs the images, which the current page may not have loaded. Each kind of
+    object is fetched only once.
     """
 
     def __init__(self) -> None:
@@ -379,10 +383,9 @@ class CompletionCache:
         self._requested: set[Kind] = set()
 
     def merged_into(self, snapshot: Snapshot) -> Snapshot:
-        """Returns ``snapshot`` plus the objects that were fetched for tab completion.
+        """Returns a copy of ``snapshot`` with the objects cached for tab completion added.
 
-        Only kinds of object that the snapshot has not loaded are added. For example, if it has the volumes, those are
-        kept.
+        The cache only fills gaps: for example, cached volumes are ignored if ``snapshot`` has already loaded its own.
         """
         more: dict[str, Any] = {
             f"{kind.value}s": objects for kind, objects in self._objects.items() if kind not in snapshot.listed

@@ -47,7 +47,8 @@ def first_shown(state: CommandLineState) -> int:
 def pane_rows(state: CommandLineState, cells: int, room: int) -> list[tuple[Line, str]]:
     """Renders the completions, preview and key hints shown above the ``:`` command line.
 
-    Returns (line, background style) pairs. ``room`` is the width of the input field in terminal cells.
+    Returns (line, background style) pairs. ``cells`` is the width of each row, and ``room`` is the width of the command
+    line's input field. Both are in terminal columns.
     """
     first = first_shown(state)
     visible = state.candidates[first : first + MAX_COMPLETIONS]

@@ -16,9 +16,10 @@ from tui.screens.protocol import ScreenUi
 
 @dataclass(slots=True)
 class CreateAndReturn:
-    """Remembers where to return after the user creates a missing network from another form or the command line.
+    """Takes the user back to their unfinished form or command after they create a network that it needs.
 
-    Stored in ``ScreenUi.create_and_return``.
+    For example, the user enters an unknown network in a service form and opens the new-network form to create it. The
+    active instance is stored in ``ScreenUi.create_and_return``.
     """
 
     screen: ScreenUi
@@ -35,10 +36,10 @@ class CreateAndReturn:
     """The values that the new-network form held before it was prefilled with the missing network's name."""
 
     def opened(self, location: Location, form: Form) -> None:
-        """Called whenever a form opens. Remembers ``form`` if it is the expected form for creating a network.
+        """Handles the opening of any form. If it is the new-network form at ``self.location``, remembers it.
 
-        If any other form opens, the user has moved on. This cancels the automatic return to the place where the user
-        asked for the network.
+        Opening a different form after that means that the user gave up on creating the network. The app then no longer
+        returns automatically to the page that needed the network.
         """
         if self.form is None and location == self.location:
             self.form, self.draft = form, form.values_before_fill
@@ -48,10 +49,10 @@ class CreateAndReturn:
             self.closed()
 
     def closed(self) -> None:
-        """Called when the user leaves the new-network form without creating a network.
+        """Cancels the automatic return to ``self.origin``, the page that opened the new-network form.
 
-        Cancels the automatic return to ``self.origin``, the page that opened the form. Calls ``self.cancelled`` if the
-        user is already back on that page.
+        Called when the user leaves that form without creating a network. If the user has gone back to ``self.origin``,
+        this also runs the ``self.cancelled`` callback. Opening the help page does not count as leaving.
         """
         if self.form is None or self.screen.nav.location.view == "help":
             return
@@ -60,9 +61,10 @@ class CreateAndReturn:
             self.screen.call_later(self.cancelled)
 
     def finished(self, outcome: Outcome) -> bool:
-        """Goes back to the page that opened the network form, and calls ``self.created`` with the network's name.
+        """Called once the user has created a missing network. Goes back to the page that needed the network.
 
-        Does nothing and returns ``False`` if going back no longer leads to that page.
+        Then calls ``self.created`` with the network's name, and returns ``True``. Does nothing and returns ``False`` if
+        that page is no longer the previous page.
         """
         if self.screen.nav.parent() != self.origin:
             return False

@@ -74,10 +74,10 @@ _RPC = re.compile(r"(?:rpc error: code = \w+ desc = )+")
 class FormPage(OwnKeysPage):
     """Page that shows a form.
 
-    The page is opened with a ``Location``. Its ``argument`` is the form's ID, optionally followed by a docker command
-    that prefills the form. Its ``scope`` holds the key of the object being edited.
+    ``location.argument`` is the form's ID, optionally followed by a docker command that prefills the form.
+    ``location.scope`` identifies the object being edited, such as a service.
 
-    The input is saved as a draft after each key press, so that nothing is lost if the user's SSH session drops.
+    The input is saved as a draft while the user types, so that it survives a dropped SSH session.
     """
 
     def __init__(self, location: Location) -> None:
@@ -348,7 +348,7 @@ class FormPage(OwnKeysPage):
         create_network(self.ui, suggestion.creates, created)
 
     def footer(self, width: int) -> Line | None:
-        """Returns the form's key hints for the footer. Which keys are listed depends on whether the layout is wide."""
+        """Returns the footer line that lists the form's keyboard shortcuts."""
         current = self.form
         if current is None:
             return None
@@ -475,7 +475,7 @@ class FormPage(OwnKeysPage):
             self.ui.hint("there is no docker command yet")
 
     def edit_as_text(self) -> None:
-        """Opens the equivalent Docker command in the command line."""
+        """Opens the ``:`` prompt, prefilled with the docker command that this form would run."""
         if self.form is not None and self.form.validation.line:
             self.ui.edit_command(self.form.validation.line)
 
@@ -669,7 +669,7 @@ class FormPage(OwnKeysPage):
         self._show()
 
     def on_lines_view_clicked(self, message: LinesView.Clicked) -> None:
-        """Goes to the clicked field or section, or presses the button."""
+        """Handles a click in the form: opens a section, focuses a field, or submits the form."""
         message.stop()
         current = self.form
         if current is None:

@@ -141,7 +141,10 @@ class JoinPage(OwnKeysPage, FactsPage):
         return False
 
     def expects_question(self, question: Question) -> bool:
-        """Returns whether an SSH login prompt is for a machine being checked on this page, or for its jump host."""
+        """Returns whether the SSH prompt ``question`` comes from logging in to a machine that this page checks.
+
+        Prompts from that machine's jump host count too.
+        """
         hosts = {login.rpartition("@")[2] for login in (self.queue.checking if self.queue is not None else ())}
         about = f"{question.what} {question.wanted_by} {question.via}"
         return any(host and host in about for host in hosts)
@@ -182,10 +185,10 @@ class JoinPage(OwnKeysPage, FactsPage):
         return self._edit is not None and self.queue is not None
 
     def accepts_action(self, action: ActionSpec) -> bool:
-        """Returns whether a key's action applies to the selected machine.
+        """Returns whether a key binding applies to the machine selected on the page for joining a swarm.
 
-        For example, the key ``2`` applies only if at least two fixes are suggested for the machine. Otherwise the key
-        keeps its usual meaning and switches views.
+        For example, the page lists numbered fixes for a machine's problems, and the key ``2`` copies the second fix. If
+        there is no second fix, this returns ``False``, and ``2`` switches views as usual.
         """
         row = self._row
         if action.mode == "join.mend":
@@ -223,7 +226,12 @@ class JoinPage(OwnKeysPage, FactsPage):
         self.ui.focus_moved()
 
     def paste(self, text: str) -> bool:
-        """Inserts a single pasted host into the input, or adds several whitespace-separated hosts to the list."""
+        """Handles pasted addresses of machines to add to the swarm.
+
+        A single address is inserted into the text field. Several addresses, separated by whitespace, are added straight
+        to the list of machines. Returns ``False`` and does nothing if the field is not focused or ``text`` is a docker
+        command.
+        """
         if self._edit is None or is_docker_text(text):
             return False
         hosts = text.split()
@@ -254,7 +262,7 @@ class JoinPage(OwnKeysPage, FactsPage):
             self._edit = LineEdit.of(f"{user}@{suggestions[0]}" if user else suggestions[0])
 
     def _suggestions(self) -> tuple[str, ...]:
-        """Returns the ssh_config hosts that start with the typed text."""
+        """Returns ssh_config hosts that complete the host name being typed. Omits the swarm's own nodes."""
         if self.queue is None or self._edit is None:
             return ()
         typed = self._edit.text.rpartition("@")[2]

@@ -51,16 +51,16 @@ class AllPage(FactsPage):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Shows the page and runs the shell command in ``location`` on the chosen replicas or nodes.
+        """Shows the page and runs the command ``location.argument`` in all replicas of a service, or on all nodes.
 
-        If the page last ran the same command on the same replicas or nodes, those results are shown instead.
+        If the command and its target are the same as last time, shows the earlier results without running it again.
         """
         super().open(location, ctx)
         if self._ran is None or (self._ran.scope, self._ran.argument) != (location.scope, location.argument):
             self._run()
 
     def close(self) -> None:
-        """Does nothing, so that a command started on this page keeps running while the user is on other pages."""
+        """Called when the user leaves the page. Deliberately does nothing, so that a running command continues."""
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
         match name:

@@ -110,14 +110,20 @@ class CapturePage(ListPage):
         return not self.table.keys or self.table.cursor_key in (None, self.table.keys[-1])
 
     def _at_newest(self, change: Callable[[], None]) -> None:
-        """Calls ``change``, which updates the table. If the cursor was on the newest packet, keeps it on the newest."""
+        """Calls ``change``, which updates the packet table, and lets the cursor follow new packets.
+
+        If the cursor was on the last row, it moves to the new last row.
+        """
         newest = self._newest
         change()
         if newest and self.table.keys:
             self.table.move_to(self.table.keys[-1])
 
     def close(self) -> None:
-        """Stops the packet capture, unless the user has only switched to the help or connectivity trace page."""
+        """Stops the packet capture when the user leaves this page.
+
+        The capture keeps running if the user goes to the help page or the connectivity trace page.
+        """
         if self.ui.nav.location.view not in _KEEP_RUNNING_ON:
             self._stop_capture()
 
@@ -172,9 +178,9 @@ class CapturePage(ListPage):
             self.ui.show_message(f"{error} {error.hint}".strip(), bad=True)
 
     def _changed(self) -> None:
-        """Redraws the packet list, at a limited rate.
+        """Redraws the packet list when the running capture reports an update. Skips redraws that come too soon.
 
-        Called when packets are captured, and when it becomes known whether an earlier packet reached its destination.
+        If this page is hidden, closes it instead.
         """
         now = time.perf_counter()
         if not self.display:

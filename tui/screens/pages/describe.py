@@ -24,10 +24,11 @@ _LISTED = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.CONFIG, Kind.
 
 
 class DescribePage(InspectPage):
-    """Page that shows everything known about one Docker object, ``location.scope[-1]``.
+    """Page that shows everything known about one Docker object, such as a service or container.
 
-    For a container or a Docker config, the page also fetches the ``docker inspect`` data. For a config, the copy and
-    save actions use the config's content, not the text of the page.
+    The object's key is the last item of ``location.scope``. For a container or swarm config, the page also fetches the
+    ``docker inspect`` data. Copying or saving a config's page gives the file stored in that config, not the text on
+    screen.
     """
 
     TITLE = "describe"
@@ -78,10 +79,10 @@ class DescribePage(InspectPage):
         return GONE
 
     def _is_fully_listed(self, ctx: RenderContext, kind: Kind) -> bool:
-        """Returns whether objects of ``kind`` have finished loading, so that a missing one is really gone.
+        """Returns whether all objects of ``kind`` have loaded, so that the page can report a missing one as gone.
 
-        If the user came to this page from a task on another node, that node's objects must have loaded too. An
-        unreachable node is not waited for.
+        For example, when the user opens the container of a task on node-2, the containers of node-2 must have loaded
+        too. If node-2 is unreachable, it is not waited for.
         """
         snapshot = ctx.snapshot
         if kind not in snapshot.listed:

@@ -40,9 +40,9 @@ _MAX_AGE = 10.0
 
 
 class DoctorPage(ListPage):
-    """The page of ``:doctor``, the swarm network check.
+    """Page that checks the swarm's networks and lists the problems found. The ``:doctor`` command opens it.
 
-    It lists the problems found, then the passed checks if there is room.
+    If there is room, a summary of the checks that passed appears below the problems.
     """
 
     def __init__(self, location: Location) -> None:
@@ -100,9 +100,9 @@ class DoctorPage(ListPage):
     # Running the checks
 
     def _start_checks(self) -> None:
-        """Starts the swarm network checks, if nodes, services, tasks and networks have loaded.
+        """Starts the swarm network checks, unless nodes, services, tasks or networks are still loading.
 
-        They also start if the engine cannot list these objects, for example because it is not a manager.
+        Does not wait for these lists if the engine cannot provide them, for example because it is not a manager.
         """
         self.close()
         snapshot = self.ui.cluster.snapshot

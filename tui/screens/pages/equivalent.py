@@ -45,9 +45,10 @@ class CommandReader:
         self._task: asyncio.Task[None] | None = None
 
     def supply(self, ui: ScreenUi, ctx: RenderContext, key: Key) -> RenderContext:
-        """Returns ``ctx`` with the cached Docker command that recreates the object ``key``.
+        """Returns ``ctx`` with ``ctx.commands`` holding the Docker command that would recreate the object ``key``.
 
-        Starts loading the command in the background if the object is not cached or has changed.
+        The command is built in the background, on first use and whenever the object changes. Until the page is redrawn
+        with the result, the command is missing or outdated.
         """
         if not _has_equivalent_command(ctx.snapshot, key):
             return ctx
@@ -59,7 +60,7 @@ class CommandReader:
         return replace(ctx, commands=self._commands)
 
     def invalidate(self) -> None:
-        """Marks the cached Docker command as outdated, so that it is rebuilt the next time it is needed."""
+        """Makes the next ``supply`` call rebuild the Docker command that would recreate the page's object."""
         if self._task is not None:
             self._task.cancel()
         self._cache_key = self._task = None

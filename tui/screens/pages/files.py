@@ -147,7 +147,10 @@ class FilesPage(ListPage):
         return await container_at(self.ui.cluster, location.scope[0])
 
     def _reload(self, cursor: Key | None = None) -> None:
-        """Reloads the directory and moves to ``cursor`` if given. The old listing stays visible while loading."""
+        """Lists the current directory again, then selects the row with the key ``cursor``, if given.
+
+        The old listing stays visible while loading.
+        """
         self._content = None
         self._read(self.location, cursor)
 

@@ -1,4 +1,4 @@
-"""``:forwards``: the forwarded ports of this session."""
+"""The ``:forwards`` page, which lists the local ports that dnet-tui is forwarding."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Help page: the keys available where ``?`` was pressed, generated from the live keymap."""
+"""Help page that lists the current key bindings of the view in which the user pressed ``?``."""
 
 from __future__ import annotations
 

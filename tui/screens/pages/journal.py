@@ -153,10 +153,9 @@ class JournalPage(ListPage):
             screen.show_message(f"This change was made in {entry.context}: connect there to {what}.", bad=True)
 
     def _plan(self, entry: JournalEntry, line: str, targets: Sequence[Key]) -> None:
-        """Prepares the docker command ``line`` and asks the user to confirm it.
+        """Asks the user to confirm the docker command ``line``, which repeats or undoes an earlier change.
 
-        ``line`` repeats or undoes ``entry``, an earlier command from the log of changes. If that command ran on another
-        node's engine, ``line`` is sent to the same engine.
+        ``entry`` is the record of that change. If the change was made on another node, ``line`` runs on that node too.
         """
         screen = self.ui
         request = request_of(line, screen.cluster.engine.api_version)

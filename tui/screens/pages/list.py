@@ -108,7 +108,11 @@ class ListPage(Page):
     # The list
 
     def show_state(self) -> None:
-        """Updates the table to show whether it is stale or still connecting, or why it has no rows."""
+        """Shows on the table whether its data is out of date, still loading or unavailable.
+
+        Outdated rows are dimmed. Placeholder rows appear during loading. If the data is unavailable, a message gives
+        the reason, such as that the node is not a manager.
+        """
         ctx = self.ctx
         if ctx is None:
             return
@@ -147,7 +151,7 @@ class ListPage(Page):
 
     @property
     def row_counts(self) -> tuple[int, int]:
-        """The visible and total row counts, for the title."""
+        """The number of rows that pass the filters, and the total number of rows. The page title shows both."""
         return self.table.shown, self.table.total
 
     def title_counts(self, ctx: RenderContext) -> Line:
@@ -283,9 +287,9 @@ class ListPage(Page):
             self.show_events()
 
     def _request_missing_tasks(self) -> None:
-        """Requests the tasks that are not loaded yet, if this list shows how many IP addresses are in use.
+        """Requests any Swarm tasks not yet loaded, if this page shows how many IP addresses are in use.
 
-        Tasks hold IP addresses, so the count needs all of them.
+        Each task uses IP addresses, so the count is only right once all tasks are loaded.
         """
         if self.spec.id in ADDRESS_COUNT_VIEWS and self.ctx is not None:
             missing = services_without_tasks_read(self.ctx.snapshot)
@@ -312,10 +316,10 @@ class ListPage(Page):
         self.call_after_refresh(self.show_all)
 
     def table_for(self, location: Location) -> TableSpec[Any]:
-        """Returns the definition of the table to show at ``location``, such as the list of services.
+        """Returns the definition of the table to show at ``location``, such as the table of services.
 
-        Most tables share the page named ``list``, which looks up the table for each location. Other pages, such as the
-        alarms page, always show ``self.spec``.
+        The general-purpose page (ID ``list``) shows different tables as the user navigates. A dedicated page, such as
+        the alarms page, always shows its own table, ``self.spec``.
         """
         return self.ui.table_of(location) if self.page_id == "list" else self.spec
 
@@ -360,7 +364,10 @@ class ListPage(Page):
 
     @property
     def skipped_note(self) -> str:
-        """A warning that a bulk action skips the selected rows that the filter hides; empty if there are none."""
+        """A warning such as ``2 marked rows are hidden and will not be changed.``
+
+        Empty unless the list's filter hides rows that the user has marked for a bulk action.
+        """
         count = self.table.hidden_marks
         rows = "1 marked row is hidden" if count == 1 else f"{count} marked rows are hidden"
         return f"{rows} and will not be changed." if count else ""
@@ -435,9 +442,9 @@ class ListPage(Page):
         (self.table if self.on_detail or not self.has_detail else self.detail).focus()
 
     def one_row(self) -> Any | None:
-        """Returns the row for an action that takes only one: the marked row, or else the selected row.
+        """Returns the row for a single-row action: the row the user has marked, or else the row under the cursor.
 
-        If there is not exactly one, shows a hint and returns ``None``.
+        If several rows are marked, or no row is available, shows a hint and returns ``None``.
         """
         targets = self.table.targets
         if len(targets) == 1:
@@ -502,9 +509,10 @@ class ListPage(Page):
         self.show_rules()
 
     def on_descendant_focus(self) -> None:
-        """Updates the panes after the focus has moved, and highlights the focused pane's title bar.
+        """Highlights the title bar of the pane that now has the focus.
 
-        When the detail pane gets the focus, it loads the docker command that would recreate the selected object.
+        If that is the detail pane, it is also redrawn, to load the docker command that would recreate the selected
+        object.
         """
         if self.on_detail:
             self.show_detail()

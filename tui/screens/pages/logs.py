@@ -274,7 +274,7 @@ class LogsPage(TextPage):
 
     @property
     def replicas(self) -> Mapping[str, str]:
-        """Maps each replica name to the ID of its newest task or container."""
+        """Maps each replica in this log, such as ``web.3``, to the ID of its newest task or container."""
         return replicas(self.ui.cluster.snapshot, self._feeds, self.buffer.sources)
 
     @property

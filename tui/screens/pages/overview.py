@@ -131,9 +131,10 @@ class OverviewPage(ListPage):
         self.body.show(lines, stale=self.stale)
 
     def on_resize(self) -> None:
-        """Redraws the swarm summary when the page is resized.
+        """Redraws the swarm summary to fit the page's new size.
 
-        The summary may then need more rows, even if the size of its own pane did not change.
+        Handling resizes of the summary's pane is not enough. That pane is only as tall as its current text, so it may
+        keep its size when the page grows.
         """
         self._show_body()
 

@@ -204,7 +204,7 @@ class RolloutPage(ListPage):
 
     @property
     def interest(self) -> Interest:
-        """The data to keep up to date, which always includes the service's tasks."""
+        """What dnet-tui must keep fetching while this page is open, including the displayed service's tasks."""
         base = super().interest
         key = self._key
         return replace(base, services=frozenset({key.id})) if key is not None else base
@@ -233,7 +233,10 @@ class RolloutPage(ListPage):
             self.rule.show(right=keys if self.size.width >= 80 else ())
 
     def _replicas(self, ctx: RenderContext) -> Line:
-        """Returns the count for the list's title bar: replicas, or matching rows if a filter is set."""
+        """Returns the replica count and sort order, such as ``3 by slot``, for the title of the replica list.
+
+        If rows are filtered or marked, returns the usual row counts of a list page (``title_counts``) instead.
+        """
         run = self.run
         if run is None or self.location.filter or self.location.faults or self.table.marks:
             return self.title_counts(ctx)

@@ -1,4 +1,4 @@
-"""Lazily loads and caches the names of the settings that a rollout changed."""
+"""Finds out which service settings a rolling update changed. Loads them on first use and caches them."""
 
 from __future__ import annotations
 

@@ -69,7 +69,11 @@ class TracePage(FactsPage):
             self._start_trace()
 
     def _start_trace(self) -> None:
-        """Starts the connectivity trace, unless the Docker objects needed to find its two ends are still loading."""
+        """Starts the connectivity trace, if the swarm's nodes, services, tasks and networks have loaded.
+
+        It also starts if the engine cannot list them, for example because it is not a manager. While they are still
+        loading, ``frame`` calls this again.
+        """
         self.close()
         self._report, self._problem, self._asking = None, "", False
         snapshot = self.ui.cluster.snapshot

@@ -94,10 +94,9 @@ class TrafficPage(ListPage):
         return traffic_rows(traffic, snapshot, of) if traffic is not None else ()
 
     def sample(self, tasks: bool) -> Traffic | None:
-        """Returns the latest sample of the cluster's network connections.
+        """Returns the swarm's observed network connections, grouped by service or, with ``tasks``, by task.
 
-        They are grouped by task if ``tasks`` is true, otherwise by service. New samples are taken only while the page
-        is shown.
+        The result is cached. While the page is hidden, returns the cached result, or ``None`` if there is none.
         """
         if tasks not in self._samples and self.display and self.ctx is not None:
             cluster, ctx = self.ui.cluster, self.ctx
@@ -137,7 +136,7 @@ class TrafficPage(ListPage):
         return self._rebuild() or moved
 
     def _rebuild(self) -> bool:
-        """Rebuilds the list if it is outdated, at most once a second."""
+        """Rebuilds the traffic table if it is outdated, at most once a second. Returns whether it was rebuilt."""
         started = time.perf_counter()
         if not self._outdated or self.ctx is None or started < self._next:
             return False
@@ -161,10 +160,10 @@ class TrafficPage(ListPage):
         )
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        """Returns the row counts for the title bar, preceded by a ``show unused`` key hint where it applies.
+        """Returns the title bar's row counts and, if the detail pane is hidden, the key that opens that pane.
 
-        The hint appears on the swarm-wide traffic page while the detail pane is hidden. That pane lists the unused
-        networks and ports.
+        The key is labelled ``show unused``, because the pane lists unused networks and ports. It is left out when the
+        page shows the traffic of a single object, such as one service.
         """
         hidden = not self.has_detail and not self.location.scope
         key = titles.keys((self.ui.keymap.key("pane.detail"), "show unused")) if hidden else ()

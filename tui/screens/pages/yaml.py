@@ -1,6 +1,6 @@
 """Page that shows all fields of one Docker object as searchable YAML or JSON.
 
-Some values are shown with an explanatory note.
+IDs, times and sizes are annotated. For example, an ID is followed by the name of its object.
 """
 
 from __future__ import annotations
