@@ -78,7 +78,7 @@ def ports_of(snapshot: Snapshot) -> tuple[tuple[int, str], ...]:
 def evaluate(
     preflight: PreflightResults, role: str, snapshot: Snapshot, *, other_managers: int = 0
 ) -> tuple[Check, ...]:
-    """Judges whether a machine can join the swarm, from the test results in ``preflight``.
+    """Evaluates whether a machine can join the swarm, from the test results in ``preflight``.
 
     Returns one ``Check`` each for SSH, the engine, the clock, the swarm ports and so on. ``role`` is ``worker`` or
     ``manager``. ``other_managers`` is the number of other machines that will join as managers.

@@ -132,7 +132,7 @@ def _idle(pair: Pair) -> Iterator[NetworkFault]:
 def _proxy(pair: Pair, name: str) -> Iterator[NetworkFault]:
     """Yields a problem if the client container would send its requests for the host ``name`` to a proxy.
 
-    This is judged from the container's environment variables, such as ``HTTP_PROXY`` and ``NO_PROXY``.
+    This is evaluated from the container's environment variables, such as ``HTTP_PROXY`` and ``NO_PROXY``.
     """
     if pair.port in _NO_HTTP or pair.evidence.protocol != "tcp":
         return

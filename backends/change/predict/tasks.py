@@ -252,8 +252,8 @@ def local_data(service: Service, snapshot: Snapshot, node_ids: Collection[str] =
 def _is_local(mount: MountSpec, node_ids: Collection[str], snapshot: Snapshot) -> bool:
     """Returns whether a mounted volume is stored on its node's own disk rather than on a network share.
 
-    This is judged from the volume's driver and options. If the volume is not in ``snapshot``, the driver and options in
-    ``mount`` are used instead.
+    This is evaluated from the volume's driver and options. If the volume is not in ``snapshot``, the driver and options
+    in ``mount`` are used instead.
     """
     by_node = {
         v.node_id: (v.driver, v.options.get("type", "")) for v in snapshot.volumes.values() if v.name == mount.source

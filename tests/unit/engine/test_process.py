@@ -29,7 +29,7 @@ async def main():
     request = asyncio.create_task(engine.inspect(Key(Kind.NODE, "n1")))
     stream = engine.events()
     opening = asyncio.create_task(stream.__aenter__())
-    while engine.budget.requests < 3:
+    while engine.request_stats.requests < 3:
         await asyncio.sleep(0.01)
     print("leaving", flush=True)
     # neither closed nor awaited, on purpose
