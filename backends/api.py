@@ -39,9 +39,9 @@ class SharedConnection(Protocol):
 
     @property
     def saturation_reason(self) -> str:
-        """A message saying why the connection has no room for a stream such as ``docker events``; else empty.
+        """Why this connection is too busy for a stream such as ``docker events``; empty if it is not.
 
-        The message is a sentence fragment, such as ``its sshd allows 10 sessions, ...``.
+        Worded to follow a colon: ``its sshd allows 10 sessions, ...``.
         """
 
     @property
@@ -52,9 +52,9 @@ class SharedConnection(Protocol):
         """
 
     def starved(self, since: float) -> bool:
-        """Returns whether short-lived API requests are held up because all SSH sessions are in use.
+        """Returns whether an API request is waiting for a free SSH session, or gave up after ``since``.
 
-        True if such a request is waiting now, or if one gave up waiting later than the monotonic time ``since``.
+        ``since`` is a ``time.monotonic()`` value.
         """
 
 
@@ -216,19 +216,16 @@ class Engine(Protocol):
 
     @property
     def shared(self) -> SharedConnection | None:
-        """The SSH connection that carries all requests to this engine, and so limits how many can be open at once.
-
-        ``None`` if each request has its own connection, as with a unix socket or TCP.
-        """
+        """The SSH connection that all requests to this engine share; ``None`` for a unix socket or TCP."""
 
     @property
     def request_stats(self) -> RequestStats:
         """Cumulative request and byte counts."""
 
     def report_slow(self, since: float) -> None:
-        """Tells this client that the connection has been slow from ``since`` (monotonic seconds) until now.
+        """Extends request timeouts by the time that the connection has been slow.
 
-        That period does not count towards the timeouts of its requests.
+        The slowness began at ``since``, a monotonic time in seconds.
         """
 
     async def accepts_connections(self) -> bool:
@@ -392,7 +389,7 @@ class Nodes(Protocol):
 
     @property
     def local(self) -> bool:
-        """True if the Docker engine that dnet-tui connects to directly runs on this machine."""
+        """True if dnet-tui was started on a Docker engine that runs on this machine."""
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
@@ -477,7 +474,7 @@ class Cluster(Protocol):
 
     @property
     def inside(self) -> NodeProbePool:
-        """The manager of the diagnostic scripts that run on the nodes and inspect their network namespaces."""
+        """Runs network diagnostic scripts on the nodes."""
 
     def set_findings(self, findings: tuple[NetworkCheckFault, ...]) -> None:
         """Replaces the network problems in the snapshot with those found by the latest swarm network check."""

@@ -218,10 +218,9 @@ class EngineCluster:
             feed.retry()
 
     def feed_retry(self, node_id: str) -> None:
-        """Retries the connection to the Docker engine of the node ``node_id`` immediately.
+        """Retries the connection to one node's Docker engine now.
 
-        Does nothing for the primary engine, the one that dnet-tui connects to at startup. ``retry`` covers that one
-        too.
+        For the engine that dnet-tui connected to at startup, use ``retry`` instead.
         """
         feed = self._others.get(node_id)
         if feed is not None:

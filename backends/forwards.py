@@ -85,10 +85,9 @@ class RelayPipe:
 
 @dataclass(frozen=True, slots=True)
 class ForwardRoute:
-    """How a port forward reaches a container's port: directly, or through a relay program.
+    """How a port forward reaches a container: directly at ``address``, or through a relay such as socat.
 
-    If ``address`` is set, it is the container's IP address, and the container's node connects to it. Otherwise
-    ``command`` starts a relay such as socat. The relay runs in the container, or on its node if ``on_node`` is set.
+    ``command`` starts the relay in the container, or on its node if ``on_node`` is set.
     """
 
     description: str
@@ -116,13 +115,9 @@ class Dialer:
         return self.route.description if self.route is not None else ""
 
     async def check(self, local: int) -> str:
-        """Checks that the container listens on the port to be forwarded.
+        """Checks that the container's port can be forwarded. Returns a route such as ``directly from its node``.
 
-        Returns a description of the route that connections will probably take. Makes no test connection, since a server
-        may accept only one client.
-
-        ``local`` is the port on this machine. If the container listens on that number instead, the user probably mixed
-        up the two ports, and ``PortsSwapped`` is raised. Raises ``BackendError`` for other failures.
+        Makes no test connection, since a server may accept only one client.
         """
         inspected, pid = await self._inspect()
         open_ports = await self._open_ports(pid)
@@ -218,13 +213,7 @@ class Dialer:
         return listeners(table) if "local_address" in table else None
 
     async def _find_relay(self, pid: str, open_ports: Mapping[int, tuple[str, ...]] | None) -> ForwardRoute:
-        """Finds a relay program, such as ``socat``, that can reach the forwarded port from inside the container.
-
-        If the image has no such program, the node's ``bash`` is used in the container's network namespace. That needs
-        root on the node.
-
-        Raises ``Unreachable`` if neither is available, or if nothing listens on the port.
-        """
+        """Finds a program, such as ``socat``, that can reach the forwarded port from inside the container."""
         nodes, ports_known, open_ports = self._cluster.nodes, open_ports is not None, open_ports or {}
         if ports_known and self._port not in open_ports:
             others = listing([str(port) for port in sorted(open_ports)], 8)

@@ -145,13 +145,10 @@ class LocalSession:
 def why_not_local(
     endpoint: str, engine: EngineInfo | None, host: str, needs: HostResource = HostResource.PROCESSES
 ) -> str:
-    """Checks whether the Docker engine runs on this machine. Returns an empty string if so, else the reason.
+    """Returns why the Docker engine does not count as running on this machine, or ``""`` if it does.
 
-    ``host`` is this machine's host name, which must match the engine's. A unix socket alone proves nothing, because
-    ``ssh -L`` can forward one from another machine.
-
-    If dnet-tui runs in a container, the check also fails unless that container can access the host resource ``needs``.
-    For example, ``HostResource.PROCESSES`` means the host's processes.
+    Host names are compared because ``ssh -L`` can make a remote socket look local. If dnet-tui runs in a container, it
+    must also have access to ``needs``, such as the host's processes.
     """
     if not endpoint.startswith("unix:"):
         return "reached over the network, not over SSH"

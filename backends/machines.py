@@ -38,9 +38,8 @@ _MANY_NODES, _GC_THRESHOLD, _GC_RELAX_SECONDS = 50, 50_000, 5.0
 class Machines:
     """Manages the SSH connections to the Docker engines of the swarm's nodes.
 
-    ``primary`` is the connection to the engine that dnet-tui connects to at startup, as in ``-H ssh://manager-1``. It
-    is ``None`` until ``primary_transport`` is called. That machine is also the jump host for nodes that cannot be
-    reached directly.
+    Nodes that cannot be reached directly are reached through ``primary``, the host that dnet-tui connects to at
+    startup.
     """
 
     def __init__(

@@ -58,8 +58,7 @@ async def compare(cluster: Cluster, objects: Collection[Service | Container | Im
 async def _digests(cluster: Cluster, obj: Service | Container | Image, name: str) -> tuple[set[str], str]:
     """Returns the registry digests of the image that ``obj`` uses, and a message to show if there are none.
 
-    An image can have digests from several repositories. Only those from the repository of ``name``, such as ``nginx``
-    for ``nginx:1.27``, are returned.
+    If ``name`` is ``nginx:1.27``, only digests from the ``nginx`` repository count.
     """
     if isinstance(obj, Service):
         return {obj.image.partition("@")[2]} - {""}, "it was deployed without a digest"
@@ -80,11 +79,10 @@ async def _digests(cluster: Cluster, obj: Service | Container | Image, name: str
 
 
 def _may_query_registry(details: Json, image: Image, name: str) -> bool:
-    """Returns whether an image's name can be sent to its registry without leaking a private name.
+    """Returns whether an image can be looked up in its registry without leaking a private name.
 
-    A locally built image named ``myapp`` would be looked up on Docker Hub. So a Docker Hub name is allowed only if the
-    image's inspect data (``details``) shows that it was pulled. Having a digest does not show that: in the containerd
-    image store, built images have one too.
+    For example, the name of a locally built ``myapp`` must not be sent to Docker Hub. Having a digest does not prove
+    that an image was pulled: with containerd, built images have one too.
     """
     pulls = nested(details, "Identity", "Pull") or ()
     if repository(name) in {repository(with_tag(str(nested(pull, "Repository")))) for pull in pulls}:

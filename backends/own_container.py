@@ -50,20 +50,12 @@ def missing(part: HostResource) -> str:
 
 
 def hint(part: HostResource) -> str:
-    """Returns advice on the ``docker run`` options that give dnet-tui access to a resource of its host.
-
-    ``part`` is the resource, such as the Docker socket. Returns an empty string if dnet-tui does not run in a
-    container, or if it already has access.
-    """
+    """Returns advice such as "add --network host to docker run" if dnet-tui's container lacks ``part``."""
     return missing(part) and f"{missing(part)}."
 
 
 def config_missing() -> bool:
-    """Returns whether the user may have a config file that dnet-tui cannot see because it runs in a container.
-
-    Returns ``False`` if the file is visible, or if the user set ``DNET_TUI_NO_CONFIG=1`` to say that there is none.
-    Also returns ``False`` if the file's path is inside the mounted home directory: a file there would be visible.
-    """
+    """Returns whether dnet-tui runs in a container that may be hiding the user's config file from it."""
     path = folders.config_file()
     if not inside() or os.path.exists(path) or os.environ.get("DNET_TUI_NO_CONFIG") == "1":
         return False

@@ -335,11 +335,7 @@ class _Options:
         self._may_log_in = program in _LOGIN_CLIENTS or (self._may_log_in and word not in _OTHER_COMMANDS)
 
     def attached(self, word: str) -> str:
-        """Returns the part of ``word`` before a password, such as ``-p`` for ``-psecret``.
-
-        For ``--user=name:password``, returns ``--user=``. Returns an empty string unless ``word`` is a password option
-        joined to its value.
-        """
+        """Returns ``-p`` for ``-psecret``, or ``""`` if ``word`` is not an option with a password attached."""
         if _WHOLE_OPTION.match(word):
             return ""
         alone = self._without_switches(word)

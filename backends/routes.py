@@ -205,9 +205,6 @@ def _skip_reason(link: Link | None, links: Mapping[str, Link]) -> str:
 
 
 def _short(text: str, name: str) -> str:
-    """Turns an error message into a note that says why a node's routing table was not read.
-
-    If ``name`` is ``node1``, then ``node1: Host key changed.`` becomes ``not checked: host key changed``.
-    """
+    """Turns an error such as ``node1: Host key changed.`` into ``not checked: host key changed``."""
     reason = text.removeprefix(f"{name}: ").strip().rstrip(".")
     return f"not checked: {reason[:1].lower()}{reason[1:]}" if reason else ""

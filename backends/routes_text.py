@@ -99,7 +99,7 @@ def _routes4(text: str) -> tuple[list[RouteLine], str]:
 
 
 def _byte_order(masks: Iterable[str]) -> str:
-    """Returns a host's byte order, ``big`` or ``little``, judging by the netmasks in ``/proc/net/route``.
+    """Returns a host's byte order, ``big`` or ``little``, based on the netmasks in ``/proc/net/route``.
 
     For example, 255.255.255.0 appears there as ``FFFFFF00`` on a big-endian host, and as ``00FFFFFF`` on a
     little-endian one.

@@ -56,10 +56,9 @@ class SwarmCluster(EngineCluster):
         interest: Interest = FIRST_INTEREST,
         connect_nodes: bool = True,
     ) -> None:
-        """``machines`` creates the object that handles SSH access. It is called on first use, to delay imports.
+        """With ``connect_nodes=False``, talks only to ``engine`` and contacts no other node.
 
-        ``engine_for`` creates the Docker client for a connection to a node. If ``connect_nodes`` is false, only
-        ``engine`` is used and no other node is contacted.
+        ``machines`` provides SSH access. It is a factory so that the SSH code is imported only when needed.
         """
         super().__init__(engine, interest=interest)
         self._machines_of, self._engine_for, self._connect_nodes = machines, engine_for, connect_nodes
@@ -90,10 +89,7 @@ class SwarmCluster(EngineCluster):
 
     @property
     def nodes(self) -> SwarmCluster | None:
-        """Gives SSH access to the swarm's nodes; ``None`` if SSH is turned off.
-
-        This class implements the ``Nodes`` interface itself, so the value is ``self``.
-        """
+        """The interface for reaching the swarm's nodes over SSH; ``None`` if SSH is turned off."""
         return self if self._connect_nodes else None
 
     @property
@@ -359,11 +355,7 @@ def open_swarm(
 ) -> SwarmCluster:
     """Creates the ``SwarmCluster`` for the Docker endpoint ``spec``, without connecting yet.
 
-    ``engine_for`` creates each node's API client. ``first``, if given, is used instead for the node at ``spec``.
-    ``sudo`` allows trying ``sudo -n docker`` over SSH. If ``connect_nodes`` is false, only the node at ``spec`` is
-    contacted.
-
-    Raises ``BackendError`` for an invalid endpoint.
+    ``engine_for`` creates each node's API client; ``first`` overrides it for the node at ``spec``.
     """
     instances: list[Machines] = []
 

@@ -81,8 +81,7 @@ class DnetApp(App[object], inherit_bindings=False):
     ) -> None:
         """Creates the app. ``problems`` are configuration warnings to show at startup.
 
-        While Textual loads, dnet-tui draws a temporary screen. ``takeover`` switches the terminal from that screen to
-        this app. ``takeover`` is ``None`` if no such screen was drawn, as in tests.
+        ``takeover`` hands the terminal over from the temporary screen that is shown while Textual loads.
         """
         self.appearance = appearance or Appearance()
         super().__init__(driver_class=FrameDriver, ansi_color=self.appearance.choice.ansi)

@@ -70,12 +70,9 @@ class Composition:
         return CommandHistory(None if demo else Path(folders.state(), "history"))
 
     def initial_session(self, responses: FirstRequests | None = None) -> tuple[Session, bool]:
-        """Returns ``(session, demo_fallback)`` for the cluster to connect to at startup.
+        """Returns the session to start with, and whether to show a simulated swarm if no engine responds.
 
-        If ``demo_fallback`` is true and no engine responds, the app should show a simulated swarm instead.
-
-        To start faster, the first API requests may be sent while the UI is still loading. Pass them as ``responses``,
-        and the session reuses them.
+        ``responses`` holds API requests that were sent early to speed up startup.
         """
         options = self._options
         if options.demo or options.scene:

@@ -175,11 +175,7 @@ class Bridge:
         self._tick_next = asyncio.get_running_loop().call_later(self._tick_delay, self._on_tick)
 
     def _reset_tick(self) -> None:
-        """Speeds the timer that refreshes the age columns back up to once per second.
-
-        The timer slows down while no displayed age changes. A row that has just changed shows an age such as ``3s``,
-        which needs the full rate.
-        """
+        """Goes back to refreshing the age columns every second, since a row may now show an age such as ``3s``."""
         if self._tick_delay > TICK and self._tick_next is not None:
             self._tick_next.cancel()
             self._tick_delay = TICK

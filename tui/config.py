@@ -1,10 +1,7 @@
 """The user's configuration: ``$XDG_CONFIG_HOME/dnet-tui/config.toml``, overridden by ``DNET_TUI_*``.
 
-Configuration errors never prevent startup: an invalid setting is reported and keeps its default.
-
-Two settings, called guards, protect against accidental changes. One is ``readonly``. The other is ``mark``, which
-labels a docker context as production or staging. If an invalid setting looks like a mistyped guard, dnet-tui refuses to
-change anything in Docker.
+An invalid setting never prevents startup: it is reported and keeps its default. But a mistake in a safety setting
+(``readonly`` or ``mark``) makes dnet-tui read-only.
 """
 
 from __future__ import annotations
@@ -166,10 +163,9 @@ class Settings:
         }
 
     def effective_readonly(self, requested: bool) -> bool | str:
-        """Returns whether read-only mode is on, by the ``--readonly`` flag (``requested``) or by configuration.
+        """Returns whether read-only mode is on. ``requested`` is the ``--readonly`` flag.
 
-        An invalid setting that may have been meant to prevent changes, such as a misspelled ``readonly``, also turns it
-        on. The result is then that setting's error message instead of ``True``.
+        A config error, such as a misspelled ``readonly``, can force it on. The result is then the error message.
         """
         return self.readonly_reason or requested or self.readonly
 
@@ -333,11 +329,9 @@ def _line_of(text: str, at: _SettingPath) -> int:
 
 
 def _guard(name: str, value: Any) -> str:
-    """Returns the safety setting that the user probably meant by the invalid config entry ``name = value``.
+    """Returns the safety setting, ``"readonly"`` or ``"mark"``, that an invalid config entry probably meant.
 
-    The result is ``"readonly"``, ``"mark"`` (which labels a Docker context as production or staging), or ``""`` for
-    neither. For example, ``read_only = true`` gives ``"readonly"``, and ``env = "prod"`` gives ``"mark"``. Entries
-    nested in ``value`` are checked too.
+    For example, ``env = "prod"`` probably meant ``mark = "production"``.
     """
     letters = _letters(name)
     if "readonly" in letters or (isinstance(value, str) and "readonly" in _letters(value)):
@@ -357,12 +351,9 @@ def _letters(name: str) -> str:
 
 
 def _misplaced(name: str, value: Any) -> bool:
-    """Returns whether an entry in the config file's ``[keys]`` table is a setting rather than a key binding.
+    """Returns whether an entry under ``[keys]`` is a misplaced safety setting, such as ``readonly = true``.
 
-    Detects ``readonly``, and ``mark = "production"``, which labels a Docker context. A user can easily put them there
-    by mistake, because TOML adds every line below ``[keys]`` to that table.
-
-    A key binding may be named ``mark`` too, so only the value tells the two apart.
+    This happens easily: a line appended to the config file ends up in its last TOML table.
     """
     return _guard(name, value) == "readonly" or bool(_guard("", value))
 
@@ -380,10 +371,9 @@ def _is_typo(word: str, correct: str) -> bool:
 
 
 def _same_name(word: str, correct: str) -> bool:
-    """Returns whether ``word`` is probably a typo for the Docker context name ``correct``.
+    """Returns whether ``word`` is a likely typo of the context name ``correct``, like ``prdo`` for ``prod``.
 
-    One misplaced letter counts as a typo: ``prdo`` for ``prod``. An extra, missing or wrong letter does not, because
-    ``prod2`` may be a real context. Those count only if ``correct`` is ``default``. The first letter must always match.
+    ``prod2`` does not count, because it may be a real context on another machine.
     """
     return _is_typo(word, correct) and (correct == "default" or sorted(word) == sorted(correct))
 

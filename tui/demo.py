@@ -111,11 +111,7 @@ class DemoCluster(EngineCluster):
                 self.add(node.id, self._engine_for(DemoNode(self._demo, node.hostname)))
 
     async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
-        """Starts a command in a simulated container.
-
-        If ``request.tools`` is not ``None``, the command can also use programs that are installed only on the node. The
-        command then defaults to ``bash``.
-        """
+        """Starts a command in a simulated container."""
         from backends.fake.routes.execs import NODE_TOOLS
 
         if request.tools is not None:

@@ -80,13 +80,9 @@ def _is_down(snapshot: Snapshot, node_id: str) -> bool:
 
 
 class Capture:
-    """Captures the packets of the running containers of some Docker objects, such as a service's replicas.
+    """Captures the packets of the services, containers or other Docker objects in ``keys``.
 
-    ``keys`` identifies those objects. Containers that start later, such as a restarted replica, are captured too. With
-    several objects, only the traffic between them is captured. For a network, only the traffic on that network is
-    captured.
-
-    The callback ``changed`` is called ten times a second.
+    If there are several, only the traffic between them is kept.
     """
 
     def __init__(

@@ -101,11 +101,7 @@ AddressResolver = Callable[[str, str], tuple[str, frozenset[str]]]
 
 
 class PacketLog:
-    """Captured packets in time order. Also tracks whether each packet reached its destination.
-
-    The callback ``save(time, data, size)`` is called once for each packet. ``self.containers`` maps container IDs to
-    names.
-    """
+    """Captured packets in time order, and whether each one reached its destination."""
 
     def __init__(
         self,
@@ -144,10 +140,7 @@ class PacketLog:
         """Maps container ID to (time of the latest gap in its capture, number of that gap's log entry)."""
 
     def record(self, captured: CapturedPacket) -> None:
-        """Queues a captured packet, which ``settle()`` later adds to the packet log.
-
-        The queue puts packets from different nodes in time order.
-        """
+        """Queues a captured packet, so that ``settle()`` can log the packets from all nodes in time order."""
         head = parse_headers(captured.data)
         if head is not None and self.accepts(
             captured.container_id, head.target if captured.direction == 1 else head.source
@@ -178,13 +171,9 @@ class PacketLog:
             self._add(Packet(number=number, time=now, source=name, target="", what="missed", text=text))
 
     def settle(self, until: float) -> bool:
-        """Adds the queued packets captured up to time ``until`` to the log, and marks undelivered packets.
+        """Logs the packets captured up to time ``until``. Returns ``False`` if it must be called again to finish.
 
-        Call it only after every node has reported its packets up to ``until``. Otherwise a packet that did arrive could
-        be marked as lost.
-
-        Handles one batch per call, so that other asyncio tasks can run. Returns ``False`` if it must be called again to
-        finish.
+        Wait until every node has reported up to that time, or delivered packets may be marked as lost.
         """
         for _ in range(_BATCH_SIZE):
             if not self._waiting or self._waiting[0][0] > until:
@@ -310,10 +299,9 @@ class PacketLog:
         )
 
     def _mark_arrived(self, captured: CapturedPacket, head: PacketHeaders, pending: list[_Sent]) -> None:
-        """Records that sent packets reached their destination, now that ``captured`` was received there.
+        """Marks sent packets as delivered when their data arrives in the packet ``captured``.
 
-        ``pending`` lists the sent packets that may match it. TCP data can be merged or split in transit, so one
-        received packet can deliver several sent packets, or only part of one.
+        TCP data can be merged or split in transit, so sent and received packets do not match one to one.
         """
         at, rest = head.sequence, head.span or 1
         while pending:

@@ -219,11 +219,7 @@ def _new_network_candidates(
 
 
 def _mount_types(flag: Flag) -> tuple[str, ...]:
-    """Returns the values to offer for ``type=`` in a ``--mount`` flag.
-
-    ``image`` is offered for containers but not for services. ``flag.part`` tells the two apart: it is set only for a
-    service's flag.
-    """
+    """Returns the completions for ``--mount type=``. Only containers, not services, are offered ``image``."""
     return MOUNT_TYPES if flag.part is not None else (*MOUNT_TYPES, "image")
 
 

@@ -65,11 +65,9 @@ def _driver(noun: str, name: str, wanted: str) -> list[str]:
 
 
 def _entries(noun: str, existing: Spec, wanted: Spec, removable: set[str]) -> Iterator[str]:
-    """Yields a phrase for each way that the labels or options in ``existing`` differ from those in ``wanted``.
+    """Yields phrases such as ``no label env`` that say how existing labels or options differ from wanted ones.
 
-    ``noun`` is ``label`` or ``option``. For example, a missing label ``env`` gives ``no label env``.
-
-    An extra key in ``existing`` is reported only if it is listed in ``removable``.
+    Extra keys count as a difference only if they are in ``removable``.
     """
     for key in sorted(wanted.keys() | removable):
         if key not in existing:

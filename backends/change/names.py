@@ -1,9 +1,6 @@
 """Finds Docker objects by name, ID or ID prefix, and validates the names of new objects. Does no I/O.
 
-A name takes precedence over an ID prefix.
-
-Networks and containers on different nodes can share a name. The name then means the swarm-scoped object, or the one on
-the node that dnet-tui is connected to. If there is neither, the name is ambiguous.
+If several nodes have a container named ``web``, the one on the node that dnet-tui is connected to wins.
 """
 
 from __future__ import annotations

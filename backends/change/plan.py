@@ -238,11 +238,7 @@ def preview(
 
 
 def _limit_undo(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
-    """Returns ``undo``, the way to revert a docker command, corrected for what cannot be restored.
-
-    ``effects`` are the docker command's predicted effects. If it deletes an anonymous volume, the result has a note
-    that the data is not restored. If it removes a container, the result has no undo command, only a note that says why.
-    """
+    """Returns ``undo`` adjusted for what cannot be brought back, such as a removed container or volume data."""
     if effects and all(effect.missing for effect in effects):
         return Undo()
     kinds = {effect.kind for effect in effects if effect.certain}
@@ -285,10 +281,8 @@ def check(
 ) -> tuple[Diagnostic, ...]:
     """Returns the errors, warnings and notes about a docker command, most severe first.
 
-    For a service update, ``before`` and ``after`` are the old and new specs. Problems that the old spec already had are
-    omitted.
-
-    ``routes`` are the IP routes of all reachable nodes. Without ``env``, no files or environment variables are read.
+    For a service update, pass the old and new specs as ``before`` and ``after``, so that existing problems are left
+    out.
     """
     env = env or CommandEnvironment(environ={})
     context = CheckContext(env, routes, before, after)

@@ -72,11 +72,10 @@ class Prune(Request):
         return PruneFilter(by_name.get("label", ()), by_name.get("label!", ()), until)
 
     def required_keys(self, label: str, snapshot: Snapshot) -> tuple[str, ...]:
-        """Returns the label keys that an object needs in order to be pruned under ``--filter label!=<label>``.
+        """Returns the label keys that an object must have to be pruned with ``--filter label!=<label>``.
 
-        Take the filter ``label!=env=prod`` and an object with no ``env`` label. Docker normally prunes it, so the
-        result is ``()``. The containerd image store keeps such an image, so there the subclass for images returns
-        ``("env",)``.
+        Usually there are none. But with ``label!=env=prod``, the containerd image store prunes only images that have an
+        ``env`` label.
         """
         return ()
 
@@ -203,19 +202,14 @@ def with_default_filters(request: P, environ: Mapping[str, str]) -> P:
 
 
 def default_matcher(snapshot: Snapshot) -> Callable[[Container | Image | Network | Volume], bool]:
-    """Returns a function that tests an object against the ``pruneFilters`` in docker's ``config.json``.
-
-    The function returns true if the filters allow removing the object. dnet-tui's network prune dialog needs it,
-    because the dialog does not run ``docker network prune``. Raises ``BadCommand`` if a filter is invalid.
-    """
+    """Returns a test for whether ``pruneFilters`` in Docker's ``config.json`` allow pruning an object."""
     return with_default_filters(Prune(), os.environ).validate(snapshot).matches
 
 
 async def fetch_inputs(request: P, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment) -> tuple[P, Snapshot]:
-    """Returns ``request`` with the ``pruneFilters`` of Docker's ``config.json`` added, and ``snapshot`` as is.
+    """Adds the ``pruneFilters`` from Docker's ``config.json`` to a prune request, and validates all filters.
 
-    Raises ``BadCommand`` for an invalid filter. The filters are checked here because most prunes delete objects one by
-    one, so the engine gets no filters to check.
+    The engine cannot validate them, because dnet-tui usually prunes by deleting objects one by one.
     """
     request = with_default_filters(request, env.environ)
     request.validate(snapshot)
@@ -236,12 +230,9 @@ def prune_query(request: Prune, **more: str) -> str:
 def prunes(
     collection: str, more: Callable[[Request], Mapping[str, str]] = lambda _: {}
 ) -> Callable[[Prune, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns a function that adds a placeholder such as ``POST /volumes/prune`` to a prune command's plan.
+    """Returns a function that records a prune command's API request, such as ``POST /volumes/prune``.
 
-    The placeholder is never sent. ``delete_each`` replaces it with one ``DELETE`` per object, so that only the objects
-    shown to the user are removed.
-
-    ``more`` takes the parsed command and returns extra filters, such as ``{"all": "true"}`` for ``volume prune --all``.
+    The request is never sent; see ``delete_each``. ``more`` returns extra filters, such as ``{"all": "true"}``.
     """
 
     async def compile(request: Prune, recorder: Recorder, env: CommandEnvironment) -> None:

@@ -184,7 +184,7 @@ class Compiled:
 
     @property
     def changed(self) -> tuple[SpecChange, ...]:
-        """The spec updates in this docker command that change something: the new spec differs from the old one."""
+        """The spec updates whose new spec differs from the old one."""
         return tuple(target for target in self.targets if target.before != target.after)
 
     @property
@@ -292,10 +292,7 @@ class Recorder:
         )
 
     def replaces(self, kind: str, id: str, name: str, before: Spec, after: Spec) -> None:
-        """Stores an object's settings before and after the API call that was queued last.
-
-        The two versions are used to show the user what will change, and to build the undo command.
-        """
+        """Records an object's settings before and after a change, for the preview and for undo."""
         self._targets.append(SpecChange(kind, id, name, 0, before, after))
 
     async def peek(self, path: str) -> dict[str, Any]:

@@ -140,13 +140,10 @@ def _blocked_port_fault(
 
 
 def _fix_command(view: NetworkState, source: str, target: str, ports: Iterable[str], *, arrived: bool) -> str:
-    """Returns iptables commands that let the node ``source`` reach ``ports`` on the node ``target``.
+    """Returns iptables commands that open ``ports`` on the node ``target`` to the node ``source``.
 
-    Set ``arrived`` if test packets reached ``target`` but were dropped there.
-
-    If firewall rules block the ports, the commands delete those rules. Otherwise they add ACCEPT rules, provided that
-    ``arrived`` is true or the INPUT policy is DROP. In all other cases the firewall is not the cause, and the result is
-    empty.
+    Returns ``""`` if the firewall does not seem to be at fault. ``arrived`` means that test packets reached ``target``
+    and were dropped there.
     """
     node, address = view.nodes.get(target), view.address(source) if source else ""
     return allow_command(node.rules if node is not None else (), address, *ports, arrived=arrived)
@@ -178,12 +175,9 @@ def _overlay_faults(
 
 
 def _grouped_undirected(bad: set[Pair], pairs: set[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
-    """Groups failed pings between nodes, so that a broken node is reported once instead of once per peer.
+    """Groups failed pings in either direction, so that a broken node is reported once, not once per peer.
 
-    ``pairs`` holds all tested node pairs, and ``bad`` the ones that failed. Direction is ignored: (a, b) equals (b, a).
-
-    Yields (source node, target node, failed pairs) per group. An empty name means every peer: ``("", "n1", ...)`` says
-    that no node reaches ``n1``.
+    Yields (source, target, failed node pairs). A source or target of ``""`` means every node.
     """
     both = bad | {(b, a) for a, b in bad}
     reported: set[frozenset[str]] = set()

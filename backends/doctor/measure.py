@@ -47,10 +47,9 @@ class Measurements:
 
 
 async def measure(cluster: Cluster, view: NetworkState, pairs: Collection[frozenset[str]] = ()) -> Measurements:
-    """Tests Swarm's ports, overlay networks and DNS on the nodes in ``view``. Never raises ``BackendError``.
+    """Tests Swarm's ports, overlay networks and DNS on the nodes. Never raises ``BackendError``.
 
-    ``pairs`` holds pairs of node IDs. Between these nodes, extra pings of several sizes measure the path MTU. If
-    ``pairs`` is not empty, the port tests also wait longer and repeat their UDP and IPsec packets.
+    Pass ``pairs`` of node IDs for a slower, more thorough test that also measures the MTU between those nodes.
     """
     port_checks, pings, names = await asyncio.gather(
         ports_between(cluster, view, retry=bool(pairs)), _overlays(cluster, view, pairs), _names(cluster, view)
@@ -172,11 +171,9 @@ def _ping_targets(view: NetworkState) -> dict[tuple[str, str], dict[str, str]]:
 async def _overlays(
     cluster: Cluster, view: NetworkState, pairs: Collection[frozenset[str]]
 ) -> dict[tuple[str, str, str], tuple[responses.PingResult, ...]]:
-    """Tests the overlay networks by pinging between nodes, with small and MTU-sized packets.
+    """Pings between nodes over each overlay network. Returns results by (source node, target node, network).
 
-    The pings run between the load balancer endpoints that Docker creates on each node for an overlay network. Node
-    pairs listed in ``pairs`` are also tested with sizes in between. Returns the results by (source node ID, target node
-    ID, network ID).
+    The node pairs in ``pairs`` get extra packet sizes, to measure their path MTU.
     """
 
     async def ping_from(node: str, network: Network, to: dict[str, str]) -> Iterator[tuple[str, responses.PingResult]]:

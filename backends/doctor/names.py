@@ -60,8 +60,7 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
 def _check_answer(view: NetworkState, task_id: str, answer: responses.LookupResult) -> tuple[FaultCause | None, str]:
     """Checks that a task's DNS lookup of a service name returned that service's addresses.
 
-    Returns (kind of problem, detail), or ``(None, "")`` if there is no problem. If the answer contains another
-    service's address, the detail is that service's name. For any other wrong address, the detail is the address.
+    Returns (problem, the wrong address or the service that owns it), or ``(None, "")``.
     """
     short, networks = answer.name.removeprefix("tasks."), networks_of(view, task_id)
     service = next(

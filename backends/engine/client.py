@@ -359,12 +359,9 @@ class SdkEngine:
         return await self._fetch_timed(path, limit, lambda body, date, sent: parse(body), prefix=prefix)
 
     async def _fetch_timed(self, path: str, limit: float, parse: _Decoder[_T], *, prefix: bool = True) -> _T:
-        """Sends a ``GET`` and returns ``parse(body, date, sent)``. ``limit`` is the timeout in seconds.
+        """Sends a ``GET`` and returns ``parse(body, date_header, time_sent)``.
 
-        ``date`` is the response's ``Date`` header. ``sent`` is the time at which the request was sent.
-
-        If ``path`` was prefetched at startup, the first call reuses that response, with an empty ``date``. Large bodies
-        are parsed in a worker thread.
+        The two times let the caller work out how far off the engine's clock is.
         """
         prefetched = self._prefetch if self._prefetch and self._prefetch.socket_path == self._socket_path else None
         small = prefetched.take_small(path) if prefetched is not None else None

@@ -40,20 +40,18 @@ class Counter:
             self._bytes += size
 
     def arrived(self, since: float, size: int) -> None:
-        """Adds the time spent receiving ``size`` bytes to ``self.arriving``, which request timeouts do not count.
+        """Keeps the time spent receiving ``size`` bytes from counting towards request timeouts.
 
-        ``since`` is the ``time.monotonic()`` value at which the wait for these bytes began. At most ``size /
-        _MIN_RATE`` seconds are added, so that a stalled engine still causes a timeout. Time that parallel requests
-        share counts only once.
+        ``since`` is the monotonic time when the wait began. The allowance is capped, so a stalled engine still times
+        out.
         """
         self._parts += 1
         self._add_transfer_time(since, size / _MIN_RATE)
 
     def slow(self, since: float) -> None:
-        """Stops the time from ``since`` (monotonic) until now from counting towards request timeouts.
+        """Extends request timeouts by the time elapsed since ``since``, a ``time.monotonic()`` value.
 
-        Call this if a request timed out while data was still arriving from the engine. It keeps a slow connection from
-        being mistaken for a dead one.
+        This keeps a slow connection from being mistaken for a dead one.
         """
         self._add_transfer_time(since, float("inf"))
 

@@ -353,12 +353,10 @@ async def start(engine: Caller, container_id: str, request: ExecRequest) -> Hija
 
 
 async def _start_shell_directly(engine: Caller, container_id: str, request: ExecRequest) -> HijackedExec | None:
-    """Starts a shell in a container with one exec, saving the separate exec that ``find_shell`` needs.
+    """Tries to find and start a container's shell in a single exec. Returns ``None`` if it cannot.
 
-    The exec runs an ``sh`` script that replaces itself with the first of bash, ash and sh that works.
-
-    Returns ``None`` if the script fails. Also returns ``None``, without trying, if ``sh`` might lose one of the
-    environment variables. For example, dash drops names with a dot, such as ``node.role``.
+    The exec goes through ``sh``, so it is not tried if ``sh`` might drop an environment variable, such as
+    ``node.role``.
     """
     try:
         container = await engine.call("GET", f"/containers/{segment(container_id)}/json")

@@ -37,10 +37,9 @@ class Timeouts(Struct, frozen=True):
 
 
 class Deadline:
-    """A deadline ``limit`` seconds from now, extended by any time that should not count against it.
+    """A timeout of ``limit`` seconds that can be paused, for example while data is arriving.
 
-    ``excluded_time`` is a callback that returns the total of such time so far, such as the seconds spent receiving
-    data. When that total grows by 2 seconds, the deadline moves 2 seconds later.
+    ``excluded_time()`` returns the total seconds paused so far.
     """
 
     __slots__ = ("_end", "_excluded_time")

@@ -34,8 +34,8 @@ CUT = f" [line cut at {LINE_LIMIT // 1024} KiB]"
 class LogParser:
     """Parses the byte stream of a container, task or service log into ``LogLine`` values.
 
-    Set ``details`` for service and task logs, whose lines start with ``key=value`` attributes. The parser then strips
-    all attributes from the text. Also set ``keep_details`` to strip only ``com.docker.swarm.*`` and keep the rest.
+    Set ``details`` if lines start with ``key=value`` attributes, as service and task logs do. ``keep_details`` leaves
+    the user's own attributes in the text.
     """
 
     def __init__(self, source: str = "", *, details: bool = False, keep_details: bool = False) -> None:
@@ -108,11 +108,9 @@ class LogParser:
             self._continued = self._flush(False, lines)
 
     def _flush(self, whole: bool, lines: list[LogLine]) -> _PartialLine | None:
-        """Parses the bytes buffered since the last newline, and empties the buffer.
+        """Parses the buffered output of a TTY container, and appends any complete log line to ``lines``.
 
-        If they finish a log line, the line is appended to ``lines``. Otherwise the unfinished line is returned: Docker
-        sends a long line in several pieces. Set ``whole`` to count the line as finished in any case, as at the end of
-        the log.
+        Returns the line instead if it is unfinished. Set ``whole`` if no more of it will arrive.
         """
         if not self._raw:
             self._continued = None
@@ -124,9 +122,7 @@ class LogParser:
     def _parse_message(self, stream: str, message: bytes, whole: bool, lines: list[LogLine]) -> _PartialLine | None:
         """Parses one log message from the engine and appends its complete lines to ``lines``.
 
-        Docker splits a line longer than 16 KiB into several messages. If this message leaves a line unfinished, returns
-        that line so far; otherwise ``None``. Pass ``whole=True`` if the line is known to end here, for example at a
-        newline.
+        Returns the unfinished line, if any, since Docker splits lines over 16 KiB across messages.
         """
         pending, self._continued = self._continued, None
         if pending is not None:
@@ -201,12 +197,9 @@ class _PartialLine:
         """
 
     def add(self, data: bytes, whole: bool) -> list[LogLine]:
-        """Appends a chunk of a log message, and returns the lines that are now ready to show.
+        """Appends ``data`` to this unfinished log line, and returns any lines that are now ready to show.
 
-        A line is ready when it ends. A line longer than ``LINE_LIMIT`` bytes is returned early, split or truncated.
-
-        ``whole`` is true if this is the message's last chunk. One message can contain several lines, because some log
-        drivers keep newlines.
+        Set ``whole`` if the line ends with ``data``.
         """
         texts: list[str] = []
         parts = data.split(b"\n") if b"\n" in data else [data]  # much faster than splitting

@@ -40,10 +40,9 @@ class CallPool:
     def __init__(
         self, size: int = 4, threads: ThreadPool = THREAD_POOL, excluded_time: Callable[[], float] = lambda: 0.0
     ) -> None:
-        """Creates a pool that runs at most ``size`` calls at once on ``threads``.
+        """Creates a pool that runs at most ``size`` calls at once.
 
-        ``excluded_time`` pauses the calls' timeouts, for example while a response is downloading. It must return the
-        total number of seconds paused so far.
+        ``excluded_time`` returns a running total of seconds that do not count towards timeouts, such as download time.
         """
         self._size, self._threads, self._excluded_time = size, threads, excluded_time
         self._jobs: deque[_Job] = deque()

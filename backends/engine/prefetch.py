@@ -74,10 +74,7 @@ class Prefetch:
         return self._responses[path].body or b""
 
     def has(self, path: str) -> bool:
-        """Returns whether a request for ``path`` was sent at startup and ``take`` has not yet used its response.
-
-        The response may not have arrived yet.
-        """
+        """Returns whether ``path`` was requested at startup and its response is still unclaimed, or on its way."""
         return path in self._responses
 
     def take_small(self, path: str) -> bytes | None:

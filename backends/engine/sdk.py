@@ -73,10 +73,7 @@ class HttpSession:
     """HTTP session on one unix socket. Thread-safe."""
 
     def __init__(self, socket_path: str, defaults: RequestDefaults, counter: Counter) -> None:
-        """Creates a session that records in ``counter`` how much time is spent receiving response data.
-
-        That time does not count towards request timeouts.
-        """
+        """Creates a session whose timeouts do not count time spent receiving data. ``counter`` tracks that time."""
         self._deadline = functools.partial(Deadline, excluded_time=lambda: counter.arriving)
         self._http = _pool_class()(socket_path, counter)
         self._prefix = defaults.prefix

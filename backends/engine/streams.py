@@ -144,7 +144,7 @@ class EventParser:
             return [event for line in whole.split(b"\n") if line.strip() for event in self._parse_line(line)]
 
     def finish(self) -> list[Event]:
-        """Returns no events when the stream ends. An incomplete last line is ignored."""
+        """Returns an empty list: an incomplete line at the end of the stream is discarded."""
         return []
 
     def _parse_line(self, line: bytes) -> list[Event]:
@@ -210,10 +210,9 @@ STATS_CAPACITY = 60
 
 
 class ReadThrottle:
-    """Limits how often the engine's event stream is read, so that events are handled in batches.
+    """Spaces out reads of the engine's event stream, so that events are handled in batches.
 
-    The engine drops events if a client reads too slowly. So if a read suggests that the socket buffer was full, the
-    next read is allowed almost at once.
+    It speeds up when events pile up, because the engine drops events for slow clients.
     """
 
     def __init__(self) -> None:

@@ -157,11 +157,7 @@ class Log:
         return max(0, int((until - self.start) / self.pace)) if until > self.start else 0
 
     def line(self, number: int, at: float | None = None) -> Line:
-        """Generates line ``number`` (0-based) of the simulated container's log.
-
-        Its timestamp is ``at``, if given. By default, lines are ``pace`` seconds apart, counted from the container's
-        start.
-        """
+        """Generates line ``number`` (0-based) of the simulated container's log. ``at`` overrides its timestamp."""
         r = random.Random(f"{self._container['Id']}/{number}")
         stream, text = self._make(r, number)
         last = self._failed and self.end is not None and number == self.count(self.end) - 1

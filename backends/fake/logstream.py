@@ -142,11 +142,7 @@ class _LogFlood:
         return b"".join(pieces)
 
     def _line(self, number: int) -> tuple[int, bytes]:
-        """Returns the stream and the text of a log line. The text has no timestamp.
-
-        The stream is 1 for stdout or 2 for stderr. It is 0 if the line must not be sent, such as a stderr line when the
-        client asked only for stdout.
-        """
+        """Returns (stream, text) for a log line: 1 is stdout, 2 is stderr, and 0 means do not send it."""
         source, log = self._logs[number % len(self._logs)]
         line = log.line(number)
         text = f"{source.details} {line.text}" if self._format.details else line.text

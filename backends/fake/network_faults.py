@@ -1,10 +1,7 @@
 """Simulated network problems, for the fake swarm.
 
-dnet-tui diagnoses networks by sending requests to a script on each node. A problem is simulated by a small function
-that alters this script's responses. The function receives the request's name, the host name and the response.
-
-Tests add such functions to ``World.network_faults``. This one turns off IP forwarding on one node: ``lambda do, host,
-response: response.update(forwards=False) if (do, host) == ("node", "worker-1") else None``.
+Each problem is a function in ``World.network_faults`` that edits the results of dnet-tui's network checks, for example
+to report that IP forwarding is off on ``worker-1``.
 """
 
 from __future__ import annotations

@@ -90,11 +90,7 @@ def captured(world: World, container_id: str, since: float, until: float) -> Ite
 
 
 def encode_capture(world: World, request: Obj, since: float, until: float) -> str:
-    """Returns a simulated packet capture for the time from ``since`` to ``until``.
-
-    The format is the same as in a capture from a real node. Each packet follows a binary header (the ``RECORD``
-    struct). The whole capture is compressed with zlib and encoded in base64.
-    """
+    """Returns a simulated packet capture, encoded in the same way as a capture from a real node."""
     records = list[bytes]()
     for number, container_id in enumerate(request["namespaces"]):
         for at, direction, data in captured(world, container_id, since, until):

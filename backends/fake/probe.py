@@ -48,10 +48,10 @@ _STATES = {1: "open", _CONNECTING: "connecting", _CLOSED: "closed"}
 
 @dataclass(eq=False)
 class Sniffer:
-    """A simulated packet capture that counts packets on one node.
+    """A simulated packet capture on one node.
 
-    By default, it counts ordinary overlay traffic. With ``marks=3``, it instead counts only dnet-tui's own test
-    packets, and waits for three of them.
+    ``marks`` is the number of dnet-tui test packets to wait for. If it is 0, ordinary overlay traffic is counted
+    instead.
     """
 
     marks: int = 0
@@ -79,10 +79,7 @@ class FakeInside:
         return await self._responses.get()
 
     async def write(self, data: bytes) -> None:
-        """Receives input for the simulated diagnostic script, and starts handling each JSON request line in it.
-
-        Other lines are ignored, such as the source code of the real script.
-        """
+        """Acts as the stdin of a simulated diagnostic script: starts answering each JSON request in ``data``."""
         for line in data.split(b"\n"):
             if line.startswith(b"{"):
                 task = asyncio.create_task(self._respond(json.loads(line)))
@@ -277,10 +274,9 @@ def _notify_sniffers(
 
 
 def _mark(namespace: _Namespace, request: Obj) -> Obj:
-    """Simulates sending test packets to other nodes, to check whether the packets get through.
+    """Simulates sending test packets to other nodes, each with a payload that a packet sniffer can recognize.
 
-    ``request["to"]`` lists (address, UDP port, payload) for each packet. Port 0 means ESP (IPsec). Simulated packet
-    sniffers recognize each packet by its payload.
+    Port 0 stands for ESP (IPsec).
     """
     for address, port, text in request["to"]:
         target = next((one for one in namespace.world.hosts.values() if one.address == address), namespace.host)
@@ -449,11 +445,7 @@ def _connect(namespace: _Namespace, request: Obj) -> Obj:
 
 
 def _mesh_delivers(world: World, entry: FakeHost, protocol: str, port: int) -> bool:
-    """Returns whether the simulated routing mesh lets a connection reach a task.
-
-    The connection arrives at ``port`` on the node ``entry``. If the mesh does not publish that port, it cannot block
-    the connection, so the result is ``True``.
-    """
+    """Returns false if the simulated routing mesh drops a connection to ``port`` on the node ``entry``."""
     for (network, address), service in endpoint_index(world).virtual.items():
         ports = service["Endpoint"].get("Ports") or () if world.networks[network]["Ingress"] else ()
         if any(

@@ -51,13 +51,8 @@ _VERSIONED = re.compile(r"^/v(\d+)\.(\d+)(/.*)$")
 class FakeServer:
     """A simulated Docker engine that listens on a Unix socket.
 
-    Use it as ``async with FakeServer("demo") as server: connect(server.socket_path)``.
-
-    ``scenario`` names one of the simulated swarms in ``backends.fake.scenario``. It can also be a running simulation (a
-    ``Scene``), so that several servers can share one swarm.
-
-    ``node`` is the host name of the node to simulate; each scenario has a default. To simulate a host outside the
-    swarm, pass that host as ``engine``. ``api`` overrides the highest API version.
+    Use it as ``async with FakeServer("demo") as server: connect(server.socket_path)``. To simulate another node of the
+    same swarm, create ``FakeServer(server.scene, node=HOSTNAME)``.
     """
 
     def __init__(

@@ -153,10 +153,7 @@ def bridge_address(container_id: str) -> str:
 
 
 def _connections(world: World, flow: _SimulatedFlow, first: int, now: int) -> Iterator[FakeConnection]:
-    """Yields simulated TCP connections between the client and the server named in ``flow``.
-
-    Each item is one end of a connection, as one container sees it. Client port numbers start at ``first``.
-    """
+    """Yields simulated TCP sockets for both ends of ``flow``. Client ports are numbered from ``first``."""
     network = next((key for key, one in world.networks.items() if one["Name"] == flow.network), "")
     callers, callees = _task_endpoints(world, flow.caller, network), _task_endpoints(world, flow.callee, network)
     if flow.resolves_once:
@@ -225,10 +222,7 @@ def _reachable(world: World, network: str, caller: str, target: _TaskEndpoint) -
 
 
 def _replaced(world: World, name: str, network: str) -> list[_TaskEndpoint]:
-    """Returns the IP addresses that the service ``name`` has given up in its current rolling update.
-
-    They belonged to tasks on ``network`` that the update has shut down. Addresses that are in use again are left out.
-    """
+    """Returns the endpoints that a rolling update has shut down, to simulate clients with stale DNS results."""
     service = next((one for one in world.services.values() if one["Spec"]["Name"] == name), {})
     update, taken = service.get("UpdateStatus") or {}, world.taken(network) if service else set()
     by_slot = {}

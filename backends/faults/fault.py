@@ -11,8 +11,7 @@ from backends.redaction import redacted_text
 class FaultCause(StrEnum):
     """Causes of network problems. The values appear in machine-readable output.
 
-    The members are grouped by network layer. Their order matters: the swarm network check (``dnet-tui doctor``) sorts
-    problems by cause, from the last member to the first.
+    Order matters: ``dnet-tui doctor`` lists later members first.
     """
 
     # names

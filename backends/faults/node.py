@@ -81,12 +81,9 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
 
 
 def _bridge(node: responses.NodeNetState, detached: responses.NetInterface) -> tuple[str, str]:
-    """Finds the bridge that the veth interface ``detached`` should be attached to.
+    """Returns the bridge that the veth ``detached`` belongs on, and the IP address of the veth's container.
 
-    Returns (bridge name, container address), such as ``("docker_gwbridge", ", 172.18.0.3,")``. The commas let the
-    caller put the address into a sentence. Both are empty if no bridge matches.
-
-    A bridge matches if its subnet contains the address of the container at the veth's other end.
+    The address is punctuated for use mid-sentence: ``", 172.18.0.3,"``.
     """
     for _, address, peer in node.held:
         for link in node.interfaces:
@@ -157,16 +154,10 @@ def unblock_commands(texts: Iterable[str], port: str, source: str = "") -> list[
 
 
 def allow_command(texts: Iterable[str], source: str, *ports: str, arrived: bool = False) -> str:
-    """Returns a shell command that opens a node's firewall for packets from ``source`` to ``ports``.
+    """Returns a shell command that opens a node's firewall to ``source`` on ``ports``, such as ``7946 tcp``.
 
-    ``texts`` are the node's iptables rules. A port looks like ``7946 tcp`` or ``ESP``. Pass ``arrived=True`` if the
-    packets were seen to reach the node before they were lost.
-
-    The first case that applies decides the result:
-
-    - DROP or REJECT rules have blocked the packets: the command deletes those rules.
-    - ``arrived`` is true, or the INPUT policy is DROP: the command adds ACCEPT rules.
-    - Nothing points to the firewall: the result is empty.
+    It is empty if the firewall does not seem to be at fault. ``texts`` are the node's iptables rules. ``arrived`` means
+    that the lost packets did reach the node.
     """
     texts = tuple(texts)
     deletions = dict.fromkeys(line for port in ports for line in unblock_commands(texts, port, source))

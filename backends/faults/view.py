@@ -1,4 +1,4 @@
-"""Collects the current network state of nodes and containers, from which network problems are detected."""
+"""Collects the network state of nodes and containers, for diagnosing network problems."""
 
 from __future__ import annotations
 
@@ -124,15 +124,10 @@ async def read(
     containers: Iterable[tuple[str, str]] = (),
     env_terms: Collection[str] = (),
 ) -> NetworkState:
-    """Collects the nodes' network state, for diagnosing network problems.
+    """Inspects the network setup of the given nodes, overlays and containers, without sending test packets.
 
-    Inspects each node in ``nodes`` (node IDs), and each overlay in ``networks`` on each of those nodes. Also inspects
-    ``containers``, given as (node ID, container ID) pairs.
-
-    The result includes a container's environment variables whose values contain a string from ``env_terms``, such as a
-    service name.
-
-    Sends no test packets and never raises ``BackendError``.
+    ``containers`` holds (node ID, container ID) pairs. ``env_terms`` selects environment variables to collect by value:
+    ``db`` selects ``HOST=db``. Never raises ``BackendError``.
     """
     inside, snapshot = cluster.inside, cluster.snapshot
     access = {one.node_id: one for one in await inside.check_access(nodes)}

@@ -160,7 +160,7 @@ class ContainerFiles:
     async def stat(self, path: str) -> PathStat | None:
         """Returns the metadata of a path in the container, or ``None`` if it does not exist.
 
-        Resolve the symlinks in ``path`` first, with ``self.resolve``.
+        The caller must already have resolved any symlinks in the parent directories.
         """
         if not self.is_runtime_mount(path):
             return await self.engine.path_stat(self.container.id, path)

@@ -61,10 +61,9 @@ def kind_of(mode: int) -> str:
 
 
 def not_replaced(path: object, old: str, new: str) -> Conflict:
-    """Returns the "already exists" error for a copy that is not allowed to overwrite ``path``.
+    """Returns the error for a copy that may not overwrite ``path``.
 
-    ``old`` is the type of what is at ``path``, such as ``a directory``. ``new`` is the type of what is being copied. A
-    copy may only overwrite a regular file with a regular file.
+    ``old`` and ``new`` are file types, such as ``a directory``.
     """
     hint = "Use another name, or remove it first."
     if old == new == FOLDER:

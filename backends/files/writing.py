@@ -1,11 +1,7 @@
-"""Writes files into a container without risking damage to existing files.
+"""Writes files into a container so that a failed upload does not damage existing files.
 
-The files are first uploaded to a temporary directory on the destination's file system. Running ``mv`` in the container
-then moves them into place.
-
-That does not work if the container is stopped, has no ``mv``, or has dropped root's Linux capabilities. Nor can ``mv``
-merge directories. In those cases, Docker is sent a tar archive of hard links to the uploaded files. Extracting it
-replaces the old files without using extra disk space.
+Files are uploaded to a temporary directory, then moved into place with ``mv``. Where ``mv`` cannot be used, as in a
+stopped container, Docker hard-links them into place by extracting a tar archive of links.
 """
 
 from __future__ import annotations
@@ -81,10 +77,9 @@ Confirm = Callable[[Overwrite], Awaitable[None]]
 
 
 async def refuse_risk(overwrite: Overwrite) -> None:
-    """Allows a file copy to overwrite files without asking, unless a failed copy would destroy them.
+    """Refuses to overwrite files that a failed copy would destroy, such as bind-mounted files.
 
-    Raises ``Declined`` if a file must be overwritten in place, as a bind-mounted file must. This is the default
-    ``confirm`` callback of the functions that copy files.
+    This is the default ``confirm`` callback for file copies.
     """
     if overwrite.risk:
         raise Declined(overwrite.risk)

@@ -95,14 +95,14 @@ class JoinQueue:
 
     @property
     def pending(self) -> tuple[JoinCandidate, ...]:
-        """The machines whose ``swarm join`` has no result yet, and whose engines keep trying in the background."""
+        """The machines that are still trying to join the swarm in the background."""
         return tuple(row for row in self.rows if row.status == "pending")
 
     def row(self, id: int) -> JoinCandidate | None:
         return next((row for row in self.rows if row.id == id), None)
 
     def known_hosts(self) -> tuple[str, ...]:
-        """Returns the host names in ``~/.ssh/config`` (not ``known_hosts``), to suggest as machines to join."""
+        """Returns the host names in ``~/.ssh/config``, to suggest as machines to add to the swarm."""
         return self._connector.known_hosts()
 
     @property

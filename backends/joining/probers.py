@@ -22,10 +22,9 @@ _ListenResults = dict[str, dict[int, str]]
 
 
 class Prober:
-    """Base class for testing, from one machine, whether Swarm's ports are open.
+    """Base class for testing Swarm's ports from one machine.
 
-    The base class runs no tests. It serves as a placeholder for a machine that cannot run them. ``reason`` says why,
-    such as ``neither python3 nor bash is installed``.
+    Used directly, it stands for a machine that cannot run the tests, and ``reason`` says why.
     """
 
     def __init__(self, reason: str) -> None:
@@ -43,11 +42,10 @@ class Prober:
         return {"tcp": dict.fromkeys(tcp, self.problem), "udp": dict.fromkeys(udp, self.problem)}
 
     async def connect(self, to: Sequence[tuple[str, int]]) -> dict[tuple[str, int], str]:
-        """Tests whether this machine can connect to each (host, port) by TCP. Returns a result for each.
+        """Tries a TCP connection to each (host, port), and returns the results of those that it could try.
 
-        If the connection succeeds, the result is ``ours`` when dnet-tui's own test listener answered, and ``open``
-        otherwise. If it fails, the result is ``refused``, ``timed out`` or an error message. Addresses that could not
-        be tested are omitted.
+        A result is ``ours`` (dnet-tui's test listener answered), ``open``, ``refused``, ``timed out`` or an error
+        message.
         """
         return {}
 

@@ -55,5 +55,5 @@ class Event(Value, frozen=True, kw_only=True):
 
     @property
     def order(self) -> int:
-        """Sort key for events from different nodes: the event's time by this machine's clock, in nanoseconds."""
+        """Sort key: the event's time in nanoseconds, corrected for its node's clock skew."""
         return (self.time_nano or int(self.time * 1e9)) - int(self.ahead * 1e9)

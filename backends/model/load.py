@@ -53,11 +53,7 @@ class Load(msgspec.Struct, frozen=True, gc=False, array_like=True):
 
     @property
     def is_active(self) -> bool:
-        """True if the CPU, throttling, network or disk rate is above zero.
-
-        When a busy container goes idle, its usage counters stop changing. Callers must still recompute its rates while
-        this is true, or the rates would never drop to zero.
-        """
+        """Whether the container's CPU, throttling, network or disk rate is above zero."""
         return self.cpu > 0 or self.throttled > 0 or self.network > 0 or self.disk > 0
 
     @property

@@ -69,12 +69,9 @@ class Comparer:
     def compare(
         self, entries: Sequence[NameEntry], named: Mapping[str, responses.LookupResult]
     ) -> tuple[NameComparison, ...]:
-        """Checks the DNS answers that a container got against the expected addresses.
+        """Compares the DNS answers that a container got (``named``) with the expected addresses (``entries``).
 
-        ``entries`` holds the names to check, with their expected addresses. ``named`` maps each name to its DNS answer.
-
-        Returns one comparison per entry, those with problems first. Within each of the two groups, names that the
-        container's configuration mentions come first, such as ``db`` in ``DB_HOST=db``.
+        Names with problems come first in the result.
         """
         owners: dict[str, list[NameEntry]] = {}
         for entry in entries:
@@ -157,12 +154,9 @@ class Comparer:
         return (NameState.WARNING if "." in entry.name else NameState.WRONG), fault
 
     def _idle(self, entry: NameEntry) -> tuple[NameState, NetworkFault | None]:
-        """Decides whether it is a problem that a service with no running tasks does not resolve in DNS.
+        """Checks the DNS name of a service that has no running tasks.
 
-        It is a problem only if the container that made the lookup is configured to use the service, as in
-        ``DB_HOST=db``. It is never a problem while a task of the service is starting or stopping.
-
-        Returns (state of the DNS name, problem or ``None``).
+        A failed lookup is a problem only if the querying container needs that service, as in ``DB_HOST=db``.
         """
         if any(place.changing for place in entry.networks):
             return NameState.CHANGING, None

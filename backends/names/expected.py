@@ -46,10 +46,9 @@ class NameEntry:
 
     @property
     def query_names(self) -> tuple[str, ...]:
-        """The DNS names to look up for this entry, such as ``web``, its aliases and ``tasks.web``.
+        """The DNS names to look up to check this service or host, such as ``web`` and ``tasks.web``.
 
-        If the container that does the lookups is configured with one of them, as in ``DB_HOST=db``, that name comes
-        first.
+        A name from the querying container's configuration, such as ``db`` in ``DB_HOST=db``, comes first.
         """
         used = (self.host.name,) if self.host is not None else ()
         tasks = (f"tasks.{self.name}",) if any(place.virtual_ip for place in self.networks) else ()
@@ -83,13 +82,9 @@ def expected_names(
 
 
 def _caller(endpoint: TraceEndpoint, own: Service | None, environment: Mapping[str, str]) -> Service:
-    """Returns a stand-in ``Service`` that holds a container's settings, to be searched for host names.
+    """Wraps a container's settings in a ``Service``, so that ``mentions.hosts`` can find host names in them.
 
-    The search, ``mentions.hosts``, finds ``db`` in ``DB_HOST=db``, but accepts only services.
-
-    ``endpoint`` is the container, and ``environment`` holds its environment variables. ``own`` is the service that it
-    belongs to, if any. That service's settings are included, except for its labels: host names in labels are meant for
-    tools such as a reverse proxy. Only the label that names the stack is kept.
+    Labels are not searched: host names there are meant for tools such as a reverse proxy.
     """
     env = tuple(f"{name}={value}" for name, value in environment.items())
     if own is None:
@@ -145,8 +140,8 @@ def expected_addresses(service: Service, network: Network, view: NetworkState) -
 def _tasks(service: Service, network: Network, view: NetworkState) -> Iterator[tuple[str, str]]:
     """Yields (IP address, task name) for each of the service's tasks on ``network``.
 
-    Tasks that stopped a few seconds ago are included, because DNS may still list them. They come first, so that in a
-    dict of the results a running task wins if it has reused a stopped task's address.
+    Tasks that just stopped are included, because DNS may still list them. They come first, so a ``dict`` of the results
+    maps a reused address to the running task.
     """
     index = relations(view.snapshot)
     tasks = [one for one in index.tasks_of(service.id) if not one.is_over or view.age(one) < 2 * SETTLE_TIME]

@@ -51,11 +51,7 @@ class DnsReport:
 
 
 def replicas_of(snapshot: Snapshot, key: Key) -> tuple[TraceEnd, tuple[TraceEndpoint, ...]]:
-    """Finds the containers in which to run DNS lookups for the service, task or container ``key``.
-
-    Returns a pair: ``key`` as a ``TraceEnd``, and at most ``MAX_REPLICAS`` containers. For a replica such as ``web.2``,
-    its own container comes first, followed by the other replicas of ``web``.
-    """
+    """Finds the containers in which to test DNS for ``key``: for the task ``web.2``, the replicas of ``web``."""
     among = {Kind.SERVICE: snapshot.services, Kind.TASK: snapshot.tasks}.get(key.kind, snapshot.containers)
     if key.id not in among:
         return TraceEnd("it"), ()  # it no longer exists
@@ -72,11 +68,7 @@ def replicas_of(snapshot: Snapshot, key: Key) -> tuple[TraceEnd, tuple[TraceEndp
 
 
 def nodes_of(snapshot: Snapshot, key: Key) -> tuple[str, ...]:
-    """Returns the IDs of the nodes to inspect when checking DNS for the service, task or container ``key``.
-
-    A node is included if it runs a replica of ``key``, or a task that shares a network with ``key``. Nodes that are
-    down are left out.
-    """
+    """Returns the IDs of the nodes that a DNS check of a service, task or container needs to inspect."""
     end, endpoints = replicas_of(snapshot, key)
     tasks = (task for network in end.networks for task in relations(snapshot).tasks_in(network.id) if not task.is_over)
     node_ids = dict.fromkeys((*(endpoint.node_id for endpoint in endpoints), *(task.node_id for task in tasks)))

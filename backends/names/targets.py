@@ -37,14 +37,9 @@ class BackendSet:
     """Ping result by node and address."""
 
     def state(self, view: NetworkState, node_id: str, address: str) -> str:
-        """Returns whether a node's load balancer reaches the task at ``address``, as a status such as ``OK``.
+        """Returns a task's status in a node's load balancer, such as ``ok``, ``not listed`` or ``timed out``.
 
-        The status is the first of these that applies:
-
-        - ``CHANGING``: the task is starting or stopping, and its ping failed or the node's IPVS table lacks it.
-        - ``UNLISTED``: the node's IPVS table lacks the task.
-        - ``UNKNOWN``: there is no ping result.
-        - The result of pinging the task from the node, such as ``OK`` or ``timed out``.
+        A problem with a task that is starting or stopping is reported as ``changing``.
         """
         balancer = view.balancers[node_id, self.addresses.network.id]
         result = self.pinged.get((node_id, address), UNKNOWN)
@@ -54,11 +49,7 @@ class BackendSet:
 
 
 def backend_sets(row: NameComparison, view: NetworkState) -> Iterator[BackendSet]:
-    """Yields the load balancer backends (task addresses) for the DNS name in ``row``.
-
-    For a service that publishes the ingress port 443, it yields two sets: the backends of the service's name, then the
-    backends of port 443.
-    """
+    """Yields the task addresses behind the DNS name in ``row``, then those behind each of its ingress ports."""
     addresses, key = row.addresses, row.entry.key
     if addresses is not None and (addresses.tasks or addresses.changing):
         yield BackendSet(

@@ -108,12 +108,9 @@ async def run_in_network(engine: Engine, image: str, network: str, request: Exec
 async def _run(
     engine: Engine, image: str, command: tuple[str, ...], host: dict[str, Json]
 ) -> tuple[str, EngineSession]:
-    """Starts a temporary container. Returns its ID and a session attached to its stdin and output.
+    """Starts a temporary container. Returns its ID and an attached session; closing the session removes it.
 
-    Closing the session ends and removes the container. ``host`` holds its ``HostConfig`` settings.
-
-    ``image`` is never pulled. If it is dnet-tui's helper image (``IMAGE``), it is created when missing. That image
-    contains no programs, so the node's file system is mounted read-only to provide them.
+    dnet-tui's helper image (``IMAGE``) has no programs, so it runs the node's own from a read-only mount.
     """
     if image == IMAGE:
         mount: dict[str, Json] = {"Type": "bind", "ReadOnly": True}

@@ -70,10 +70,9 @@ class NeedsHelper(PermissionRefused):
 
 
 class NodeProbePool:
-    """Manages the diagnostic script on each node, which inspects the node's network namespaces.
+    """Starts dnet-tui's network diagnostic script on each node when first needed, and sends it requests.
 
-    The script is started on first use. ``start(node_id, command)`` runs a command on a node as the login user, or
-    raises ``BackendError``. ``sudo(node_id)`` returns whether ``sudo -n`` may be used on that node.
+    ``start(node_id, command)`` runs a command on a node. ``sudo(node_id)`` says whether sudo may be used there.
     """
 
     def __init__(
@@ -149,10 +148,9 @@ class NodeProbePool:
         await asyncio.gather(*(program.close() for program in done), return_exceptions=True)
 
     async def _connect_and_ping(self, node_id: str) -> PrivilegeMethod:
-        """Makes sure that the probe, dnet-tui's network diagnostic script, runs on a node and responds.
+        """Checks that the diagnostic script responds on a node, starting it if needed. Returns how it got root.
 
-        Returns how the probe got root access. If the probe was started earlier, it is sent a test request. An open
-        connection is not proof enough, because it can appear open for a while after the node becomes unreachable.
+        An open connection proves nothing: it can look open for a while after the node becomes unreachable.
         """
         was_running = node_id in self._programs
         program, method = await self._get_or_connect(node_id)

@@ -42,13 +42,8 @@ async def has_image(cluster: Cluster, node_id: str, image: str) -> bool:
 async def start(cluster: Cluster, key: Key, request: ExecRequest) -> ExecSession:
     """Runs a command in the network namespace of a container, task or node.
 
-    If ``request.tools`` names an image, the command runs in a temporary container of that image. Otherwise it runs as
-    root on the node, using the programs installed there. If dnet-tui has neither a root login nor ``sudo`` on the node,
-    the command runs in a temporary container of ``helper.IMAGE`` instead. In that case, dnet-tui first starts a
-    privileged container to inspect the node.
-
-    Raises ``NeedsHelper`` if that privileged container is needed but the user has not allowed it. Raises
-    ``BackendError`` for other failures.
+    It uses the node's own programs if it can get root there, unless ``request.tools`` names an image to use. Raises
+    ``NeedsHelper`` if the user must first allow a privileged container.
     """
     node_id, container = locate(cluster.snapshot, key)
     if not request.tools:

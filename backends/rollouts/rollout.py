@@ -131,8 +131,7 @@ def policy(service: Service, *, rollback: bool = False) -> RolloutConfig:
 def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float | None = None) -> Rollout:
     """Returns the state of a service's latest rolling update or rollback.
 
-    ``rolled_at`` is when the rollback started, if a Docker event reported it. If the update did not change the image,
-    only this time shows whether a task was created by the update or by the rollback.
+    ``rolled_at``, the time a rollback started, helps tell the rollback's tasks from the update's.
     """
     tasks = listed_tasks(service, snapshot)
     parts = sides(service, tasks or (), rolled_at)
@@ -167,10 +166,9 @@ def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float |
 
 
 def _evaluate(service: Service, tasks: Sequence[Task], parts: TaskClassifier, snapshot: Snapshot) -> Convergence:
-    """Returns the progress of a service's rolling update, judging only by ``snapshot``.
+    """Returns the progress of a service's rolling update.
 
-    Normally, an update counts as finished only after its new tasks have kept running for a while. That condition is
-    waived here, because one snapshot cannot show it.
+    It does not check that new tasks stay running, because one snapshot cannot show that.
     """
     old = frozenset(task.id for task in tasks if (task.created or 0.0) < parts.started)
     started = None if service.update is None else 0.0
@@ -206,11 +204,7 @@ def _phase(service: Service, convergence: Convergence) -> Phase:
 
 
 def _slots(tasks: Sequence[Task], snapshot: Snapshot, desired: int, now: float) -> tuple[SlotHealth, ...]:
-    """Returns a service's replica slots, including slots that are waiting for a replacement task.
-
-    During an update, Swarm can stop a slot's old task before the new one exists. ``slots_of`` may omit such a slot.
-    This function adds it back, unless there are already ``desired`` slots.
-    """
+    """Returns the health of each replica, including replicas that are between tasks during an update."""
     slots = slots_of(tasks, snapshot.nodes, now)
     if len(slots) >= desired:
         return slots
@@ -255,10 +249,7 @@ def _replica(slot: SlotHealth, parts: TaskClassifier, phase: Phase, config: Roll
 def _first(tasks: Sequence[Task], parts: TaskClassifier) -> float:
     """Returns the time up to which a replica's failed tasks are ignored as leftovers of earlier updates.
 
-    Needed only for a manual rollback that changes the image, say from v2 to v1. Returns 0 otherwise.
-
-    In such a rollback, the failed update's tasks are recognized by their image, v2. That would also match earlier
-    attempts to deploy v2. To exclude them, returns the creation time of the last v1 task from before the rollback.
+    After a manual rollback from image v2 to v1, this hides failures from older attempts to deploy v2.
     """
     if not (parts.manual and parts.images_differ):
         return 0.0

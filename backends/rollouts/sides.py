@@ -39,9 +39,7 @@ class TaskClassifier:
     def is_new(self, task: Task) -> bool:
         """Returns whether ``task`` was created by the service's latest update.
 
-        After a rollback, "new" means the tasks of the update that was undone. Those are recognized by their image, or
-        by being created before an automatic rollback began. If neither is possible, the rollback's own tasks count as
-        new.
+        After a rollback, that means the update that was undone, if its tasks can be identified.
         """
         if not self.is_rollback:
             return (task.created or 0.0) >= self.started

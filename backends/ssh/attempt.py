@@ -54,11 +54,7 @@ class Attempt:
         on_prompt: Callable[[bool], None],
         quick: bool = False,
     ) -> None:
-        """Prepares the attempt without connecting.
-
-        When the login needs user input, such as a password, ``on_prompt(True)`` is called. ``on_prompt(False)`` is
-        called when that prompt ends.
-        """
+        """``on_prompt`` gets ``True`` when the login starts waiting for user input, and ``False`` when it stops."""
         self._target, self._known_hosts, self._lookups = target, known_hosts, lookups
         self._gate, self._on_prompt, self._quick = gate, on_prompt, quick
         self._holding = False

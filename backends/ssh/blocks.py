@@ -26,12 +26,9 @@ _LINE = re.compile(r"\s*(\w+)(?:\s*=\s*|\s+)(.*?)\s*\Z")
 
 
 class HostBlocks:
-    """Finds which ``Host`` lines of the SSH config match a host, so that SSH settings can be cached.
+    """Finds which ``Host`` lines of the SSH config match a host.
 
-    Hosts that match the same lines share one cache entry.
-
-    Unlike ssh, this class follows every ``Include``, even one in a ``Host`` block that does not match. At worst, two
-    hosts with identical settings then get separate cache entries.
+    Hosts that match the same lines can share one cached ``ssh -G`` result.
     """
 
     def __init__(self, home: Path, file: Path | None) -> None:

@@ -109,15 +109,9 @@ async def open_session(
     on_slot: Callable[[SessionSlot], None] = lambda _: None,
     **options: Any,
 ) -> SSHClientChannel[bytes]:
-    """Opens an SSH session channel that runs ``command``, or the login shell if ``command`` is ``None``.
+    """Opens an SSH session that runs ``command``, or a login shell if it is ``None``.
 
-    sshd limits the sessions per connection (``MaxSessions``), so this first waits until it can reserve one. ``on_slot``
-    is called with the reservation.
-
-    Some sessions are kept free for short requests (``SessionUse.SHORT``). An optional stream such as Docker events
-    (``SessionUse.SPARE``) raises ``Unreachable`` at once if it would need one of them.
-
-    Raises ``TimedOut`` if the wait takes too long, and ``asyncssh.ChannelOpenError`` if sshd allows no sessions at all.
+    sshd limits the sessions per connection (``MaxSessions``), so this may wait for a free one, or fail.
     """
     import asyncssh
 

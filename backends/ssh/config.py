@@ -77,10 +77,9 @@ class SshConfig:
     """Looks up a host's settings in the SSH config. Results are cached until ``forget()`` is called."""
 
     def __init__(self, *, home: Path | None = None, file: Path | None = None, program: str | None = None) -> None:
-        """``file`` is an SSH config file to read instead of the default ones, as with ``ssh -F``.
+        """Reads settings by running ``ssh``, or parses the config in Python if ``program`` is ``""``.
 
-        ``program`` is the path of the ``ssh`` executable, which is run to look up settings. By default it is searched
-        for on ``PATH``. Pass ``""`` to parse the config file in Python instead.
+        ``file`` replaces the default config files, as with ``ssh -F``.
         """
         self._home = home or Path(folders.home())
         self._file = file

@@ -1,11 +1,6 @@
-"""Sends read-only Docker API requests to a remote engine directly over SSH channels.
+"""Sends read-only Docker API requests straight over SSH channels.
 
-This is faster than the general route, a local Unix socket that is forwarded over SSH (see ``relay``). On that route,
-each request needs a thread, a local connection and the Docker SDK. With hundreds of nodes, this overhead costs more
-than SSH itself.
-
-Changes, logs and execs still use the forwarded socket. If an engine is reached through ``docker system dial-stdio``,
-all of its requests do.
+With hundreds of nodes, this is much cheaper than using the Docker SDK on a forwarded socket (see ``relay``).
 """
 
 from __future__ import annotations
@@ -94,9 +89,9 @@ class _ChannelHttpConnection(ChannelSession):
     async def read_body(
         self, headers: dict[str, str], on_data: Callable[[bytes], object], counter: Counter | None
     ) -> None:
-        """Reads the whole response body and passes it to ``on_data`` piece by piece.
+        """Reads the response body and passes it to ``on_data`` piece by piece.
 
-        Then sets ``self.busy`` to ``False``, unless the connection cannot be reused for another request.
+        A connection that cannot be reused afterwards stays marked ``busy``.
         """
         chunks = Chunked() if headers.get("transfer-encoding", "").lower() == "chunked" else None
         left = int(headers["content-length"]) if chunks is None and "content-length" in headers else None
@@ -214,9 +209,9 @@ class DirectClient:
 
 
 def _abandon(opening: asyncio.Task[_ChannelHttpConnection]) -> None:
-    """Closes an SSH channel that was opened for an HTTP request that has since been cancelled.
+    """Closes an SSH channel that finished opening after its HTTP request was cancelled.
 
-    ``opening`` must be left to finish first, because cancelling it would leak the channel.
+    Cancelling ``opening`` instead would leak the channel.
     """
     if not opening.cancelled() and opening.exception() is None:
         opening.result().close()

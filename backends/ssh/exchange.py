@@ -30,12 +30,9 @@ _LONG_LIVED = (
 
 
 def classify_request(data: bytes) -> SessionUse | None:
-    """Returns the priority that an HTTP request has when SSH sessions run out.
+    """Returns how an HTTP request will use its SSH session: ``docker logs -f`` gives ``LONG``, for example.
 
-    The result is ``SHORT`` for an ordinary request, ``LONG`` for a long-lived one such as ``docker logs -f``, or
-    ``SPARE`` for a stream that may be dropped, such as ``/events``. Data that is not HTTP counts as ``LONG``.
-
-    ``data`` is the start of the request. Returns ``None`` if its first line is still incomplete.
+    Returns ``None`` until ``data`` holds the request's whole first line.
     """
     line, end, _ = data.partition(b"\r\n")
     if not end:

@@ -1,13 +1,8 @@
 """Verifies SSH host keys against OpenSSH's known_hosts files, and saves new keys there.
 
-Verification is as strict as ``StrictHostKeyChecking yes``. The file format is described in sshd(8), "SSH_KNOWN_HOSTS
-FILE FORMAT".
+It is as strict as ``StrictHostKeyChecking yes``. A corrupt key on a host's ``@revoked`` line rejects that host.
 
-asyncssh's own matching is not used, for three reasons. Errors must name the file and line of the old key. One malformed
-line must not invalidate the others. And only the keys on matching lines need parsing.
-
-A corrupt key never weakens a check. On an ordinary line, it counts as a key that does not match the server's. On a
-``@revoked`` line, it causes the host to be rejected, because it might be the server's key.
+asyncssh's own matching is not used: errors must name the file and line, and one bad line must not spoil the file.
 """
 
 from __future__ import annotations
@@ -63,10 +58,7 @@ class HostKeyEntry:
 class Trust:
     """What the known_hosts files say about one host.
 
-    ``own`` holds a (known_hosts line, public key) pair for each line that matches both the host and its port. The key
-    is ``None`` if it cannot be parsed. A "host key changed" error is based only on these lines.
-
-    ``unread`` lists the known_hosts files that could not be read, each with the reason.
+    A "host key changed" error is based only on ``own``: the lines that match both host and port.
     """
 
     keys: tuple[SSHKey, ...]

@@ -181,10 +181,9 @@ class Login:
     # -- afterwards -------------------------------------------------------------------------------------
 
     def close(self) -> None:
-        """Cleans up after an SSH login attempt by closing the connection to ssh-agent.
+        """Closes the ssh-agent connection and cancels any unanswered prompt, such as for a one-time code.
 
-        If the user is still being asked for input, such as a one-time code, that prompt is cancelled too. To keep it
-        open for the next login attempt, set ``self.pending`` to ``None`` first.
+        To keep the prompt open for the next login attempt, set ``self.pending`` to ``None`` first.
         """
         self._connection = None
         if self._prompt_future is not None and self.pending is not None:

@@ -111,9 +111,9 @@ class KeyOffers:
         return pairs
 
     def _record_on_sign(self, pair: SSHKeyPair, label: str) -> SSHKeyPair:
-        """Patches an SSH key pair so that logging in with it records ``label``, such as ``agent key``.
+        """Patches an SSH key to record ``label``, such as ``agent key``, as the login method when it signs.
 
-        The patch hooks the signing method, because a key is asked to sign only after the server has accepted it.
+        A key is asked to sign only after the server has accepted it.
         """
         sign = pair.sign_async  # type: ignore[attr-defined]
 

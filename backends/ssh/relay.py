@@ -60,8 +60,7 @@ class Client(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Accepts a connection from a local client.
 
-        Data that arrives before the SSH channel is open must be buffered. Calling ``pause_reading`` here is not enough,
-        because Python 3.11.2 and earlier still deliver the first bytes.
+        Early data is buffered in ``data_received``, because ``pause_reading`` has no effect here up to Python 3.11.2.
         """
         assert isinstance(transport, asyncio.Transport)
         self.transport = transport
@@ -109,23 +108,18 @@ class Client(asyncio.Protocol):
             self.transport.pause_reading()
 
     def _mark_short(self) -> None:
-        """Stops counting this connection towards the limit on long-lived SSH sessions, such as log streams.
+        """Stops counting this connection towards the limit on long-lived SSH sessions.
 
-        Called when the connection becomes idle or starts to close. The SSH server takes a moment to close a session.
-        Without this call, a log stream that has just ended could hold up a new one during that time.
+        Closing a session takes a moment, and a new log stream should not have to wait for that.
         """
         if self.slot is not None:
             self.use = SessionUse.SHORT
             self.slot.set_use(self.use)
 
     def _track_request(self, data: bytes) -> bool:
-        """Classifies the local client's HTTP request in ``data`` as short or long-lived, to ration SSH sessions.
+        """Gets an SSH session for the HTTP request in ``data``. Returns whether ``data`` can be forwarded now.
 
-        Returns whether the caller may forward ``data`` now. Until the SSH channel is open, buffers ``data`` and returns
-        ``False``. The first request starts opening the channel.
-
-        The SSH server allows only a few sessions, so long-lived ones, such as log streams, are limited. If a later
-        request on this connection would exceed that limit, drops the connection and returns ``False``.
+        sshd allows only a few sessions, so this may drop the connection if too many streams, such as logs, are open.
         """
         assert self.exchange is not None
         if self.channel is not None:
@@ -179,10 +173,7 @@ class Client(asyncio.Protocol):
         self._relay.unregister(self)
 
     def on_response_complete(self) -> None:
-        """Frees this connection's SSH session after a response, if another request is waiting for a session.
-
-        This closes the connection, so it is done only if no further request has arrived on it.
-        """
+        """Closes this connection if it is now idle and another connection is waiting for an SSH session."""
         self._mark_short()
         if self._relay.has_waiters():
             self.close_if_idle()
@@ -280,10 +271,8 @@ class Relay:
     ) -> None:
         """Creates a relay that is not listening yet.
 
-        An SSH server allows only a few sessions at a time (``MaxSessions``). ``needs_session`` returns whether each
-        relayed connection takes up one of them; forwarding straight to a remote socket does not. ``has_waiters``
-        returns whether any request is waiting for a free session. If so, the relay closes a connection as soon as it
-        becomes idle.
+        SSH servers limit the number of sessions, so idle connections are closed while ``has_waiters()`` reports that
+        someone is waiting for one. ``needs_session()`` tells whether the relay's connections count towards that limit.
         """
         self._opener, self.has_waiters, self._needs_session = opener, has_waiters, needs_session
         self._server: asyncio.AbstractServer | None = None

@@ -105,11 +105,7 @@ class Sessions:
 
     @property
     def is_saturated(self) -> bool:
-        """True if no SSH session can be spared for optional streams, such as events and stats.
-
-        That is the case when shells and logs occupy every session except the one reserved for short requests. It is
-        also the case for a few seconds after an optional stream was closed to free its session.
-        """
+        """True if SSH sessions are too scarce right now to spare one for an events or stats stream."""
         just_dropped = asyncio.get_running_loop().time() - self._dropped_at < _DROP_GRACE
         return just_dropped or self._uses[SessionUse.LONG] >= self._long_lived_slots
 
@@ -133,10 +129,10 @@ class Sessions:
         return use is SessionUse.SHORT or long_lived < self._long_lived_slots
 
     async def take(self, use: SessionUse = SessionUse.SHORT) -> SessionSlot:
-        """Reserves one of the sessions that the SSH server allows per connection. Waits if none is free.
+        """Reserves a session on this SSH connection, waiting for a free one if necessary.
 
-        Long-lived uses, such as shells and streams, must leave one session for short requests. If there is no room for
-        another long-lived use, ``SessionUse.LONG`` waits and ``SessionUse.SPARE`` raises ``Unreachable``.
+        An optional stream (``SessionUse.SPARE``) raises ``Unreachable`` if too many streams and shells are already
+        open.
         """
         while self.used >= self.limit or not self.has_room_for(use):
             if use is SessionUse.SPARE and not self.has_room_for(use):
@@ -160,11 +156,7 @@ class Sessions:
         return SessionSlot(self, use)
 
     def on_use_changed(self, old: SessionUse, new: SessionUse) -> None:
-        """Records that an open SSH session now has a new purpose, such as a log stream instead of a short request.
-
-        If there are now too many long-lived sessions, an optional stream such as events is closed. A caller that is
-        waiting for a session is woken if there is now room for it.
-        """
+        """Updates the session counts when an SSH session changes use, such as from a request to a log stream."""
         self._uses[old] -= 1
         self._uses[new] += 1
         self._drop_excess(self._long_lived_slots)
@@ -196,20 +188,16 @@ class Sessions:
         self._wake_next()
 
     def _drop_excess(self, max_sessions: int) -> None:
-        """Closes one optional stream, such as Docker events or stats, if too many SSH sessions are in use.
-
-        ``max_sessions`` is the number of long-lived sessions allowed, including those of optional streams.
-        """
+        """Closes one optional stream, such as Docker stats, if over ``max_sessions`` SSH sessions are long-lived."""
         spare = self._uses[SessionUse.SPARE]
         too_many = spare > 0 and self._uses[SessionUse.LONG] + spare > max_sessions
         if too_many and any(drop() for drop in tuple(self.drop_optional)):
             self._dropped_at = asyncio.get_running_loop().time()
 
     def _wake_next(self) -> None:
-        """Wakes the first caller waiting in ``take`` that can now have an SSH session.
+        """Wakes the next caller that is waiting for an SSH session, if it can have one now.
 
-        A caller that wants an events or stats stream is also woken if too many long-lived sessions are open. ``take``
-        then raises ``Unreachable``, so that this caller does not wait forever.
+        A caller waiting to stream events or stats may instead be woken to fail, so that it does not wait forever.
         """
         for use, waiter in tuple(self._waiters):
             has_room = self.has_room_for(use)

@@ -67,7 +67,7 @@ class Rule:
         return "*" in self.off
 
     def excludes(self, name: str) -> bool:
-        """Returns whether this alarm rule is turned off for the object, such as a service, called ``name``."""
+        """Returns whether this alarm is turned off for ``name``, such as a service's name."""
         return any(fnmatchcase(name, pattern) for pattern in self.off)
 
 
@@ -279,12 +279,9 @@ def _lacks_metrics(alarm: Alarm, rules: Mapping[str, Rule], snapshot: Snapshot) 
 
 
 def _merge(old: Alarm, new: Alarm) -> Alarm:
-    """Merges two alarms about the same problem: the existing alarm ``old`` and the latest report ``new``.
+    """Updates the alarm ``old`` with ``new``, a later report of the same problem.
 
-    Normally ``old`` is kept and takes the message of ``new``. If the severity has risen to error, ``new`` replaces
-    ``old``, so the alarm can fire again. The start time and mute state are kept in both cases.
-
-    If ``old`` is only a placeholder with no ``reason`` yet, ``new`` is returned unchanged.
+    A warning that becomes an error can alert the user again.
     """
     if not old.reason:
         return new
@@ -332,10 +329,7 @@ def _from_findings(
 
 
 def _oldest_failure(key: Key, snapshot: Snapshot, now: float) -> float | None:
-    """Returns when a service's tasks first failed in the last ``FAILURE_WINDOW`` seconds, or ``None``.
-
-    Used to estimate when a problem began, if the service was already failing when dnet-tui started.
-    """
+    """Estimates when a service began failing, from its task failures in the last ``FAILURE_WINDOW`` seconds."""
     tasks = relations(snapshot).tasks_of(key.id)
     failed = [task.since for task in tasks if task.failed and task.since and now - task.since < FAILURE_WINDOW]
     return min(failed, default=None)

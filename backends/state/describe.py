@@ -45,13 +45,9 @@ _SEVERITY_ORDER = ("", "ok", "chg", "warn", "err")
 
 
 def describe(event: Event, lookup: ContainerLookup, ahead: float = 0.0) -> Event:
-    """Returns ``event`` with a ``severity`` and a readable ``text`` added, such as ``healthy → unhealthy``.
+    """Returns ``event`` with a severity and a readable text, such as ``healthy → unhealthy``, if it needs them.
 
-    Neither is added if the event needs no explanation or already has a text. ``lookup`` finds a container as it was
-    just before the event.
-
-    ``ahead`` is how many seconds the engine's clock is ahead of this machine's. It is stored in the returned event even
-    if no text is added.
+    ``ahead`` is how many seconds the engine's clock is ahead of this machine's.
     """
     describer = _DESCRIBERS.get(event.type) if event.source is _ENGINE and not event.text else None
     level, text = describer(event, lookup) if describer is not None else ("", "")

@@ -83,11 +83,8 @@ def leader_of(nodes: Mapping[str, Node]) -> str:
 def stamped_by(event: Event, leader: str) -> str:
     """Returns the ID of the node whose clock produced an event's timestamp.
 
-    This is usually ``leader``, the ID of the swarm's leader. It is the event's own node in three cases:
-
-    - The event is not swarm-scoped.
-    - It is a ``remove`` event (see ``eventTimestamp`` in Docker's source).
-    - It is a task state that the task's node records, such as ``running``.
+    Swarm events mostly use the leader's clock, but ``remove`` events do not (see ``eventTimestamp`` in Docker's
+    source).
     """
     of_leader = event.action in _BY_MANAGER if event.type == "task" else base_action(event) != "remove"
     return leader if event.scope == "swarm" and of_leader else event.node_id

@@ -15,11 +15,8 @@ R = TypeVar("R")
 class Grouping(Generic[V]):
     """Index for looking up objects by group, such as all tasks of one service.
 
-    Each lookup takes an immutable mapping of IDs to objects, such as ``snapshot.tasks``. The mapping may come from any
-    snapshot, even an older one.
-
-    When given a different mapping, the index finds the changed objects by comparing with ``is``, and updates their
-    groups. To avoid that comparison, report the changed IDs beforehand with this module's ``replaced()``.
+    Each lookup takes a mapping such as ``snapshot.tasks``, and the index updates itself to match. Never modify a
+    mapping after passing it in.
     """
 
     def __init__(self, names: Callable[[V], Iterable[str]], order: Callable[[V], Any]) -> None:
@@ -100,12 +97,9 @@ class Grouping(Generic[V]):
             self._ids.setdefault(name, {})[key] = None
 
     def note(self, old: Mapping[str, V], new: Mapping[str, V], ids: Collection[str]) -> None:
-        """Records which objects have changed, so that the next lookup only has to regroup those.
+        """Records that the objects ``ids`` changed from ``old`` to ``new``, so that only they need regrouping.
 
-        ``ids`` are the keys at which the map ``new`` differs from the earlier map ``old``.
-
-        If many changes pile up without a lookup, the index is cleared. Otherwise it would keep outdated objects in
-        memory.
+        If too many changes pile up, it drops all groups, to free the outdated objects.
         """
         if old is self._newest:
             self._newest = new
@@ -118,10 +112,9 @@ _ALL: WeakSet[Grouping[Any]] = WeakSet()
 
 
 def replaced(old: Mapping[str, Any], new: Mapping[str, Any], ids: Collection[str]) -> None:
-    """Reports which objects changed between two snapshots, so that indexes can update without a full scan.
+    """Tells every ``Grouping`` which IDs differ between ``old`` and ``new``, to save it a full scan.
 
-    ``old`` and ``new`` are two versions of one map, such as ``snapshot.tasks``. ``ids`` must include every key that was
-    added, changed or removed. All ``Grouping`` indexes are notified.
+    ``ids`` must include every key that was added, changed or removed.
     """
     for grouping in _ALL:
         grouping.note(old, new, ids)

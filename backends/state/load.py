@@ -12,11 +12,7 @@ from backends.state.relations import relations
 
 
 def monitored_nodes(snapshot: Snapshot) -> set[str]:
-    """Returns the IDs of the nodes to collect metrics from: all nodes that respond.
-
-    A node counts even if it denies access to its Docker engine. The node that dnet-tui is directly connected to is
-    always included.
-    """
+    """Returns the IDs of the nodes to collect metrics from: those that dnet-tui can reach."""
     reachable = {id for id, link in snapshot.links.items() if link.state in (LinkState.LIVE, LinkState.DENIED)}
     return {snapshot.node_id, *reachable}
 

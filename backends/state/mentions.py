@@ -25,10 +25,7 @@ class MentionedHost(Value, frozen=True, kw_only=True):
 
 
 class Mention(Value, frozen=True, kw_only=True):
-    """A service whose name appears in another service's spec, such as ``db`` in ``DB_HOST=db``.
-
-    ``service`` is the one that is named (``db``). ``host`` says where its name was found.
-    """
+    """A reference to ``service`` in another service's spec, such as ``DB_HOST=db`` for the service ``db``."""
 
     service: Service
     host: MentionedHost
@@ -101,14 +98,9 @@ def resolve_host(host: str, caller: Service, snapshot: Snapshot) -> tuple[Servic
 
 
 def _names(services: Iterable[Service]) -> dict[tuple[str, str], list[Service]]:
-    """Builds an index for finding the services that a host name, such as ``db``, refers to.
+    """Indexes services by the host names that refer to them, such as ``db`` for ``shop_db``.
 
-    Each key is (where the name applies, lowercase name). The service ``shop_db`` in the stack ``shop`` has keys such
-    as:
-
-    - ``(NETWORK_ID, "shop_db")``: on one of its networks.
-    - ``("stack shop", "db")``: within its stack.
-    - ``("", "shop_db")``: anywhere.
+    Keys are (scope, lowercase name). A scope is a network ID, ``"stack NAME"``, or ``""`` for the whole swarm.
     """
     index: dict[tuple[str, str], list[Service]] = {}
     for service in services:

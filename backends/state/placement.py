@@ -77,11 +77,7 @@ class Placement(Struct, frozen=True):
 
     @property
     def unknown(self) -> str:
-        """Text naming the CSI volumes that the task needs, such as ``cluster volume data``.
-
-        dnet-tui cannot check which nodes have these volumes, so it cannot be sure that the task will be scheduled. The
-        text is empty if the service has no CSI volumes, or if every node is already ruled out.
-        """
+        """What the task needs that dnet-tui cannot check, such as ``cluster volume data``; empty if nothing."""
         open_ = [tuple(t.text for t in v.tests if t.passed is None and t.text) for v in self.nodes if v.fits]
         return "" if () in open_ else listing(sorted({text for texts in open_ for text in texts}))
 
@@ -325,11 +321,7 @@ def _unmet(tests: Sequence[Test], singular: bool, constraints: Sequence[Constrai
 
 
 def _constraint_phrase(constraints: Sequence[Constraint]) -> str:
-    """Returns the words that say a node meets a service's placement constraints, such as ``matches``.
-
-    For a single constraint, the words are ``has it`` (``==``) or ``does not have it`` (``!=``). They are used in
-    messages such as ``6 nodes lack label disk=ssd; worker-5 has it and is down``.
-    """
+    """Returns the ``has it`` in a message like ``6 nodes lack label disk=ssd; worker-5 has it and is down``."""
     if not constraints:
         return ""
     if len(constraints) == 1:
@@ -410,7 +402,7 @@ class Capacity(Struct, frozen=True):
 def capacity(service: Service, snapshot: Snapshot) -> Capacity:
     """Computes how many more tasks of ``service`` the swarm has room for.
 
-    The CPU and memory limits are unknown until the swarm's full task list has been fetched into ``snapshot``.
+    Free CPU and memory are taken into account only once ``snapshot`` has all of the swarm's tasks.
     """
     index = relations(snapshot)
     result = placement(service, snapshot)

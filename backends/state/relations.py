@@ -206,11 +206,9 @@ class Relations:
 
     @property
     def fullness(self) -> Mapping[str, float]:
-        """Estimated fraction of IP addresses in use on each network with an IPv4 subnet, by network ID.
+        """Estimated fraction of each network's IPv4 addresses that are in use, by network ID.
 
-        This is much cheaper than the exact count from ``addresses()``. Use it to find the networks that may be nearly
-        full, and count only those exactly. If dnet-tui is connected to a worker, the estimate omits the containers of
-        swarm tasks.
+        Much cheaper than the exact count from ``addresses()``. On a worker, it misses the addresses of swarm tasks.
         """
         s = self.snapshot
 

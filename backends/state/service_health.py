@@ -116,8 +116,7 @@ def _failed_at(task: Task) -> float:
 def slots_of(tasks: Sequence[Task], nodes: Mapping[str, Node], now: float) -> tuple[SlotHealth, ...]:
     """Returns the health of each replica of a service, given the service's tasks.
 
-    Replicas removed by scaling down are left out, unless they failed recently. If that leaves none, as in a service
-    scaled to 0, the removed replicas are returned after all.
+    A replica removed by scaling down is included only if it failed recently or the service has no replicas left.
     """
     groups: dict[tuple[int, str], list[Task]] = {}
     for t in tasks:
@@ -143,13 +142,9 @@ def service_health(
     *,
     counts_newer: bool = False,
 ) -> ServiceHealth:
-    """Returns a service's health, based on its tasks, or on the engine's task counts if ``tasks`` is ``None``.
+    """Returns a service's health, such as ``healthy`` or ``failing``, and the reason for it.
 
-    Set ``counts_newer`` if ``service.running`` was fetched more recently than ``tasks``. It is then used as the number
-    of running tasks, unless tasks on down nodes could explain the difference. For example, ``service.running`` is 3,
-    but ``tasks`` shows 2 on healthy nodes and 1 on a down node. Then 2 is used.
-
-    ``now`` is in seconds since the epoch.
+    Set ``counts_newer`` if ``service.running`` was fetched more recently than ``tasks``.
     """
     slots = slots_of(tasks, nodes, now) if tasks is not None else ()
     running = service.running
@@ -306,9 +301,9 @@ def _superseded(service: Service, slots: Sequence[SlotHealth]) -> set[str]:
 
 
 def completed_tasks(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node]) -> list[Task]:
-    """Returns the tasks that exited with code 0 and that Swarm will restart only after a delay, or never.
+    """Returns each replica's newest task if it exited with code 0 and Swarm will not restart it right away.
 
-    Only each replica's newest task is considered. Not meant for job services.
+    Not meant for job services.
     """
     always = service.restart.condition == "any"
     if restarts_immediately(service) and not service.restart.max_attempts:
@@ -338,10 +333,9 @@ def _one_shot(base: ServiceHealth, service: Service, done: int) -> ServiceHealth
 
 
 def _recovery_time(slots: Sequence[SlotHealth], failed: Sequence[Task], now: float) -> float | None:
-    """Returns the time at which all of a service's crash-looping replicas will count as recovered.
+    """Returns when a service's crash-looping replicas will all have stayed up for ``SETTLING`` seconds.
 
-    A replica counts as recovered once its current task has run for ``SETTLING`` seconds. Returns ``None`` if no replica
-    is in that waiting period.
+    Returns ``None`` if none has restarted recently.
     """
     # Includes tasks that were not running yet when read: newer counts show that they are.
     ids = {t.id for t in failed}

@@ -37,10 +37,9 @@ class EventRing:
     """In-memory history of the newest ``capacity`` Docker events, without duplicates. Implements ``api.EventLog``."""
 
     def __init__(self, capacity: int = 5000, memory: int = 2048) -> None:
-        """``capacity`` is the number of events to keep in the history.
+        """Keeps the last ``capacity`` events, and checks at least the last ``memory`` events for duplicates.
 
-        ``memory`` is the minimum number of recent events that a new event is compared with, to detect duplicates. It
-        must exceed 256, because an engine resends up to 256 events after a reconnect.
+        ``memory`` must exceed 256, because Docker resends up to 256 events after a reconnect.
         """
         self._capacity = capacity
         self._total = 0
@@ -99,11 +98,9 @@ class EventRing:
         return self._ordered[-count:] if count > 0 else []
 
     def after(self, total: int) -> Sequence[Event]:
-        """Returns the events added since an earlier moment, oldest first.
+        """Returns the buffered events that were added since ``self.total`` was ``total``, oldest first.
 
-        Pass the value that ``self.total``, the count of all events ever added, had at that moment. Events already
-        dropped from the buffer are omitted. An event that arrived late may be older than those returned by a previous
-        call.
+        An event that arrived late may be older than those from a previous call.
         """
         count = min(self._total - total, len(self._arrived))
         if count <= 0:

@@ -25,11 +25,7 @@ _NO_HTTP |= frozenset({6380, 8883, 9042, 9092, 11211, 27017, 61616})
 
 
 def check(pair: Pair) -> HopOutcome:
-    """Checks the client container of a connectivity trace for reasons why it cannot reach the server.
-
-    The client may be connecting to an old IP address of the server. It may hold idle connections that the IPVS load
-    balancer has dropped. Or a variable such as ``HTTP_PROXY`` may divert its requests.
-    """
+    """Checks whether a connection problem lies with the client, such as dialling the server's old IP address."""
     inside = pair.evidence.view.containers.get(pair.a.id)
     if inside is None:
         return unknown(CLIENT, "could not inspect its container") if pair.a.id else passed(CLIENT, "the node itself")
@@ -88,9 +84,9 @@ def _faults(pair: Pair) -> Iterator[NetworkFault]:
 
 
 def _restart_command(pair: Pair) -> tuple[str, str]:
-    """Returns (command, node) to restart the service or container at which a connectivity trace starts.
+    """Returns the command that restarts the client in a connectivity test, and the node to run it on.
 
-    The node is where to run the command. It is empty for a service.
+    The node is ``""`` if the client is a service.
     """
     service = pair.evidence.source.service
     if service is not None:

@@ -171,10 +171,9 @@ def _of_task(snapshot: Snapshot, task: Task) -> TraceEndpoint:
 
 
 def _of_node(snapshot: Snapshot, name: str, node_id: str) -> TraceEndpoint:
-    """Returns a connectivity test's source or destination for a node, or a container on its host network.
+    """Returns a node as the source or destination of a connectivity test.
 
-    The result holds the node's IP address on each of its bridge networks, which is the network's gateway address. If
-    Docker reports no gateway for a network, its subnet is used instead.
+    Also used for containers with ``--network host``.
     """
     bridges = [one for one in snapshot.networks.values() if one.driver == "bridge" and one.node_id == node_id]
     addresses = {one.id: one.ipam.configs[0].gateway or one.subnets[0] for one in bridges if one.subnets}

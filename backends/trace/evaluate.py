@@ -109,11 +109,7 @@ def _summary(draft: TraceReport) -> str:
 
 
 def _impact(draft: TraceReport, evidence: Evidence) -> str:
-    """Returns a note on what else is affected by the fault that a connectivity test found.
-
-    For example: ``web.1 and web.2 are all affected; web.3 reaches it``, where "it" is the test's destination. The note
-    is empty if no fault was found.
-    """
+    """Returns a note on how far a network fault extends, such as ``web.1 and web.2 are all affected``."""
     fault = draft.fault
     if fault is None:
         return ""
@@ -135,11 +131,7 @@ def _impact(draft: TraceReport, evidence: Evidence) -> str:
 
 
 def _between(evidence: Evidence, first: TracedPath) -> list[str]:
-    """Returns the service pairs, such as ``web to db``, that may share a failed connection's network problem.
-
-    ``first`` is the connection that failed its test. If it goes from node A to node B, each pair is a service on A and
-    a service that it can reach on B.
-    """
+    """Returns other likely victims of a failed connection between two nodes, such as ``web to db``."""
     index, snapshot = relations(evidence.view.snapshot), evidence.view.snapshot
     source_node = next(
         (endpoint.node_id for endpoint in evidence.source.endpoints if endpoint.name == first.source), ""

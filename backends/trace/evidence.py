@@ -43,10 +43,7 @@ MESH = "ingress on "
 
 @dataclass(frozen=True, slots=True)
 class Evidence:
-    """Raw results of a connectivity trace: the DNS lookups, pings and connections tried from source to target.
-
-    The dictionary keys identify containers and nodes by name, unless a field says otherwise.
-    """
+    """Raw results of the DNS lookups, pings and connection attempts that test if ``source`` reaches ``target``."""
 
     view: NetworkState
     source: TraceEnd
@@ -205,11 +202,7 @@ class Tester:
         return replace(endpoint, addresses={id: address for id, address in addresses.items() if address})
 
     def _neighbours(self, networks: Iterable[str], nodes: Collection[str]) -> list[str]:
-        """Returns the IDs of the nodes that run tasks on ``networks``, excluding those in ``nodes``.
-
-        A connectivity test also inspects these nodes, to find containers that have the same IP address as a tested
-        container.
-        """
+        """Returns extra nodes to check for duplicate IP addresses: those that run tasks on ``networks``."""
         index, snapshot = relations(self._cluster.snapshot), self._cluster.snapshot
         common = [id for id in networks if (one := snapshot.networks.get(id)) is not None and not one.ingress]
         node_ids = {task.node_id for id in common for task in index.tasks_in(id) if task.state == "running"}
@@ -329,10 +322,9 @@ class Tester:
             )
 
     def _sources_with_failures(self, *, each_minute: bool = False) -> list[TraceEndpoint]:
-        """Returns up to eight source replicas whose kernel counters show failed TCP connection attempts.
+        """Returns up to eight of the connectivity test's source containers that have had failed TCP connects.
 
-        In a test from ``web`` to ``db``, the source replicas are those of ``web``. With ``each_minute``, a replica must
-        average at least one failure per minute.
+        With ``each_minute``, a container must average at least one failure per minute.
         """
         sources = []
         for endpoint in self._from:
@@ -376,10 +368,9 @@ class Tester:
         self._port_checks = await ports_between(self._cluster, self._view, retry=False)
 
     async def _try_elsewhere(self) -> None:
-        """Tests whether more containers have trouble reaching the destination, or only the one being diagnosed.
+        """Connects to the destination from containers other than the client, to see whether they fail too.
 
-        For example, if ``web`` cannot reach ``db``, this connects to ``db`` from other containers on ``db``'s networks,
-        at most one per node. The results show whether the fault is in one node or in ``db`` itself.
+        This tells a fault on one node from a fault in the destination itself.
         """
         target = next((endpoint for endpoint in self._to if endpoint.id and endpoint.addresses), None)
         tested_ids = {endpoint.id for endpoint in (*self._from, *self._to)}
@@ -405,12 +396,9 @@ class Tester:
         await asyncio.gather(*(connect_from(*args) for args in list(chosen.values())[:_MAX_OTHER_NODES]))
 
     async def _read_again(self, endpoint: TraceEndpoint) -> None:
-        """Records the state of the destination container's sockets after the connection tests.
+        """Records the destination container's sockets after a connectivity test.
 
-        If a listening socket has connections waiting to be accepted, the server may just be briefly busy. The sockets
-        are then read again, up to three times in all.
-
-        If a listening port refused a test connection, the ports are also tested from inside the container.
+        Retries while connections are waiting to be accepted, so that a briefly busy server does not look stuck.
         """
         for _ in range(3):
             state = self._after[endpoint.id] = await self._request(endpoint, responses.ContainerNetState, "container")

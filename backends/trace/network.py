@@ -141,11 +141,7 @@ def without_subnet(pair: Pair) -> NetworkFault | None:
 
 
 def _from_node(pair: Pair) -> HopOutcome:
-    """Returns the failure to report when a node cannot reach a container because they share no network.
-
-    For a macvlan or ipvlan container on that same node, the cause is that the kernel blocks such traffic. In all other
-    cases, the report says that the node must use a published port.
-    """
+    """Returns the failure to report when a node cannot reach a container because they share no network."""
     if any(one.driver in _ROUTED for one in pair.target.networks) and not pair.cross_node:
         return failed(
             NETWORK,

@@ -22,9 +22,9 @@ HopOutcome = tuple[TraceHop, NetworkFault | None]
 
 @dataclass(frozen=True)
 class Pair:
-    """One connection that a connectivity trace tests: from the replica ``a`` to ``port`` on the replica ``b``.
+    """One source replica (``a``) and one target replica (``b``) whose connection on ``port`` is being tested.
 
-    ``passive_faults`` holds the network problems found by inspecting the nodes, without sending packets.
+    ``passive_faults`` holds the network problems found without sending test packets.
     """
 
     evidence: Evidence
@@ -64,11 +64,7 @@ class Pair:
         return tuple(one for one in self.target.networks if one.id in self.a.addresses)
 
     def _name_resolves_elsewhere(self, network: Network) -> bool:
-        """Returns whether the destination's name did not resolve to any of its IP addresses on ``network``.
-
-        A connectivity test has already looked up the name from its source container; this only reads the results. Also
-        true if no lookup was made.
-        """
+        """Returns ``True`` unless a recorded DNS lookup of the target gave one of its addresses on ``network``."""
         own = {
             *virtual(self.target.service, [network.id]),
             *(one.addresses.get(network.id) for one in self.target.endpoints),
@@ -136,11 +132,9 @@ class Pair:
         return NetworkFault(cause, message, self.where(node), fix, on, tuple(filter(None, evidence)))
 
     def allow_command(self, node_id: str, source: str, *ports: str, arrived: bool = False) -> str:
-        """Returns a shell command that opens a node's firewall for packets from ``source`` to ``ports``.
+        """Returns a shell command that opens a node's firewall, or ``""`` if the firewall does not seem to block.
 
-        Returns ``""`` if nothing suggests that the firewall blocks them. Pass ``arrived=True`` if the packets reached
-        the node but were not delivered. The firewall is then assumed to be the cause, even if no blocking rule is
-        found.
+        Pass ``arrived=True`` if packets were lost after reaching the node. The firewall is then assumed to block them.
         """
         node, after = self.evidence.view.nodes.get(node_id), self.evidence.rules.get(node_id)
         texts = (after.rules if after is not None else ()) or (node.rules if node is not None else ())

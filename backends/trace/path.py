@@ -60,12 +60,9 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
 
 
 def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
-    """Returns a fault if a connectivity test's source node cannot reach the node ``id``; otherwise ``None``.
+    """Returns why the client's node cannot reach the node ``id`` (default: the destination's), or ``None``.
 
-    ``id`` defaults to the test's destination node. The fault names the cause, such as a firewall or a node that is
-    down.
-
-    Swarm takes half a minute to mark a node as down, so this also uses the results of pings and test connections.
+    Swarm takes half a minute to mark a node as down, so this also looks at pings and test connections.
     """
     id = id or (pair.b.node_id if pair.b is not None else "")
     if id in ("", pair.a.node_id):
@@ -115,10 +112,9 @@ def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
 
 
 def _misaddressed(pair: Pair, id: str) -> NetworkFault | None:
-    """Returns a fault if the node ``id`` seems to advertise the wrong IP address; otherwise ``None``.
+    """Returns a fault if node ``id`` seems to advertise the wrong IP address.
 
-    The managers must see the node at a different address, and all test connections to the advertised one must have
-    failed. If a ping succeeds, the connection must have been refused: that suggests an unrelated host has the address.
+    An address that answers pings but refuses Swarm's gossip port probably belongs to an unrelated host.
     """
     view, address = pair.evidence.view, pair.evidence.view.address(id)
     calls = {

@@ -88,10 +88,7 @@ class TraceReport:
 
     @property
     def first(self) -> TracedPath:
-        """The tested path with the worst result; a path without hops if nothing was tested.
-
-        A path leads from one source, such as a replica, to one target. The report shows the worst path in detail.
-        """
+        """The tested path with the worst result, or an empty path if nothing was tested."""
         return self.paths[0] if self.paths else TracedPath(self.source, self.target, ())
 
     @property

@@ -1,7 +1,4 @@
-"""Checks the destination when dnet-tui diagnoses why a container or node cannot connect to it.
-
-The checks are whether a task is running, whether its port answers, and whether a process listens on that port.
-"""
+"""Diagnoses a failed connection at its destination: is the container running and listening on the port?"""
 
 from __future__ import annotations
 
@@ -103,10 +100,7 @@ def _has_health_check(pair: Pair, task: Task) -> bool:
 
 
 def _start(pair: Pair) -> tuple[str, str]:
-    """Returns the ``docker start`` command for a connectivity test's target container, and its node's name.
-
-    Both are empty if the container is not found.
-    """
+    """Returns a ``docker start`` command for the destination container, and the node to run it on."""
     container = pair.snapshot.containers.get(pair.target.key.id) if pair.target.key is not None else None
     return (
         (command_line("docker start", container.name), pair.evidence.view.name(container.node_id))
@@ -180,10 +174,9 @@ def _timeout_fault(pair: Pair) -> NetworkFault:
 
 
 def _counts(sniffed: responses.SniffResult | None, kind: str, pair: Pair) -> dict[str, int]:
-    """Counts the packets of a connectivity test that one node saw, such as ``{"arrived": 3, "passed": 1}``.
+    """Counts how far a connectivity test's packets got on one node, such as ``{"arrived": 3, "passed": 1}``.
 
-    The keys are ``sent``, ``arrived`` (reached the node's interface) and ``passed`` (got through its firewall). Only
-    packets from the source of ``pair`` to its target count. ``kind`` is their protocol, such as ``tcp``.
+    Here, three packets reached the node and one got through its firewall.
     """
     ends = f"{kind} {pair.a.addresses.get(pair.networks[0].id) if pair.networks else ''} {pair.address}"
     return {

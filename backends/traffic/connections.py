@@ -111,10 +111,10 @@ class ConnectionTable:
         self._revision += 1
 
     def resume(self, now: float) -> None:
-        """Resets each node's "monitored since" time if traffic monitoring was paused for more than 60 seconds.
+        """Records that traffic monitoring has resumed after a pause.
 
-        Call it when monitoring resumes. The kernel forgets a closed connection after 60 seconds, so connections may
-        have been missed during such a pause.
+        After a long pause, the nodes count as newly monitored, because the kernel remembers closed connections for only
+        60 seconds.
         """
         if now - self._latest > _TIME_WAIT_SECONDS:
             self._since.clear()
@@ -196,11 +196,7 @@ class ConnectionTable:
 def _update(
     table: ContainerSockets, sockets: SocketChanges, order: str, since: float, now: float, closed_at: float
 ) -> None:
-    """Records a container's newly opened and closed sockets in ``table``, which tracks its connections.
-
-    New connections get ``since`` as their start time. Connections that have disappeared get ``closed_at`` as their end
-    time. ``order`` is the node's byte order, such as ``little``.
-    """
+    """Updates a container's connection table with the sockets that it has opened and closed."""
     if sockets.listens is not None:
         table.listens = {}
         for protocol, text in sockets.listens:

@@ -185,10 +185,9 @@ class Owners:
         return self.member(holder.node_id, id[:ID_LENGTH]) if id else None
 
     def called(self, service_id: str, node_id: str = "") -> FlowEndpoint:
-        """Returns the task that handles connections to a service, or the service itself if the task is unknown.
+        """Returns a service's only active task as the destination of a connection, or else the service itself.
 
-        The task is known only if the service has exactly one active task. With ``node_id``, only tasks on that node
-        count.
+        With several tasks, there is no telling which one got the connection.
         """
         tasks = [t for t in self._relations.tasks_of(service_id) if not t.is_over and node_id in ("", t.node_id)]
         member = self._member_of(tasks[0]) if len(tasks) == 1 else None

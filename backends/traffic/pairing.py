@@ -1,11 +1,6 @@
 """Works out who talks to whom, by matching the client and server socket of each connection.
 
-Sockets are matched by the client's source port. Virtual IPs and the routing mesh preserve that port; only docker-proxy
-changes it.
-
-A brief connection may close before the sockets are read. Then only the side that closed first still has a socket, in
-``TIME_WAIT``. If that side is the server, the only clue to the client is the remote address that the server saw. That
-address may belong to a load balancer or a node instead of the client.
+Sockets are matched by the client's source port, which virtual IPs and the routing mesh preserve.
 """
 
 from __future__ import annotations
@@ -45,11 +40,7 @@ class Lifetime(NamedTuple):
     """True if the connection is treated as closed only because its node is no longer monitored."""
 
     def with_other(self, other: Lifetime) -> Lifetime:
-        """Returns the more reliable of ``self`` and ``other``, which describe the two ends of one connection.
-
-        An end whose node is no longer monitored is less reliable, because it only appears to be closed. Otherwise, an
-        end that has closed is preferred to one that is still open.
-        """
+        """Given a connection's lifetime as seen from each of its two ends, returns the more reliable one."""
         if self.unread != other.unread:
             return other if self.unread else self
         return other if other.closed else self
@@ -129,8 +120,7 @@ class _ServerSocket(NamedTuple):
 def pair(tables: Tables, owners: Owners, after: float = 0.0) -> Pairing:
     """Works out who talks to whom, by matching each connection's client socket with its server socket.
 
-    The result groups the connections by client, server and port. Its ``opened`` and ``accepted`` counts include only
-    TCP connections first seen since the timestamp ``after``.
+    TCP connections first seen since the timestamp ``after`` count as newly opened.
     """
     return _PairingBuilder(tables, owners, after).run()
 
@@ -185,10 +175,7 @@ class _PairingBuilder:
             self._result.unattributed += 1
 
     def _count_loopback(self, table: ContainerSockets, end: SocketPair, life: Lifetime) -> None:
-        """Counts a container's new TCP connection to localhost as one opened and one accepted connection.
-
-        ``table`` may contain both the client's and the server's socket. Only one of the two is counted.
-        """
+        """Counts a container's new TCP connection to localhost once, even if ``table`` lists both of its ends."""
         other = SocketPair(end.protocol, end.remote, end.remote_port, end.local, end.local_port)
         if life.since >= self._after and end.protocol == "tcp" and (end < other or other not in table.ends):
             self._result.opened += 1
@@ -203,11 +190,7 @@ class _PairingBuilder:
     # -- callers ----------------------------------------------------------------------------------------
 
     def _target(self, member: Member, end: SocketPair) -> FlowTarget | None:
-        """Returns the destination of an outgoing connection. An unidentified destination has an empty name.
-
-        Returns ``None`` if the connection should be ignored. That is the case if a container connects to itself, or if
-        neither end is a container.
-        """
+        """Returns the destination of an outgoing connection, or ``None`` if the connection is not worth showing."""
         key = (member, end.protocol, end.local, end.remote, end.remote_port)
         if key not in self._targets:
             self._targets[key] = self._find_target(member, end)
@@ -250,12 +233,9 @@ class _PairingBuilder:
         self._count(_FlowKey(member.flow_endpoint, called, target.port, end.protocol, target.via, target.network), life)
 
     def _is_forwarded(self, node: Member, group: str, port: int) -> bool:
-        """Returns whether ``node`` forwards a published port to a container's ``port``, as with ``-p 8080:80``.
+        """Returns whether ``node`` publishes a container's ``port``, such as 80 in ``-p 8080:80``.
 
-        ``group`` identifies the container: it is its service's ID, or its own short ID if it has no service.
-
-        If so, callers assume that connections from the node to ``port`` come from docker-proxy, and skip them.
-        docker-proxy only relays clients' connections, so each client would otherwise be counted twice.
+        ``group`` is the container's service ID or, for a standalone container, its short ID.
         """
         return (node.node_id, group, port) in self._owners.forwarded
 
@@ -307,11 +287,7 @@ class _PairingBuilder:
                 self._count(flow_key, arrival.lifetime)
 
     def _find_caller(self, arrival: _ServerSocket) -> _FlowKey | None:
-        """Identifies a connection's client, server and port when only the server's socket is known.
-
-        Returns ``None`` for a connection that is not shown: for example, if a container connects to itself, or if
-        neither end is a container.
-        """
+        """Works out who opened a connection from the server's socket alone; ``None`` if it is not worth showing."""
         member, end, _, target = arrival
         owner = self._owners.owner(member.node_id, end.remote)
         network = self._owners.owner(member.node_id, end.local).network

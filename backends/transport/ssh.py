@@ -270,9 +270,9 @@ class SshTransport:
 
     @property
     def _single_session(self) -> bool:
-        """True if each Docker API connection needs an SSH session, and the server allows only one at a time.
+        """True if the SSH server allows only one session, but each Docker API connection needs its own.
 
-        In that case, streaming Docker events would occupy the only session and block all other requests.
+        Such a server is unusable, because the Docker events stream would block all other requests.
         """
         link, access = self._link, self._access
         return link is not None and access is not None and bool(access.command) and link.sessions.limit < 2
@@ -288,7 +288,6 @@ class SshTransport:
 
     @property
     def shared(self) -> SshTransport:
-        """Returns ``self``, because this transport sends all Engine API requests over one SSH connection."""
         return self
 
     @property
@@ -308,10 +307,9 @@ class SshTransport:
 
     @property
     def _limited_sessions(self) -> Sessions | None:
-        """The object that counts the SSH connection's open sessions against the server's limit.
+        """The counter of open SSH sessions; ``None`` if the connection is down or needs no sessions.
 
-        It is ``None`` if the connection is down. It is also ``None`` if the engine's socket is forwarded, because
-        forwarding uses no sessions.
+        A forwarded Docker socket needs none.
         """
         link, access = self._link, self._access
         if link is None or access is None or access.socket or link.report.phase is not LinkPhase.UP:

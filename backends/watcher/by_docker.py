@@ -34,15 +34,9 @@ async def reports(
     memory: int,
     shown: Callable[[], Collection[str] | None],
 ) -> AsyncIterator[LoadReport]:
-    """Polls Docker's stats API for the running containers, and yields their metrics.
+    """Polls Docker's stats API and yields container metrics, slowly enough to keep the engine's CPU usage low.
 
-    Polls are spaced out to limit the engine's CPU usage to about ``_CPU_BUDGET``, a fraction of one core. ``shown``
-    returns the containers on screen, or ``None`` if all are needed.
-
-    ``memory`` is the machine's total memory. It is used to recognize containers without a memory limit, for which the
-    engine reports that total as the limit.
-
-    Raises ``BackendError`` if the connection to the engine is lost.
+    ``memory`` is the host's total RAM, which Docker reports as the limit of a container that has none.
     """
     loop = asyncio.get_running_loop()
     gate = asyncio.Semaphore(_MAX_CONCURRENT)

@@ -106,10 +106,7 @@ class LoadHistory:
 
 
 def _in_order(step: _Step, names: Collection[str]) -> array[int]:
-    """Returns the metrics that the sample ``step`` holds for each container in ``names``, in that order.
-
-    The result is one flat array with ``_WIDTH`` values per container. A container missing from the sample gets zeros.
-    """
+    """Returns one sample's metrics, reordered to match the containers in ``names``. Missing ones get zeros."""
     at = {name: number * _WIDTH for number, name in enumerate(step[0])}
     values = array("H")
     for name in names:

@@ -136,12 +136,9 @@ class WatchedContainer:
             return b""
 
     def sample_cpu(self) -> int:
-        """Updates ``self.cpu``, the container's total CPU time in nanoseconds. Returns it for idle detection.
+        """Updates ``self.cpu`` and returns it: the container's total CPU time in nanoseconds.
 
-        Callers treat the container as idle if two calls return the same nonzero value. Some kernels count CPU time too
-        coarsely for that, in whole clock ticks. On those, this returns 0, but still updates ``self.cpu``.
-
-        Reopens the cgroup files if the container has restarted.
+        Returns 0 if the kernel's count is too coarse to show whether the container is idle.
         """
         usage = self.read("cpu")
         if not usage and self.group:
@@ -412,9 +409,9 @@ class Pace:
             self.due, self.first = 0.0 if seconds else float("inf"), True
 
     def start(self, part: bool = False) -> float:
-        """Records that a measurement of the node's load or traffic begins, and returns ``time.monotonic()``.
+        """Starts timing a measurement, and returns ``time.monotonic()``.
 
-        A long measurement can be split into parts. Pass ``part=True`` for every part after the first.
+        Pass ``part=True`` to continue an unfinished measurement.
         """
         now, self.began = time.monotonic(), time.process_time()
         if not part:
@@ -422,10 +419,9 @@ class Pace:
         return now
 
     def end(self, kind: str, part: bool = False, **fields: object) -> None:
-        """Finishes a measurement: writes its results to stdout as a JSON line, and schedules the next one.
+        """Prints a measurement's results, ``fields``, as a JSON line and schedules the next measurement.
 
-        ``kind`` is ``load`` (CPU and memory usage) or ``traffic`` (sockets). ``fields`` are the results. Pass
-        ``part=True`` if only some containers have been read so far, and a later call will report the rest.
+        ``part=True`` means that more containers remain to be read.
         """
         text = "".join(',"%s":%s' % (name, compact(fields[name])) for name in fields if fields[name])
         now, cpu = time.monotonic(), time.process_time()

@@ -24,10 +24,9 @@ _CHOOSE = (
 
 
 def command() -> str:
-    """Returns the shell command that starts dnet-tui's metrics collector on a node.
+    """Returns the shell command that runs dnet-tui's metrics collector on a node. The code is sent on stdin.
 
-    The command works in any login shell. The collector's code is sent separately, on stdin. The command first changes
-    to ``/``, so that relative ``PATH`` entries cannot pick up other users' files.
+    It must work in any login shell. ``cd /`` keeps a relative ``PATH`` entry from running another user's program.
     """
     return f"""cd /; exec sh -c 'read -r line; eval "$line"' '{TITLE}'"""
 

@@ -58,10 +58,7 @@ class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
 
     @property
     def fullest_disk(self) -> tuple[int, int]:
-        """(size, free) in bytes of Docker's or containerd's file system, whichever is fuller; (0, 0) if unknown.
-
-        If one of the two could not be measured, the result is unknown, unless the measured one is over 90% full.
-        """
+        """(size, free) in bytes of Docker's or containerd's file system, whichever is fuller; (0, 0) if unknown."""
         disks = [(self.disk, self.disk_free)]
         disks += [(self.image_disk, self.image_disk_free)] if self.image_disk is not None else []
         size, free = min(disks, key=lambda disk: disk[1] / disk[0] if disk[0] else 1.0)

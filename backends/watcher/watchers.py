@@ -217,10 +217,7 @@ class Watchers:
                         await self._links_changed.wait()
 
     def _shown(self) -> set[str] | None:
-        """Returns the short IDs of the containers whose metrics are on screen, plus the IDs of the nodes on screen.
-
-        Returns ``None`` if metrics are needed for every container.
-        """
+        """Returns the short container IDs and node IDs whose metrics are on screen, or ``None`` to mean all."""
         interest, index = self._on_screen, relations(self._store.snapshot)
         ids = [one.id for service in interest.services for one in index.containers_of(service)]
         return None if interest.all_load else {id[:ID_LENGTH] for id in (*ids, interest.processes)} | interest.visible

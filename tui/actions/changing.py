@@ -151,11 +151,7 @@ def rollback(context: ActionContext) -> ChangeLines:
 
 
 def _service_lines(context: ActionContext, verb: str, names: Sequence[str], *command: str) -> ChangeLines:
-    """Builds ``docker service COMMAND NAME`` for the service that the user named, or for each selected one.
-
-    ``names`` holds at most one name. If it is empty, the selected rows are used. ``verb`` is the command that the user
-    typed, such as ``restart``. It appears only in error messages.
-    """
+    """Builds ``docker service COMMAND NAME`` for the service that the user named, or for each selected one."""
     if len(names) > 1:
         raise ValueError(f":{verb} takes one name.")
     rows = () if names else _services(context, verb)
@@ -230,11 +226,7 @@ def lines_of(snapshot: Snapshot, keys: Iterable[Key], *args: str) -> tuple[str, 
 
 
 def _tags_to_remove(snapshot: Snapshot, key: Key) -> Sequence[str]:
-    """Returns the tags to pass to ``docker rmi`` when the user removes an image.
-
-    If the image has the tags ``app:1`` and ``app:2``, and a container uses ``app:1``, only ``app:2`` is returned. If
-    containers use both tags or neither, both are returned.
-    """
+    """Returns an image's tags to pass to ``docker rmi``: those that no container uses, or all if all are used."""
     from backends.change.cli.image_reference import with_tag
     from backends.change.image.removal import NO_SUCH_IMAGE, image_removal
     from backends.change.network.users import seen_from
@@ -296,11 +288,7 @@ def _service(
     when: Callable[[ActionContext], Applies] = can_change_row,
     views: Iterable[str] = ("services",),
 ) -> ActionSpec:
-    """Defines a UI action that changes services. It has a shortcut ``key`` and a command at the ``:`` prompt.
-
-    The shortcut acts on the selected rows; the command also accepts a service name. If the action needs input, such as
-    a replica count, ``prompt`` names the input prompt to open first.
-    """
+    """Defines an action that changes services, such as scaling. The user runs it by key or at the ``:`` prompt."""
     return ActionSpec(
         id=f"service.{name}",
         title=title,

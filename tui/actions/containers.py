@@ -80,8 +80,7 @@ def _top_preview(context: ActionContext) -> str:
 def _line_builder(verb: str, other: str = "", states: frozenset[str] = frozenset()) -> LineBuilder:
     """Returns a function that builds the command ``docker VERB`` for the selected containers.
 
-    ``other`` and ``states`` make the command a toggle. For example, ``_line_builder("stop", "start", RUNNING)`` builds
-    ``docker stop`` if any selected container is running, and ``docker start`` if none is.
+    For a toggle, pass ``("stop", "start", RUNNING)``: stop if any of them is running, otherwise start.
     """
 
     def lines(context: ActionContext) -> ChangeLines:

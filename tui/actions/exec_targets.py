@@ -45,13 +45,9 @@ class ExecTarget(Struct, frozen=True):
 def exec_targets(
     snapshot: Snapshot, key: Key, *, can_connect: bool, needs: str = "this needs"
 ) -> tuple[ExecTarget, ...] | str:
-    """Returns the running containers of the service, task or container ``key``.
+    """Returns the containers to offer for ``docker exec`` on a service, task or container, best first.
 
-    Healthy containers come first, then those on the node that dnet-tui is connected to. ``can_connect`` says whether
-    dnet-tui can connect to other nodes on demand.
-
-    If no container is usable, returns an error message instead. ``needs`` is a phrase for that message. For example,
-    ``needs="a shell needs"`` gives ``web is exited; a shell needs a running container``.
+    If there are none, returns an error message, such as ``web is exited; {needs} a running container``.
     """
     name = name_of(snapshot, key)
     match key.kind:

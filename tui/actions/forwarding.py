@@ -37,12 +37,7 @@ def parse_ports(text: str) -> tuple[int, int]:
 
 
 def explicit_ports(text: str, port: str, local: str) -> tuple[int, int]:
-    """Returns (container port, port on this machine) for a port forward.
-
-    ``text`` is the ``PORT[:LOCAL]`` argument. ``port`` and ``local`` are the values of ``--port`` and ``--local``. An
-    empty string means not given. Raises ``ValueError`` if a port is invalid or given twice, or if the container port is
-    missing.
-    """
+    """Returns (container port, local port) to forward, given as ``80:8080`` or ``--port 80 --local 8080``."""
     for option, value in (("--port", port), ("--local", local)):
         if value and not (re.fullmatch(r"[0-9]{1,5}", value) and (option == "--port") <= int(value) < 65536):
             raise ValueError(f"{option} takes a port from 1 to 65535, not {value}")
@@ -66,11 +61,7 @@ def _can_forward(context: ActionContext) -> Applies:
 
 
 def _prompt(context: ActionContext) -> None:
-    """Opens the ``:`` command line, prefilled with a command such as ``forward 80``.
-
-    The port is the lowest one that the selected container exposes. If it exposes none, the text is ``forward --port``,
-    so that completion does not suggest container names.
-    """
+    """Opens the ``:`` command line, prefilled to forward a port of the selected container: ``forward 80``."""
     declared = exposed(context.ui, context.snapshot, context.targets[0])
     context.ui.edit_command(f"forward {declared[0] if declared else '--port '}")
 

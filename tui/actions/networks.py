@@ -99,10 +99,9 @@ def _remove(context: ActionContext) -> None:
 
 
 def _endpoint(context: ActionContext) -> tuple[Key | None, str]:
-    """Returns the key of the network being viewed, and the ID of the container selected in its endpoint list.
+    """Returns (key of the network on screen, ID of the selected container), or ``None`` and ``""`` if unknown.
 
-    A selected task gives its container's ID. A row known only from ``docker network inspect`` gives ``endpoint/...``.
-    The key is ``None`` if no network is being viewed. The ID is empty if it is unknown.
+    An endpoint with no known container, such as a load balancer, has an ID like ``endpoint/...``.
     """
     network = next((key for key in reversed(context.location.scope) if key.kind is Kind.NETWORK), None)
     key = context.target

@@ -26,13 +26,9 @@ def connects_on_demand(ui: Ui) -> bool:
 
 
 def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Container | str:
-    """Returns a running container of the service, task or container ``key``, or else an error message.
+    """Returns a running container for ``key`` (a service, task or container), or an error message.
 
-    Prefers healthy containers, then those on the node that dnet-tui connected to at startup. Skips nodes to which
-    dnet-tui has no connection yet.
-
-    ``needs`` says in the error message what the container is for. For example, ``needs="a shell needs"`` gives ``web.1
-    is exited; a shell needs a running container``.
+    ``needs`` is part of that message, such as "a shell needs" in "a shell needs a running container".
     """
     targets = exec_targets(snapshot, key, can_connect=False, needs=needs)
     if isinstance(targets, str):
@@ -44,8 +40,7 @@ def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Co
 def node_shell_error(snapshot: Snapshot, key: Key, *, can_connect: bool, local_error: str) -> str:
     """Returns why a login shell cannot be opened on a node; empty if it can.
 
-    This function does not check the node that dnet-tui connected to at startup. The caller checks that node and passes
-    the result as ``local_error``, which is returned if ``key`` is that node.
+    For the node that dnet-tui connected to at startup, the caller supplies the answer as ``local_error``.
     """
     node = snapshot.nodes.get(key.id)
     if node is None:
@@ -61,10 +56,7 @@ def node_shell_error(snapshot: Snapshot, key: Key, *, can_connect: bool, local_e
 
 
 def _local_shell_error(context: ActionContext) -> str:
-    """Returns why a login shell cannot be opened on the local node; empty if it can.
-
-    The local node is the one whose Docker engine dnet-tui connected to at startup. It need not be this machine.
-    """
+    """Returns why no shell can be opened on the node that dnet-tui connected to at startup; empty if one can."""
     cluster, snapshot = context.ui.cluster, context.snapshot
     if cluster.nodes is not None and (cluster.nodes.over_ssh or cluster.nodes.local):
         return ""
@@ -77,8 +69,7 @@ def _local_shell_error(context: ActionContext) -> str:
 def can_exec(context: ActionContext, needs: str = "a shell needs") -> Applies:
     """Returns ``True`` if a shell can be opened on the selected container or node; otherwise, why not.
 
-    An example of a reason is "web.1 is exited; a shell needs a running container". With ``needs="forwarding needs"``,
-    it ends in "forwarding needs a running container" instead.
+    ``needs`` is the wording for a reason such as "a shell needs a running container".
     """
     key = context.target
     if key is None:

@@ -32,13 +32,10 @@ def parse_endpoint(text: str) -> tuple[str, int, str] | str:
 
 
 def target(snapshot: Snapshot, name: str, port: int, protocol: str) -> Key | str:
-    """Returns the key of the Docker object that ``name`` refers to, as the destination of a connectivity trace.
+    """Resolves ``name`` to the destination of a connectivity trace, or raises ``LookupError``.
 
-    If no object matches, an IP address or a name with a dot, such as ``example.com``, is returned unchanged. Any other
-    unknown name raises ``LookupError``.
-
-    An empty ``name`` means that the destination is the published ``port`` on every node. The result is then ``""``.
-    Raises ``LookupError`` if that port is not published.
+    An outside address such as ``example.com`` is returned unchanged. So is ``""``, which means the published ``port``
+    on every node.
     """
     if not name:
         if not any((one.port, one.protocol) == (port, protocol) for one in relations(snapshot).ports):

@@ -125,10 +125,9 @@ def _detail(row: FindingRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _empty_text(ctx: RenderContext) -> tuple[str, str] | None:
-    """Returns the (title, text) for an empty "Needs attention" list when "No problems" would be misleading.
+    """Returns a (title, text) to show instead of "No problems" if not everything has been checked.
 
-    It would be misleading until the services' tasks are loaded, and on a worker, which cannot see other nodes. Returns
-    ``None`` in all other cases.
+    For example, tasks are still loading, or this node is a worker and cannot see the rest of the swarm.
     """
     snapshot = ctx.snapshot
     pending = (snapshot.services[id] for id in services_without_tasks_read(snapshot))

@@ -47,15 +47,7 @@ def resolved_text(row: NameComparison) -> str:
 
 
 def expected_text(row: NameComparison, ctx: RenderContext) -> str:
-    """Returns the text of the "expected" column in the table that compares DNS answers with Swarm's state.
-
-    The main cases:
-
-    - ``matches``: the DNS answer is correct.
-    - ``10.0.10.5``: the address that DNS should have returned.
-    - ``on shop_backend``: the service is on that network, so its name should not resolve on the network being checked.
-    - ``8 tasks, 1 changing``: one of the service's tasks is starting or stopping.
-    """
+    """Returns the "expected" cell of the DNS check table: ``matches``, or what Swarm knows about the name."""
     key, expected = row.entry.key, row.addresses
     if key is None:
         if ctx.snapshot.in_swarm and not ctx.snapshot.is_manager:

@@ -111,11 +111,7 @@ class Tag:
 
 
 def tags(service: Service, typed: str, images: Iterable[Image], ctx: RenderContext) -> list[Tag]:
-    """Suggests images to update a service to, while the user is typing an image name.
-
-    Suggests the tags in ``images`` that start with ``typed``. If ``typed`` is still the current image, such as
-    ``nginx:1.27``, suggests the other ``nginx`` tags instead. The service's previous image comes first, if it matches.
-    """
+    """Returns completions for the image name that the user is typing to update a service."""
     current = short_image(service.image)
     repository = current.rpartition(":")[0] if ":" in current.rpartition("/")[2] else current
     before = short_image(service.previous_image)

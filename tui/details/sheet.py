@@ -25,9 +25,9 @@ class Sheet:
     """Builds the text that describes an object, as in a detail pane: labelled values, sections and tables."""
 
     def __init__(self, ctx: RenderContext, cells: int, *, full: bool = False, label: int = LABEL) -> None:
-        """Creates an empty sheet that is ``cells`` terminal columns wide, of which labels take ``label``.
+        """``cells`` is the total width and ``label`` is the width of the label column.
 
-        Set ``full`` for an object's full-screen view. It shows more, such as every environment variable with its value.
+        Set ``full`` for the full-screen view, which shows more detail.
         """
         self.ctx = ctx
         self.cells = max(cells, 20)

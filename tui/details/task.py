@@ -47,11 +47,7 @@ def other_tasks_in_slot(task: Task, snapshot: Snapshot) -> tuple[Task, ...]:
 
 
 def note(task: Task, ctx: RenderContext, same_error_as: str = "") -> str:
-    """Returns a note on why a task has not started, such as ``attempt 2; the previous one failed``.
-
-    The note gives the remaining restart delay and the replica's recent failures. Pass another replica's name as
-    ``same_error_as`` to add ``with the same error as NAME``.
-    """
+    """Returns a note for a task that is not running yet, such as ``attempt 2; the previous one failed``."""
     if task.is_over or task.state == "running" or task.error:
         return ""
     before = [t for t in other_tasks_in_slot(task, ctx.snapshot) if t.failed and ctx.now - state_time(t) <= 600]

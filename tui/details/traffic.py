@@ -84,11 +84,7 @@ class TrafficRow(Value, frozen=True, kw_only=True):
 
     @property
     def names(self) -> tuple[str, str, str]:
-        """Three display names: ``(client, server, peer)``.
-
-        The peer is one of the first two. In a service's traffic list, it is the client of an inbound connection, or the
-        server of an outbound one.
-        """
+        """The display names of the client, the server and ``self.peer``."""
         return _name(self.flow.caller), _name(self.flow.called), _name(self.peer)
 
 
@@ -187,11 +183,7 @@ def _idle_neighbours(
 
 
 def row_detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
-    """Builds the detail pane for a row of the traffic list.
-
-    In the swarm-wide list, every row's pane starts with the same summary of unused ports, networks and service
-    dependencies. The row's own details follow.
-    """
+    """Builds the detail pane for a row of the traffic list."""
     sheet = Sheet(ctx, cells)
     compact: tuple[Line, ...] = ()
     caller, called, title = row.names
@@ -220,8 +212,7 @@ def row_detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
 def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
     """Adds the connection counts between a client and a server to the detail pane ``sheet``.
 
-    Shows the totals and the counts per task. Returns a summary of the counts per task, for the pane's compact layout:
-    ``[("clients", line), ("servers", line)]``. A side without counts is left out.
+    Returns the counts per task as labelled lines, for the compact version of the pane.
     """
     sign = (f"{sym('ok')} ", "ok") if flow.now else (f"{sym('ended')} ", "muted")
     sheet.fact("state", sign, f"{plural(flow.now, 'connection')} to {flow.port}/{flow.protocol}")
@@ -251,11 +242,7 @@ def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
 
 
 def _connections_per_task(flow: Flow, ctx: RenderContext) -> tuple[Counter[str], Counter[str]]:
-    """Counts the open connections between a client and a server's port (``flow``), broken down by task.
-
-    Returns two counters: one for the client's tasks, and one for the server's tasks. Both are empty if neither side is
-    a swarm service.
-    """
+    """Counts the open connections of ``flow`` per task, as (counts by client task, counts by server task)."""
     traffic, counters = ctx.traffic(True), (Counter[str](), Counter[str]())
     if traffic is not None and Kind.SERVICE in {side.kind for side in (flow.caller.key, flow.called.key) if side}:
         pairs = _BY_SERVICE.get((traffic,), lambda: _by_service(traffic, ctx.snapshot))

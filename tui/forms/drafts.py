@@ -54,11 +54,7 @@ class StoredDraft:
         )
 
     def applied_to(self, form: Form) -> dict[str, tuple[str, ...]]:
-        """Returns the values to fill into ``form`` to restore the user's unsubmitted input, by field name.
-
-        If the form creates an object, the result has only the fields saved in this draft. If the form edits an object,
-        the result also has the form's remaining fields, with their current values.
-        """
+        """Returns the field values that restore this draft in ``form``."""
         fields, values = all_fields(form.spec), dict(form.values) if form.spec.edits else {}
         for name, texts in self.changed.items():
             field = fields.get(name)

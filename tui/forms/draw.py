@@ -38,10 +38,9 @@ _SEVERITY_STYLES = {Severity.ERROR: ("fail", "err"), Severity.WARNING: ("look", 
 
 @dataclass(frozen=True, slots=True)
 class FieldPosition:
-    """Records where one input of a form field is drawn, so that a mouse click can select it.
+    """Where a form field is drawn, so that a mouse click can select it.
 
-    A field has several inputs if it takes several values, such as ports. ``row`` is the index of the input within its
-    field. ``line`` is the index of its first line in ``RenderedFields.lines``.
+    In a field with several values, such as ports, each value has its own position, numbered by ``row``.
     """
 
     line: int

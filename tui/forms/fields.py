@@ -1,10 +1,7 @@
-"""Builds the fields and sections of a form from the arguments and flags of a docker command.
+"""Builds a form's fields from the arguments and flags of a docker command.
 
-A field with several values separates them with a comma and a space: ``A=1, B=2``. A comma alone would not do, because
-mounts and long-form ports contain commas.
-
-The text is split only where the next part looks like a new value. So ``GREETING=Hello, world`` stays one environment
-variable. A value that would still be split wrongly is quoted as in CSV.
+Several values in one field are separated by a comma and a space (``A=1, B=2``), because a value such as a mount can
+itself contain commas.
 """
 
 from __future__ import annotations

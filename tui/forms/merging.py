@@ -59,10 +59,7 @@ class MergeRow:
 
     @property
     def default(self) -> Side | None:
-        """Which value to keep by default when the user's edit is merged with someone else's.
-
-        This is the value of whoever changed the setting. ``None`` if both changed it to different values.
-        """
+        """Whose value to keep by default: that of whoever changed the setting. ``None`` if two edits conflict."""
         if self.conflict:
             return None
         return Side.YOURS if self.base == self.theirs else Side.THEIRS
@@ -151,8 +148,7 @@ def merge_rows(base: Values, theirs: Values, yours: Values, lists: Sequence[str]
 def merged(theirs: Values, rows: Sequence[MergeRow], choices: Mapping[int, Side]) -> dict[str, tuple[str, ...]]:
     """Merges the user's form edits into ``theirs``, the values that someone else saved in the meantime.
 
-    Each of ``rows`` is one setting that differs. ``choices`` maps a row's index to the version that the user chose to
-    keep. If both people changed a setting and no choice was made, the value from ``theirs`` is kept.
+    ``choices`` says whose value to keep, by index into ``rows``. In an unresolved conflict, ``theirs`` wins.
     """
     values = {name: tuple(texts) for name, texts in theirs.items()}
     for number, row in enumerate(rows):
@@ -219,13 +215,7 @@ def _published(values: Values) -> set[int]:
 
 
 def _on_free_port(name: str, yours: Sequence[str], published: set[int]) -> str:
-    """Returns a ``--publish`` value moved to the next free port: ``8080:80`` becomes ``8081:80``.
-
-    ``yours[0]`` is the value that the user entered in the form field ``name``. ``published`` has the ports already
-    taken.
-
-    Returns an empty string unless ``name`` is ``publish`` and the value publishes exactly one port.
-    """
+    """Suggests the next free port for a ``--publish`` value: ``8080:80`` becomes ``8081:80``."""
     if name != "publish" or not yours:
         return ""
     try:

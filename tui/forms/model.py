@@ -161,10 +161,7 @@ class Form:
 
     @property
     def values_before_fill(self) -> Values:
-        """The field values that ``fill`` last overwrote, for example when the user pasted a command into the form.
-
-        Empty if there is nothing to undo, or if the overwritten values were all defaults.
-        """
+        """The field values that Ctrl+Z would restore; empty if there are none or they are just the defaults."""
         return cleaned(self._undo[-1]) if self._undo and self._undo[-1] != self._defaults else {}
 
     def fill(self, values: Mapping[str, Sequence[str]], *, undo: bool = True) -> None:
@@ -214,13 +211,7 @@ class Form:
             self._enter(-1)
 
     def reset_field(self) -> None:
-        """Resets the focused field to its original value, or undoes the last overwrite of the whole form.
-
-        For example, pasting a docker command overwrites the whole form.
-
-        If there is both a changed field and an overwrite to undo, the kind of form decides. A form that edits an
-        existing object resets the field. A form that does not, such as ``service create``, undoes the overwrite.
-        """
+        """Handles ctrl-z: resets the focused field, or undoes a bigger edit such as pasting a docker command."""
         field = self.field
         old = (self.saved or self._defaults).get(field.name, ()) if field is not None else ()
         if field is not None and self.values.get(field.name, ()) != tuple(old) and (self.spec.edits or not self._undo):
@@ -308,10 +299,7 @@ class Form:
 
     @property
     def by_rows(self) -> bool:
-        """True if a field with several values shows each value on its own row, instead of all on one row.
-
-        This is the case after the form's first page, and whenever the form shows only the changed fields.
-        """
+        """Whether multi-value fields show one value per row."""
         return self.page > 0 or self.only_changed
 
     def rows_of(self, field: Field) -> tuple[str, ...]:
@@ -547,11 +535,7 @@ class Form:
         return True
 
     def accept_created(self, candidate: Candidate, name: str) -> None:
-        """Fills in the focused field after the user has created a network from one of its suggestions.
-
-        ``candidate`` is the "new overlay network" suggestion that the user chose. ``name`` is the created network's
-        name, which is inserted in place of the suggested one.
-        """
+        """Puts the name of a network that the user has just created into the focused field."""
         field = self.field
         if field is not None:
             self._insert(field, self._item(field), Candidate(candidate.text.removesuffix(candidate.creates) + name))

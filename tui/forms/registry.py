@@ -58,11 +58,7 @@ def form(form_id: str) -> FormSpec:
 
 
 def sent_as(spec: FormSpec) -> str:
-    """Returns the docker subcommand that submitting a form runs, such as ``service update``.
-
-    This can differ from ``spec.verb``. For example, the form that edits a service takes its fields from ``service
-    create``, which is its ``spec.verb``, but it runs ``service update``.
-    """
+    """Returns the docker subcommand that submitting a form runs, such as ``service update``."""
     words = next((words for words, form_id in BY_SUBCOMMAND.items() if form_id == spec.id), ())
     verb = verb_named(*words)
     return verb.short_name if verb is not None else spec.verb.short_name

@@ -62,12 +62,9 @@ class History:
         return self._by_view.get(view, Location(view))
 
     def parent(self) -> Location | None:
-        """Returns the place in the UI that is one level up, or ``None`` at the top level.
+        """Returns where the user lands on going up one level, or ``None`` at the top level.
 
-        From a log, a form or a list that is not in the tab bar, this is the previous history entry.
-
-        From a nested list, such as one service's tasks, it is the last visited list that is less deeply nested. If
-        there is none, it is the list that contains the parent object: in this example, the list of services.
+        For example, going up from a service's tasks leads back to the list of services.
         """
         current = self.location
         if current.view in PAGE_IDS or current.argument or (not current.scope and current.view not in _TABS):

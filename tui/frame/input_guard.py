@@ -31,10 +31,9 @@ _EOF_KEYS = ("ctrl+d", "ctrl+@")
 
 @dataclass(frozen=True, slots=True)
 class KeyOrigin:
-    """Records which key press started an operation, and on which page.
+    """The key press that started a background operation.
 
-    The operation may need to open a prompt much later. This record shows whether the user has since left the page or
-    started typing, so that the prompt does not interrupt them.
+    Used to keep the operation's prompts from interrupting a user who has since left the page or started typing.
     """
 
     number: int
@@ -97,10 +96,9 @@ class InputGuard:
         self._ignoring_since = self.clock.now()
 
     def accepts(self, event: events.Key | events.Paste) -> bool:
-        """Returns whether a key press or paste should be delivered to the focused widget.
+        """Returns whether to handle a key press or paste.
 
-        After a call to ``interrupt``, such as when a dialog opens unexpectedly, input is rejected until the user pauses
-        typing.
+        When a dialog pops up by itself, input is ignored until the user pauses typing.
         """
         now, key = self.clock.event_time(event), getattr(event, "key", "")
         self.count += 1
@@ -158,13 +156,7 @@ class InputGuard:
     def call_if_fresh_press(self, call: Callable[[], None]) -> None:
         """Runs ``call`` unless the last key press came from holding a key down.
 
-        Terminals do not report held keys, so this compares the last two key presses:
-
-        - Different keys: ``call`` runs at once.
-        - The same key, less than ``IDLE_TIME`` seconds apart: ``call`` does not run.
-        - The same key, further apart: ``call`` runs after a short delay, unless a key press arrives first. The delay is
-          needed
-          because a held key also pauses before it starts to repeat.
+        Terminals do not report held keys, so ``call`` may be delayed briefly to see whether the key repeats.
         """
         if self._pause == math.inf:
             call()

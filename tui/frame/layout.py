@@ -89,14 +89,9 @@ def layout(width: int, height: int, detail: str = "normal") -> Layout:
 
 
 def list_areas(width: int, height: int, shape: Layout, events: int, detail: bool = True) -> dict[str, Area]:
-    """Returns the position and size of each part of a list page, by ID.
+    """Lays out the list, detail and events panes of a list page. Returns each widget's area by ID.
 
-    The panes have the IDs ``list``, ``detail`` and ``events``. Their title bars are ``rule``, ``detail-rule`` and
-    ``events-rule``. The argument ``events`` is the desired height of the events pane.
-
-    If ``shape`` gives the detail pane a width, that pane is on the right, next to a divider with the ID ``line``.
-    Otherwise the panes are stacked. To keep three rows for the list, the events pane shrinks first, then the detail
-    pane.
+    ``events`` is the desired height of the events pane.
     """
     if width <= 0 or height <= 0:
         return {}
@@ -146,11 +141,9 @@ def junctions(areas: Mapping[str, Area]) -> dict[int, str]:
 
 
 def overview_areas(width: int, height: int, findings: int, shape: Layout, summary: int = 0) -> dict[str, Area]:
-    """Returns the screen area of each pane of the Overview page: problems, swarm summary, then events.
+    """Lays out the three panes of the Overview page: problems, swarm summary and events.
 
-    ``findings`` is the number of rows that the problems need, and ``summary`` the number that the swarm summary needs.
-    The problems get at most half the height. The events get a quarter (less on a narrow screen), plus any rows that the
-    summary does not need.
+    ``findings`` and ``summary`` are the heights that the first two panes would like.
     """
     if height < 3:
         return {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, height)}

@@ -38,10 +38,7 @@ class MappingDraft:
 
 
 def draft_of(name: str, mapping: NodeMapping | None) -> MappingDraft:
-    """Converts a node's saved SSH settings (``mapping``) to the text fields of the form that edits them.
-
-    ``name`` is the ``NAME`` in the config file's ``[nodes."NAME"]`` table, such as the node's host name.
-    """
+    """Converts a node's saved SSH settings to text values for the form that edits them."""
     if mapping is None:
         return MappingDraft(name)
     return MappingDraft(
@@ -148,10 +145,9 @@ def ssh_line(draft: MappingDraft, target: SshTarget | None, hostname: str) -> st
 
 
 def entries_for(hostname: str, known: Mapping[str, NodeMapping], used: str) -> Sequence[str]:
-    """Returns the names that the user can choose from when saving a node's SSH settings in the config file.
+    """Returns config entry names to offer for a node's SSH settings, such as ``worker-1`` and ``worker-*``.
 
-    For the host ``worker-1``, these are ``worker-1`` and the pattern ``worker-*``. If the node already gets its
-    settings from a config entry, ``used`` is that entry's name and is listed first.
+    ``used`` is the entry that applies to the node now, if any.
     """
     stem = hostname.rstrip("0123456789")
     pattern = f"{stem}*" if stem and stem != hostname else ""

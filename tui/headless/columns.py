@@ -72,10 +72,9 @@ def write(records: Iterable[Record], printed: str, args: Arguments, style: plain
 
 
 def columns(printed: str, wide: bool) -> tuple[list[str], str]:
-    """Returns a table's column names, and a string with one alignment letter per column (``l`` or ``r``).
+    """Parses a column list such as ``"name size id+"`` into names and alignments (``l`` or ``r`` for each).
 
-    ``printed`` lists the names, such as ``"name size id+"``. A name that ends in ``+`` is included only if ``wide`` is
-    set.
+    A ``+`` marks a column that appears only in wide output.
     """
     names = [name.rstrip("+") for name in printed.split() if wide or not name.endswith("+")]
     return names, "".join("r" if name in _RIGHT else "l" for name in names)

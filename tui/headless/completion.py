@@ -175,10 +175,7 @@ class _TypedCommand:
         return self._names(row[2])
 
     def _names(self, placeholder: str) -> Iterator[_Completion]:
-        """Yields shell completions for one argument. ``placeholder`` is how the usage line writes that argument.
-
-        For example, ``SERVICE`` yields the service names, and ``on|off`` yields ``on`` and ``off``.
-        """
+        """Yields shell completions for a placeholder in a usage line, such as service names for ``SERVICE``."""
         kinds = _PLACEHOLDER_KINDS.get(placeholder, placeholder).split("|")
         yield from ((kind, "") for kind in kinds if kind.islower() and len(kinds) > 1)
         if placeholder in ("PATH", "FILE"):

@@ -69,10 +69,7 @@ async def gather_results(tasks: Sequence[asyncio.Task[_T]], fallbacks: Sequence[
 
 
 def interrupted(blank: ExecResult) -> ExecResult:
-    """Returns a copy of ``blank`` that reports the command as interrupted by ctrl-c, with exit code 130.
-
-    ``blank`` only needs to name the container or node where the command ran.
-    """
+    """Returns the result to report for a command that the user interrupted with ctrl-c."""
     return replace(blank, problem="interrupted; the command may still be running", effective_code=130)
 
 
@@ -94,11 +91,7 @@ def print_results(results: Sequence[ExecResult], args: Arguments, style: plain.S
 async def run_one(
     cluster: Cluster, key: Key, blank: ExecResult, exec_request: ExecRequest, gate: asyncio.Semaphore
 ) -> ExecResult:
-    """Runs a command in one container or task, and returns its result.
-
-    ``blank`` is a result that only identifies the container and its node. A copy is returned with the output or error
-    filled in. ``gate`` limits how many commands run at once.
-    """
+    """Runs a command in one container or task, and returns a copy of ``blank`` with the result filled in."""
     async with gate:
         try:
             session = await cluster.exec(key, exec_request)

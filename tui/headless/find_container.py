@@ -29,10 +29,7 @@ _T = TypeVar("_T", Container, Task)
 
 @dataclass(frozen=True, slots=True)
 class Replicas:
-    """The replicas of one service in which the user wants to run a command.
-
-    ``containers`` has those that dnet-tui can reach. ``unreachable`` has the rest.
-    """
+    """A service's replicas to run a command in, split into reachable and unreachable ones."""
 
     containers: tuple[Container, ...]
     unreachable: tuple[SkippedNode, ...] = ()
@@ -46,13 +43,10 @@ class Finder:
         self._cluster, self._watch, self._timeout = cluster, watch, timeout
 
     async def find_one(self, name: str, node: str, *, stopped: bool = False, needs: str = "this needs") -> Container:
-        """Returns a running container for ``name``, which is the name of a container, task or service.
+        """Returns a running container for a container, task or service name. Raises ``UsageError`` if ambiguous.
 
-        ``node``, if not empty, limits the search to that node. With ``stopped``, ``name`` may also name a stopped
-        container. ``needs`` is a phrase for error messages, as in "web.1 is exited; forwarding needs a running
+        ``needs`` goes into error messages: "forwarding needs" gives "web.1 is exited; forwarding needs a running
         container".
-
-        Raises ``UsageError`` if the name is ambiguous, or ``BackendError`` if nothing matches.
         """
         key, snapshot = await self._key(name, node)
         if stopped and key.id in snapshot.containers:
@@ -133,10 +127,9 @@ def _lookup(snapshot: Snapshot, name: str, node: str, kinds: tuple[Kind, ...]) -
 
 
 def _unique(snapshot: Snapshot, keys: list[Key]) -> bool:
-    """Returns whether a search by name is finished, so that there is no need to wait for more nodes.
+    """Returns whether ``keys``, the matches for a name, hold exactly one object with a swarm-wide unique name.
 
-    ``keys`` are the matches so far. The search is finished if there is exactly one match and it is not a standalone
-    container. A standalone container's name may also be in use on a node that has not answered yet.
+    A standalone container never qualifies, because its name is unique only on its own node.
     """
     if len(keys) != 1:
         return False

@@ -71,12 +71,10 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
 async def wait_for_metrics(
     cluster: Cluster, watch: ClusterWatch, limit: float, seen: float = 0.0, named: Collection[Key] | None = None
 ) -> tuple[SkippedNode, ...]:
-    """Waits for fresh metrics from every monitored node. Returns the nodes that timed out or reported an error.
+    """Waits up to ``limit`` seconds for node metrics newer than the timestamp ``seen``.
 
-    Metrics are fresh if they are newer than the timestamp ``seen``. ``limit`` is the timeout in seconds. If ``named``
-    is given, waits only for the nodes that run those containers or tasks.
-
-    Nodes that denied access are not returned, because the user was already told about them.
+    Returns the nodes that failed or timed out. Nodes that denied access are left out: the user already knows about
+    them.
     """
     deadline = time.monotonic() + limit
     while True:

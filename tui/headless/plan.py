@@ -93,10 +93,7 @@ async def prepare(connection: ConnectedCluster, args: Arguments, journal: Journa
 
 
 async def _wait_for_target_node(connection: ConnectedCluster, request: Request, limit: float) -> None:
-    """Waits for the data needed to choose the node on which the docker command ``request`` runs.
-
-    For example, a command that names a container may need the container lists of all nodes.
-    """
+    """Waits for the data needed to pick a docker command's node, such as which node has container ``web``."""
     verb, cluster = verb_of(request), connection.cluster
     with ClusterWatch(cluster) as watch:
         snapshot = (

@@ -121,11 +121,9 @@ class LogBuffer:
             index += 1
 
     def append(self, batch: LogBatch, *, past: bool = False) -> None:
-        """Appends a batch of log lines. If lines were skipped before the batch, adds a note that says so.
+        """Appends a batch of log lines.
 
-        Set ``past`` if the lines were written before the user opened the log. ``sort_by_time`` then places them by
-        timestamp, however old they are. Without ``past``, a line that is over ``LATE`` seconds older than the newest
-        line keeps its order of arrival.
+        Set ``past`` for lines written before the user opened the log, so that even very old ones are sorted by time.
         """
         if batch.skipped:
             self.skipped += batch.skipped
@@ -143,10 +141,10 @@ class LogBuffer:
         self._trim()
 
     def _record_times(self, lines: Iterable[LogLine], past: bool) -> None:
-        """Stores a sort key for each new log line. The key is normally the line's timestamp.
+        """Stores the time by which each new log line will be sorted.
 
-        A line without a timestamp stays after the line before it. So does a line more than ``LATE`` seconds older than
-        the newest one, unless ``past`` is set. ``past`` means that the lines were written before the log was opened.
+        A live line that is over ``LATE`` seconds late is sorted as the newest, so that a user following the log still
+        sees it.
         """
         times, newest, before = self._times, self._newest, self._newest
         in_order = self._arranged == len(times)

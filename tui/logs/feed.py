@@ -147,8 +147,7 @@ class LogFeed:
     def over(self) -> str:
         """Why the log has ended, such as ``the log ended with its task``; empty if it has not.
 
-        For a task, this is set as soon as the task ends, even if its last lines are still being received.
-        ``self.ended`` is set only once reading has stopped.
+        Unlike ``ended``, this may be set while the last lines are still arriving.
         """
         return self.ended or (self._why_over() if self._is_over() else "")
 
@@ -346,13 +345,9 @@ class LogFeed:
             self._restart_from(min([*starts, *back]))
 
     async def _newest(self) -> list[LogLine] | None:
-        """Fetches each task's latest log lines, so that the caller can check whether the log stream missed any.
+        """Fetches each task's latest log lines, to check whether the live stream missed any.
 
-        Nodes that do not respond are skipped. Returns ``None`` if the manager does not respond. Raises ``NotFound`` if
-        the object being logged, such as a service, was removed.
-
-        The request uses ``follow``, as in ``docker service logs --follow``, and is ended by a timeout. After a network
-        partition, a manager may refuse to serve a node's logs without ``follow``.
+        Uses ``--follow`` with a timeout, because after a network partition a manager may refuse a request without it.
         """
         first: dict[str, LogLine] = {}
         last: dict[str, LogLine] = {}
@@ -427,13 +422,9 @@ class LogFeed:
         return {node.id for node in nodes if node.state == "down" and self._tasks_on(node.id)}
 
     def _note_missing(self, missing: set[str]) -> list[float]:
-        """Reads logs directly from the nodes in ``missing``, whose lines are not arriving through the manager.
+        """Reads logs directly from the nodes in ``missing``, because the manager is not relaying them.
 
-        ``missing`` holds node IDs. A node that was in it on the previous call, but is not now, has recovered. Direct
-        reading from that node stops.
-
-        Returns one timestamp per recovered node: when its lines stopped arriving through the manager. The caller must
-        request the log again from that time.
+        Returns the start time of each such outage that has now ended, so that the caller can refetch from then.
         """
         since: list[float] = []
         for node_id in self._unrelayed.keys() - missing:
@@ -454,11 +445,9 @@ class LogFeed:
         return since
 
     async def _read_direct(self, task: Task, last: float | None) -> None:
-        """Reads a task's log from the engine on its node, for when the manager does not relay it.
+        """Reads a task's log directly from its node, for when the manager does not relay it.
 
-        After an error, it tells the user since when the log is missing, and retries. That time is the time of the
-        task's newest line. If the task has no lines yet, it is ``last``: the time of the newest line from the task's
-        node.
+        ``last`` is the time of the last log line received from that node.
         """
         while True:
             try:

@@ -112,8 +112,7 @@ def _fields(text: str) -> list[tuple[str, str]] | None:
 def _flat(pairs: _Object, prefix: str = "") -> Iterator[tuple[str, str]]:
     """Yields (name, value) for each field of a JSON log line. Nested names are dotted: ``request.method``.
 
-    Raises ``ValueError`` if ``prefix`` (here ``request.``) is longer than ``_MAX_PATH`` characters. Every nested field
-    repeats the prefix, so a long one could make the output far larger than the log line.
+    Raises ``ValueError`` for a very long ``prefix``, because repeating it in every name could use too much memory.
     """
     if len(prefix) > _MAX_PATH:
         raise ValueError(prefix)

@@ -44,10 +44,7 @@ class Outages:
         self._lost.add(feed)
 
     def connected(self, feed: object) -> None:
-        """Stops counting the log stream ``feed`` as disconnected. Call it when the stream reconnects or ends.
-
-        If it was the last disconnected stream, adds a ``reconnected`` note to the log.
-        """
+        """Notes that the log stream ``feed`` has reconnected or ended, so it no longer counts as an outage."""
         if feed in self._lost:
             self._lost.discard(feed)
             if not self._lost:

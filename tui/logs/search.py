@@ -83,13 +83,7 @@ def _expression(text: str) -> tuple[re.Pattern[str], str]:
 
 
 def _field(name: str, sign: str, value: str, typing: bool) -> tuple[Callable[[str], bool], str]:
-    """Parses a log search term that tests a field, such as ``status>499``.
-
-    Returns a predicate on log lines, and an error message that is empty if the term is valid.
-
-    A line without the field is searched for the whole term as text instead. The exception is ``!=``: ``status!=200``
-    matches every line that has no ``status``.
-    """
+    """Parses a log search term such as ``status>499``. Returns (predicate on log lines, error or ``""``)."""
     read, typed = reader(name), f"{name}{sign}{value}"
     rank = _rank if name.lower() in LEVELS else _number
     if sign not in ("=", "!="):

@@ -31,10 +31,7 @@ def log_keys(snapshot: Snapshot, keys: Iterable[Key]) -> tuple[Key, ...]:
 
 
 def services_of(snapshot: Snapshot, keys: Iterable[Key]) -> frozenset[str]:
-    """Returns the IDs of the services involved when the user views the logs of the objects in ``keys``.
-
-    These are the services in ``keys``, the service of each task, and all services of each stack.
-    """
+    """Returns the IDs of the services that the given stacks, services and tasks get their logs from."""
     logs = log_keys(snapshot, keys)
     tasks = (snapshot.tasks.get(key.id) for key in logs)
     return frozenset(

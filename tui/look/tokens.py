@@ -196,10 +196,7 @@ class Palette:
         return Style.parse(" ".join(sorted(attributes))) + Style(color=foreground, bgcolor=background)
 
     def _over(self, fore: str, back: str) -> Color:
-        """Returns the colour for text in the style ``fore`` on a PRODUCTION or STAGING badge.
-
-        Normal text gets a fixed colour, usually white, regardless of whether the theme is dark or light.
-        """
+        """Returns the text colour for a PRODUCTION or STAGING badge. Plain text there ignores the theme."""
         if fore not in ("text", "strong", "onaccent"):
             return self.color(fore)
         match self.choice.depth:

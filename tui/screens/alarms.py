@@ -103,11 +103,7 @@ class AlarmWatcher:
     # Notifications
 
     def notify(self, fired: Sequence[Alarm]) -> None:
-        """Announces alarms by bell, toast, terminal notification or a user-configured command.
-
-        Each alarm's rule selects which of these to use. An alarm that the user triggers as a test has no rule, so it
-        uses those selected by any rule.
-        """
+        """Announces each alarm as its rule specifies: by bell, toast, terminal notification or custom command."""
         channels = {rule.id: rule.channels for rule in self.state.rules}
         channels[""] = sum(channels.values(), ())
         bell, message, terminal, command = (

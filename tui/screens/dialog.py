@@ -92,10 +92,7 @@ class Dialog:
         return next((button.act for button in self.buttons() if button.act in (self.confirm_act, "closed")), "")
 
     def all_keys(self) -> Sequence[tuple[str, str]]:
-        """Returns the dialog's (key, label) hints: those from ``keys()``, preceded by one for ``y`` (confirm).
-
-        ``y`` is left out if there is no confirm button, or if a text field has the focus.
-        """
+        """Returns all of the dialog's key hints as (key, label) pairs, including ``y`` for confirm when it applies."""
         return (("y", self.confirm_label), *self.keys()) if self.yes and not self.typing else self.keys()
 
     def title(self) -> str:

@@ -41,10 +41,7 @@ class FilterInput:
         return self._edit.text if self._edit is not None else ""
 
     def start(self, text: str) -> None:
-        """Opens an empty filter input, and stops filtering the page until the user types.
-
-        ``text`` is the page's previous filter. It is saved in the history, so that the ``up`` key brings it back.
-        """
+        """Opens an empty filter input. The ``up`` key brings back ``text``, the previous filter."""
         self._before, self._at = text, 0
         self._remember(text)
         self._set(LineEdit(""))
@@ -98,9 +95,7 @@ class FilterInput:
     def paste(self, text: str) -> bool:
         """Inserts pasted text into the filter. Returns ``False`` if the filter is not being edited.
 
-        A trailing newline counts as pressing ``enter``. The user may really have pressed it: over a stalled connection,
-        typed keys arrive together and look like a paste. If the text really was pasted, no harm is done, since
-        ``enter`` only applies the filter.
+        A trailing newline counts as ``enter``, because typing over a slow connection can look like a paste.
         """
         if self._edit is None:
             return False

@@ -32,14 +32,10 @@ _MAX_SKIPPED = 4
 async def prepare_node_access(
     main: ScreenUi, node_ids: Iterable[str], *, optional: bool = True, on_ask: Callable[[], object] = lambda: None
 ) -> bool:
-    """Sets up access to the nodes' network namespaces. Returns whether the caller should go ahead.
+    """Gets root access to nodes, asking the user first if that takes a privileged container.
 
-    On some nodes, dnet-tui must start a temporary container to get this access. The user is asked for permission once
-    per run of dnet-tui. ``on_ask`` is called just before the question. Some nodes may stay inaccessible even if the
-    result is true.
-
-    Pass ``optional=False`` if the caller cannot work without those containers. A user who declined earlier is then
-    asked again.
+    Returns whether to go ahead, even if some nodes remain inaccessible. With ``optional=False``, a user who declined
+    earlier is asked again.
     """
     # The question belongs to the page that is open now, not to the one on which the key that opened it was pressed.
     KEY_ORIGIN.set(KeyOrigin(main.input_guard.count, main.nav.location))

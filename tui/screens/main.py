@@ -236,11 +236,7 @@ class MainScreen(Screen[None]):
         )
 
     def go(self, location: Location, *, replace: bool = False) -> None:
-        """Navigates to ``location``: a view, optionally with a parent object, filter, sort order and cursor.
-
-        If ``location`` names only a view, such as ``services``, that view's last filter, sort order and cursor are
-        restored. With ``replace``, the current history entry is overwritten instead of a new one being added.
-        """
+        """Shows the list or page at ``location``. With ``replace``, overwrites the current history entry."""
         self.filter_input.end()
         current = self.location
         if replace:
@@ -409,10 +405,7 @@ class MainScreen(Screen[None]):
         return page.tick(now) or moved if page.ready else moved
 
     def watch_soon(self) -> None:
-        """Tells the background polling which cluster data the current page needs.
-
-        This happens after ``WATCH_DELAY`` seconds. Another call within that time restarts the delay.
-        """
+        """Tells the background polling what data the current page needs, debounced by ``WATCH_DELAY`` seconds."""
         if self._watch_timer is not None:
             self._watch_timer.stop()
         self._watch_timer = self.set_timer(WATCH_DELAY, self._watch_now)
@@ -877,12 +870,9 @@ class MainScreen(Screen[None]):
             self._drop_shell_input()
 
     def defer_until_confirmed(self, retry: Callable[[], object]) -> bool:
-        """Asks the user to confirm a cluster change if their config file is missing. Returns whether it asked.
+        """Asks before changing the cluster if the user's config file, which may forbid changes, is missing.
 
-        If it returns ``True``, the caller must not make the change. ``retry`` is called later if the user agrees.
-
-        The file can be missing when dnet-tui runs in a container. Its safeguards, such as ``readonly``, then do not
-        apply.
+        Returns ``True`` if it asked. The caller must then stop; ``retry`` is called if the user agrees.
         """
         if not self.config_missing or self.session.demo or self.readonly:
             return False

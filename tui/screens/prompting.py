@@ -85,10 +85,7 @@ class PromptScheduler:
             self._open_login(question)
 
     def done(self, node_id: str) -> None:
-        """Records that the user is no longer waiting to connect to a node.
-
-        This undoes ``expect_login``, which makes the node's SSH login prompts open as soon as they arrive.
-        """
+        """Records that the user has stopped waiting for a node, so its SSH login prompts no longer pop up at once."""
         self._requested_nodes.pop(node_id, None)
 
     def open_next(self) -> None:
@@ -214,11 +211,9 @@ class PromptScheduler:
                     return
 
     def on_nodes_changed(self) -> None:
-        """Opens the SSH login prompt, such as for a password, of a node that the user just asked to connect to.
+        """Opens the SSH login prompt if a node that the user just asked to connect to is waiting for input.
 
-        Does nothing if no such node needs an answer, or if a dialog is open or the user is in a text field.
-
-        Call this whenever a node's SSH status changes. Only that status tells which prompt belongs to which node.
+        Call this whenever a node's SSH status changes.
         """
         if self.screen.dialog.content is None and self._requested_nodes and not self.screen.input_has_focus:
             now = asyncio.get_running_loop().time()

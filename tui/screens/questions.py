@@ -105,10 +105,7 @@ class UnknownHostKeyDialog(QuestionDialog):
     confirm_act, confirm_label = "trust", "trust"
 
     def note(self) -> str:
-        """Returns the status text for the dialog's title bar.
-
-        This is ``2 more`` if two more SSH prompts are waiting, for example, and ``not connected`` if none is.
-        """
+        """Returns the title bar's status text: the number of further SSH prompts waiting, or ``not connected``."""
         return super().note() or "not connected"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:

@@ -199,14 +199,10 @@ async def _run_in_terminal(
     *,
     show_output: bool = False,
 ) -> tuple[HandoverEnd, int | None]:
-    """Hands the terminal to ``session`` until its command exits or the user detaches.
+    """Hands the terminal to ``session`` until it ends. Returns (how it ended, exit code).
 
-    Returns (how the session ended, exit code).
-
-    If the connection drops or the container is killed, shows the message that ``lost`` returns and waits for Enter.
-    Without that pause, a user still typing shell commands would trigger dnet-tui's shortcuts.
-
-    With ``show_output``, waits for a key after the command exits, so that the user can read the output.
+    If the session dies, shows the message from ``lost`` and waits for Enter. Otherwise a user who is still typing would
+    trigger dnet-tui's shortcuts.
     """
     app.pause()
     failure: Exception | None = None
@@ -241,11 +237,9 @@ async def _run_in_terminal(
 
 
 async def wait_for_exit_code(session: ExecSession, ending: HandoverEnd) -> tuple[HandoverEnd, int | None]:
-    """Waits for the exit code of a command in a container, after the command's output has ended.
+    """Waits for the exit code of a ``docker exec`` command whose output has ended.
 
-    ``ending`` says how the terminal session ended, for example that the user detached. Returns ``(ending, exit code)``.
-    The code is ``None`` if it is unknown. If the wait times out or the connection fails, the returned
-    ``ending.problem`` says that no exit code arrived.
+    Returns ``(ending, exit code or None)``. If the wait timed out or lost its connection, ``ending.problem`` says so.
     """
     if ending.detached or ending.problem:
         return ending, None

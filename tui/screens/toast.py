@@ -42,10 +42,7 @@ class Toast(Widget):
 
     @property
     def takes_escape(self) -> bool:
-        """True if ``esc`` should only close this pop-up message, so that the user does not lose typed text.
-
-        For example, ``esc`` would normally also cancel a half-typed command.
-        """
+        """True if ``esc`` should only close this toast, and not also discard what the user has typed."""
         if not self._text:
             return False
         screen = cast(ScreenUi, self.screen)

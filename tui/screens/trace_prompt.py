@@ -158,10 +158,7 @@ class TracePrompt(Prompt):
         return out
 
     def _resolve(self) -> Location | str:
-        """Returns the page to open for the connectivity test, or an error message if the user's input is invalid.
-
-        The input normally names the test's destination. If ``self._key`` is ``None``, it names the source instead.
-        """
+        """Returns the page to open for the connectivity test, or an error message if the user's input is invalid."""
         if self._key is None:
             source = find(self._snapshot, self._chosen, KINDS)
             return source if isinstance(source, str) else Location("trace", (source,), argument=self._port)

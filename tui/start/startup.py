@@ -1,4 +1,4 @@
-"""Shows cluster data early, while Textual is still being imported. Saves keys typed meanwhile for the app."""
+"""Draws the first screen while Textual is still being imported, and buffers the user's keystrokes."""
 
 from __future__ import annotations
 

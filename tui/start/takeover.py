@@ -28,10 +28,9 @@ _FEED_POLLS = 5000
 
 
 class Takeover:
-    """Hands the terminal over from the start-up screen, which is drawn before Textual loads, to the app.
+    """Hands the terminal over to the app from the start-up screen, which is shown while Textual loads.
 
-    Keys typed during start-up are replayed in the app. They must act on the rows that the user saw. So the app keeps
-    the start-up screen's cluster data until it has handled those keys.
+    Keys typed in the meantime are replayed against the rows that the user saw.
     """
 
     def __init__(self, startup: Startup) -> None:
@@ -41,10 +40,9 @@ class Takeover:
         """Queued keys and pastes."""
 
     async def catch_up(self, cluster: Cluster) -> None:
-        """Starts ``cluster`` and waits briefly for its data, so that the screen does not go blank.
+        """Starts ``cluster`` and waits briefly until it has the data that the start-up screen already shows.
 
-        At start-up, a first screen is drawn from separately fetched lists, such as the services. The app redraws that
-        screen from ``cluster``, which must therefore load the same lists first.
+        Otherwise the screen would go blank when the app takes over.
         """
         if self.snapshot is not None:
             await cluster.start()

@@ -97,11 +97,7 @@ def _row(snapshot: Snapshot, location: Location, key: Key) -> ContainerRow | Non
 
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
-    """Returns the keys of the container rows to rebuild after ``changes``, or ``None`` to rebuild all rows.
-
-    A row is rebuilt if its container or task changed. A change to a service rebuilds only the rows of its containers
-    that were renamed with ``docker rename``. All rows are rebuilt if a node's name may have changed.
-    """
+    """Returns the keys of the container rows to rebuild after ``changes``, or ``None`` to rebuild all rows."""
     engine = snapshot.engine if snapshot.node_id not in snapshot.nodes else None
     if Kind.NODE in changes.kinds or (engine is not None and engine.key in changes.keys):
         return None

@@ -51,10 +51,7 @@ class DoctorResult(Value, frozen=True, kw_only=True):
     runs: tuple[Run, ...] = ()
 
     def rows(self) -> Iterable[DoctorRow]:
-        """Yields the table rows of a swarm network check: the problems found, worst first, then summary rows.
-
-        The summary rows show which nodes could not be checked, how many checks passed, and the history of earlier runs.
-        """
+        """Yields the table rows for a swarm network check: the problems found, worst first, then a summary."""
         from backends.doctor.examine import is_minor
 
         parts: list[tuple[str, str, str, str, NetworkFault | None]] = []

@@ -204,11 +204,7 @@ def _footer(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line
 def _record(row: EventRow, ctx: RenderContext) -> Record:
     """Returns an event as a JSON object.
 
-    The ``source`` field is ``engine`` for a real Docker event, or ``derived`` for one inferred by polling. It is
-    ``gap`` where events may be missing, and ``stream`` where the event stream ended or resumed.
-
-    ``time`` uses this machine's clock, and ``time_nano`` the node's clock. ``clock_ahead`` is the number of seconds by
-    which the node's clock is ahead.
+    ``time`` is by this machine's clock; ``time_nano`` is by the node's clock.
     """
     event, snapshot = row.event, ctx.snapshot
     return {

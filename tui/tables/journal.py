@@ -40,10 +40,7 @@ _TIME = 12
 
 
 def journal_key(entry: JournalEntry) -> Key:
-    """Returns the key that identifies ``entry``'s row in the table of changes made with dnet-tui.
-
-    A ``Key`` needs a kind of Docker object. An entry has none, so ``Kind.ENGINE`` is a placeholder.
-    """
+    """Returns the row key for ``entry`` in the table of past changes. ``Kind.ENGINE`` is only a placeholder."""
     return Key(Kind.ENGINE, f"journal/{entry.id}")
 
 

@@ -34,10 +34,9 @@ def load_columns(
     drop_order: int = 3,
     ids: Sequence[str] = ("cpu", "memory", "net", "disk"),
 ) -> tuple[Column[R], ...]:
-    """Returns the table columns for CPU, memory, network and disk usage, with ``ids`` as their IDs.
+    """Returns the table columns for CPU, memory, network and disk usage.
 
-    ``shown`` is how many of them are visible by default: 2 means CPU and memory. The rest appear when the user switches
-    to the wide view or sorts by any usage column.
+    Only the first ``shown`` columns are visible by default.
     """
 
     def column(at: int) -> Column[R]:

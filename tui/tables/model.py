@@ -259,8 +259,7 @@ class TableModel(Generic[R]):
     def filter_by(self, predicate: Predicate | None, within: Predicate | None = None) -> bool:
         """Shows only rows that match ``predicate``. Returns whether the visible rows changed.
 
-        ``within`` only saves time. Pass the current filter if ``predicate`` narrows it, as when the user extends ``we``
-        to ``web``. Then only the visible rows are tested.
+        If ``predicate`` only narrows the current filter, pass that filter as ``within`` to skip retesting hidden rows.
         """
         narrower = predicate is not None and within is not None and within is self.predicate
         self.predicate = predicate
@@ -293,8 +292,7 @@ class TableModel(Generic[R]):
     def _keep_cursor(self, before: list[Key], by_user: bool) -> None:
         """Keeps the cursor on the same row after the table's rows have changed.
 
-        ``by_user`` means that the user caused the change, for example by filtering. If the selected row is gone, the
-        cursor then moves to the next row. If the row vanished without ``by_user``, no row is selected.
+        If that row is gone, a neighbor is selected only if the user caused the change, for example by filtering.
         """
         if self.pending_cursor is not None and self.pending_cursor in self._rank_of:
             self._select(self.pending_cursor)
@@ -334,11 +332,7 @@ class TableModel(Generic[R]):
 
     @property
     def cursor_to_restore(self) -> Key | None:
-        """Key of the row to select when the user returns to this table.
-
-        This is the row that was last selected, even if it has since disappeared. If no row was selected, it is
-        ``pending_cursor``: a row that the table is waiting to select once it appears.
-        """
+        """Key of the row to select when the user returns to this table. The row may not be in the table right now."""
         return self.cursor or (self.lost[0] if self.lost is not None else self.pending_cursor)
 
     def move(self, by: int) -> bool:

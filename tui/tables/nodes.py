@@ -94,12 +94,7 @@ def _platform(node: Node) -> str:
 
 
 def _record(n: Node, ctx: RenderContext) -> Record:
-    """Returns a node's fields as a dict for JSON output.
-
-    The ``"reached"`` key holds the state of dnet-tui's connection to the node's engine, such as ``live`` or
-    ``unreachable``. It is ``self`` for the engine that dnet-tui connects to first, and ``no`` if there is no
-    connection. The ``"reached_how"`` key describes the connection as the UI does.
-    """
+    """Returns a node's fields as a dict for JSON output."""
     link = ctx.snapshot.links.get(n.id)
     own = n.id == ctx.snapshot.node_id
     if own:

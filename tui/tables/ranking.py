@@ -51,8 +51,7 @@ def _descending(value: Any) -> Any:
 def ranker(spec: TableSpec[R], sort: str, reverse: bool) -> Callable[[Key, R, RenderContext], Rank]:
     """Returns a function that computes a table row's sort key.
 
-    Rows sort first by their group heading, then by the column ``sort``, then by the columns in ``spec.order``.
-    ``reverse`` inverts only the column ``sort`` or, if that is empty, the first column in ``spec.order``.
+    ``sort`` is the ID of the column to sort by. Ties are broken by the table's default order, even with ``reverse``.
     """
     by_id = {column.id: column for column in spec.columns}
     parts: list[tuple[Column[R], bool]] = []

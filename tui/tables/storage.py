@@ -108,11 +108,9 @@ def _swarm_record(item: Config | Secret, ctx: RenderContext) -> Record:
 
 
 def _affected(kind: Kind, users: frozenset[Kind]) -> Callable[[Snapshot, Location, Changes], Iterable[Key] | None]:
-    """Returns a callback that lists the table rows to rebuild after the cluster changes.
+    """Returns a callback that lists the table rows to rebuild after a change (``None`` means all rows).
 
-    For example, in the volumes table ``kind`` is volume, and ``users`` includes container, because containers use
-    volumes. If a container changed, the callback returns ``None``, meaning all rows. Otherwise it returns the keys of
-    the changed volumes.
+    For the volumes table, ``kind`` is volume and ``users`` includes container, because containers use volumes.
     """
 
     def affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:

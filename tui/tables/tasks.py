@@ -53,12 +53,9 @@ _CACHE: dict[str, tuple[Sequence[Task], _TaskStatuses]] = {}
 
 
 def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
-    """Maps the ID of each of a service's tasks to ``(past, error, same_error_as)``, for the tasks table.
+    """Returns, by task ID, what the tasks table shows about each of a service's tasks.
 
-    ``past`` is true for an old task that Swarm keeps only as history. ``error`` is the error text to show. If another
-    row already shows that error, ``same_error_as`` names that row, such as ``slot 3``.
-
-    The result is cached until one of the tasks changes.
+    Each value is (whether the task is only history, its error, a row with the same error such as ``slot 3``).
     """
     tasks = relations(snapshot).tasks_of(service_id)
     cached = _CACHE.get(service_id)
@@ -96,11 +93,7 @@ def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
 
 
 def _current_task(mates: Sequence[Task]) -> Task | None:
-    """Returns the current task of one replica, such as ``web.3``, or ``None`` if it was scaled away.
-
-    ``mates`` are all of that replica's tasks, past and present. A replica whose newest task failed or completed still
-    counts as existing.
-    """
+    """Returns a replica's current task, given all of its tasks; ``None`` if scaling down removed the replica."""
     desired = [t for t in mates if t.desired_state not in ("shutdown", "remove")]
     newest = max([t for t in desired if not t.is_over] or desired or mates, key=lambda t: t.created or 0.0)
     return newest if desired or newest.failed or newest.state == "complete" else None

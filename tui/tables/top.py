@@ -28,10 +28,7 @@ _GRAPH = 10
 
 
 class TaskLoadRow(ContainerRow, frozen=True, kw_only=True):
-    """A row of container metrics for a node that reports metrics but whose containers cannot be listed.
-
-    The container's name, image and state are taken from its Swarm task instead.
-    """
+    """A container's metrics row, built from its Swarm task because its node's containers cannot be listed."""
 
     task: Task
 
@@ -102,11 +99,7 @@ def _record(row: ContainerRow, ctx: RenderContext) -> Record:
 
 
 def _nodes(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]:
-    """Renders the per-node CPU, memory and free disk space below the ``:top`` table.
-
-    Nodes without metrics come first. Next, one line shows how much CPU dnet-tui uses to collect the metrics. The nodes
-    with metrics follow, starting with those low on memory or disk space.
-    """
+    """Renders each node's CPU, memory and free disk space below the ``:top`` table, problem nodes first."""
     snapshot = ctx.snapshot
     unread = [*unconnected_rows(ctx, location, Kind.CONTAINER, cells)]
     for id in sorted(monitored_nodes(snapshot), key=snapshot.node_name):

@@ -62,10 +62,7 @@ class Backlog:
     """
 
     def __init__(self, progress: Callable[[], tuple[int, int]]) -> None:
-        """``progress`` returns two byte counts for the SSH connection: (delivered, not yet delivered).
-
-        ``tcp_progress`` reads these counts from the kernel.
-        """
+        """``progress`` returns the SSH connection's (bytes delivered, bytes still queued)."""
         self._progress = progress
         self._undelivered = 0
         """Bytes that may still be in flight."""

@@ -47,12 +47,7 @@ class Cells(NamedTuple):
 
 
 class Styles:
-    """Parses text with ANSI style codes into terminal cells, each with a character and a style ID.
-
-    A style ID, called a "mark", is a single character. This class assigns the IDs and remembers their styles.
-
-    The style of a space omits attributes that cannot be seen there, such as bold.
-    """
+    """Splits ANSI-styled text into terminal cells, giving each distinct style a one-character ID (a "mark")."""
 
     def __init__(self) -> None:
         self.of: dict[str, str] = {}

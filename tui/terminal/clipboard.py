@@ -37,12 +37,10 @@ def passthrough(code: str, environ: Mapping[str, str]) -> str:
 
 
 async def copy_and_report(text: str, what: str, environ: Mapping[str, str]) -> str:
-    """Finishes a copy to the clipboard and returns a status message, such as ``copied the fingerprint``.
+    """Returns the status message for a clipboard copy, such as ``copied the fingerprint``.
 
-    The caller must already have sent ``text`` to the terminal as an escape sequence. tmux may block that sequence, so
-    inside tmux this function also copies ``text`` with ``tmux load-buffer``.
-
-    ``what`` names the text in the message, such as ``the fingerprint``.
+    The caller does the copy, with an OSC 52 escape sequence. tmux may block that, so this also passes ``text`` to
+    ``tmux load-buffer``.
     """
     name = what or "text"
     if environ.get("TMUX"):

@@ -162,9 +162,8 @@ class HandoverDriver(LinuxDriver):
     def _wait_for_foreground(self) -> None:
         """Blocks until this process is in the terminal's foreground.
 
-        It calls ``tcdrain``, which makes the kernel suspend a background process with SIGTTOU. ``tcsetattr`` would do
-        that too, but is unsafe here. It completes after the process resumes, so it could undo the raw mode that the
-        SIGCONT handler has just set.
+        ``tcdrain`` does this by triggering SIGTTOU. Do not use ``tcsetattr``: on resuming, it could undo the raw mode
+        that our SIGCONT handler sets.
         """
         while True:
             try:
@@ -217,7 +216,7 @@ class HandoverDriver(LinuxDriver):
             self._loop.call_soon_threadsafe(self._shut_down, 128 + signal.SIGHUP)
 
     def _shut_down(self, code: int) -> None:
-        """Exits the app, but first gives docker commands that still have API requests to send time to finish."""
+        """Exits the app, after giving docker commands in progress time to finish."""
         from backends.change.run.shutdown import finish_changes, unfinished_titles
 
         if self._finishing is not None:

@@ -47,12 +47,9 @@ class Escapes:
         self._last_input = 0.0
 
     def feed(self, text: str, now: float) -> list[str | Escape]:
-        """Finds presses of the Escape key in terminal input.
+        """Splits terminal input into presses of the Escape key and the text between them.
 
-        Returns the input in pieces: an ``Escape`` for each press, and strings for the rest, which Textual parses. A
-        trailing ``ESC`` may begin an escape sequence, so it is held back until the next ``feed`` or ``tick``.
-
-        ``now`` is monotonic time in seconds.
+        A trailing ``ESC`` could start an escape sequence, so it waits for the next ``feed`` or ``tick``.
         """
         self._last_input = now
         if not self._held and not self._pasting:
@@ -73,10 +70,9 @@ class Escapes:
         return pieces
 
     def tick(self, now: float) -> list[str | Escape]:
-        """Returns the input that ``feed`` held back as a possible escape sequence. Call it when input pauses.
+        """Handles a pause in terminal input, and returns any input that was waiting for more characters.
 
-        If a bracketed paste has received no input for ``PASTE_TIMEOUT`` seconds, returns the missing end-of-paste
-        marker.
+        For example, a lone ``ESC`` now counts as the Escape key. A long pause also ends an unfinished paste.
         """
         held, self._held = self._held, ""
         if held:
@@ -96,9 +92,7 @@ def may_be_paste(text: str) -> bool:
 def _bracket_paste(text: str) -> str:
     """Wraps ``text`` in bracketed-paste markers if it looks pasted, so that its newlines do not act as Enter.
 
-    This is needed because GNU screen and the Linux console do not mark pastes. ``text`` is the result of one read from
-    the terminal. It looks pasted if it has more than ``MAX_TYPED`` characters; fewer may be keys typed while the
-    connection stalled. A repeated character, as in ``jjjj``, counts once, since it may be a held key.
+    GNU screen and the Linux console do not mark pastes themselves. A held key (``jjjj``) does not count as a paste.
     """
     pasted = may_be_paste(text) and sum(1 for _ in groupby(text)) > MAX_TYPED
     return f"{_BEGIN}{text}{_END}" if pasted else text

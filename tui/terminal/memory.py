@@ -61,10 +61,9 @@ class ScreenMemory:
         self._rows.pop(y, None)
 
     def add_frame(self, frame: str, height: int = 0) -> None:
-        """Queues one frame of Textual's terminal output until :meth:`changes` is called.
+        """Queues one frame of Textual's terminal output for the next call to ``changes``.
 
-        Queued text that the new frame overwrites is dropped. ``height`` is the screen height, used to recognize a frame
-        that redraws the whole screen.
+        ``height`` is the screen height, used to recognize a full redraw.
         """
         fields = _MOVE.split(frame)
         moves = zip(fields[1::3], fields[2::3], fields[3::3], strict=True)
@@ -81,11 +80,7 @@ class ScreenMemory:
         self._pending_cursor = f"\x1b[{fields[-3]};{fields[-2]}H" if not fields[-1] else ""
 
     def changes(self) -> str:
-        """Returns the text and escape codes that bring the terminal up to date; empty if nothing has changed.
-
-        Normally only the changed cells are included. But if Textual redrew the whole screen and most rows changed,
-        every row is included in full. This also repairs a garbled screen.
-        """
+        """Returns the text and escape codes that bring the terminal up to date; empty if nothing has changed."""
         if len(self._styles.of) > _MAX_STYLES:
             self._styles = Styles()
             self._rows.clear()

@@ -94,8 +94,7 @@ class Pen:
     def _erase(self, backgrounds: Mapping[int, str]) -> None:
         """Clears the screen and fills each row with its background color.
 
-        ``backgrounds`` maps row numbers to style names. Each row gets a space in its last column. Without that space,
-        ``tmux capture-pane`` would omit the blank end of the row.
+        It also writes a space in the last column, or ``tmux capture-pane`` would drop the blank end of each row.
         """
         usual = Counter(backgrounds.values()).most_common(1)[0][0]
         self._move(1, 1)
@@ -113,10 +112,9 @@ class Pen:
             self._at = None
 
     def _stretches(self, cells: Cells, ground: str) -> list[tuple[str, int, int]]:
-        """Returns the parts of a just-erased screen row that need drawing, as (style ID, start, end).
+        """Returns the (style ID, start, end) ranges of a screen row that must be drawn after erasing it.
 
-        ``ground`` is the ID of the background style that erasing left behind. Spaces in that style can be skipped.
-        Nearby words in the same style, such as ``up 3 h``, form one part.
+        Erasing already filled the row with spaces in the style ``ground``.
         """
         runs: list[tuple[str, int, int]] = []
         for run in _RUN.finditer(cells.marks):

@@ -76,9 +76,8 @@ def blank_style(style: str) -> str:
 
 
 def with_foreground_of(pen: str, background: str) -> str:
-    """Returns the ANSI style (SGR codes) for drawing spaces on the colour ``background``.
+    """Returns an ANSI style that combines ``background`` with the text colour of the style ``pen``.
 
-    ``pen`` is the terminal's current style. Its text colour is kept, although spaces do not show it. The next word
-    usually needs that colour again, so keeping it saves an escape sequence.
+    Keeping the text colour while drawing spaces usually saves an escape sequence at the next word.
     """
     return ";".join(filter(None, (parts(pen)[1], background)))

@@ -48,10 +48,9 @@ class TypedAhead:
         self._text.append(text.replace("\r\n", "\r").replace("\n", "\r"))
 
     async def drain(self, post: Callable[[events.Key], None]) -> bytes:
-        """Stops buffering and returns the keys that the user typed while the shell was opening, as bytes.
+        """Stops buffering and returns the keys typed while the shell was opening.
 
-        Some keys may still be in Textual's event queue. So it first calls ``post`` to add a marker key to that queue,
-        and waits up to ``_TIMEOUT`` seconds for the marker to arrive.
+        Some may still be in Textual's event queue, so this posts a marker key and waits for it to come through.
         """
         post(events.Key(_END, None))
         with contextlib.suppress(TimeoutError):

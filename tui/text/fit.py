@@ -62,13 +62,8 @@ def tail(text: str, cells: int) -> str:
 def cut_text(text: str, cells: int, truncate: Truncation = "r") -> str:
     """Shortens ``text`` to ``cells`` columns, marking the cut with ``…``.
 
-    ``truncate`` says which part is dropped: ``r`` the end, ``w`` whole words at the end, ``m`` the middle, ``l`` the
-    start.
-
-    ``l`` is meant for paths and image names. It cuts at a slash if it can, as in ``…/shop/api``. In ``shop/api:1.2``,
-    the tag ``1.2`` is the last part to be cut.
-
-    ``text`` must be free of control characters (see ``clean``).
+    ``truncate`` says what to drop: ``r`` the end, ``w`` whole words at the end, ``m`` the middle, ``l`` the start of a
+    path or image name. ``text`` must have no control characters.
     """
     if width(text) <= cells:
         return text

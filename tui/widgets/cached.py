@@ -13,8 +13,7 @@ from textual.widget import Widget
 class CachedWidget(Widget):
     """Widget that caches its rendered lines until ``refresh`` is called.
 
-    Textual often asks for unchanged lines, because it re-renders every widget within the bounding box of all screen
-    changes.
+    This saves work, because Textual often asks again for lines that have not changed.
     """
 
     ALLOW_SELECT = False
@@ -41,11 +40,9 @@ class CachedWidget(Widget):
     def refresh_rows(
         self, old: Sequence[Any], new: Sequence[Any], bars: tuple[range, range] = (range(0), range(0)), top: int = 0
     ) -> None:
-        """Repaints only the rows whose content or scroll bar has changed.
+        """Repaints only the rows that differ between ``old`` and ``new``, or where the scroll bar has moved.
 
-        ``old`` and ``new`` hold each row's content before and after the change. ``bars`` holds the rows that the scroll
-        bar's handle covers, also before and after. ``top`` is the row where the scroll bar starts, such as 1 below a
-        table header. The rows in ``bars`` are counted from there.
+        ``bars`` holds the old and new rows of the scroll bar's handle, counted from row ``top``.
         """
         width, height = self.size.width, max(len(old), len(new))
         if not width or not self.size.height:

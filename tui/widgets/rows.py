@@ -79,16 +79,9 @@ def measure(
 def place_columns(
     spec: TableSpec[Any], cells: int, wide: bool, first: str = "", content: ColumnMeasurements | None = None
 ) -> tuple[PlacedColumn, ...]:
-    """Returns the table columns that fit into ``cells`` terminal cells, with their positions and widths.
+    """Returns the columns that fit in a table ``cells`` characters wide, with their positions and widths.
 
-    ``wide`` adds the columns that are normally hidden. If space is short, these are dropped first. Other columns are
-    then dropped by ``Column.drop_order``. As a last resort, the remaining columns shrink.
-
-    ``first`` is the ID of the column that the table is sorted by. If that column has a ``Column.group``, the whole
-    group is shown and is dropped last. For example, sorting by CPU also shows memory, network and disk usage.
-
-    ``content`` gives the measured widths of the cell texts. With it, columns of object names grow into unused space. If
-    the names still do not fit, optional columns that are mostly empty are dropped, unless ``wide`` is set.
+    ``wide`` adds the columns that are normally hidden. ``first`` is the ID of the sort column.
     """
     group = next((column.group for column in spec.columns if column.id == first), "")
     room = cells - LEFT - RIGHT
@@ -132,11 +125,9 @@ def place_columns(
 
 
 def _stretch(columns: Sequence[Column[Any]], sizes: list[int], spare: int) -> list[int]:
-    """Widens a table by ``spare`` characters, or narrows it if ``spare`` is negative.
+    """Adjusts the column widths in ``sizes`` to make a table up to ``spare`` characters wider.
 
-    ``sizes`` holds the column widths; it is updated in place and returned. A column without a fixed width
-    (``Column.width == 0``) is resized first. If there is none, or it cannot shrink enough, text columns such as name
-    and image share the rest. Each of those can at most double in width.
+    A negative ``spare`` makes it narrower.
     """
     rest = [index for index, column in enumerate(columns) if column.width == 0]
     soft = [index for index, column in enumerate(columns) if column.truncate != "r" and column.width]
@@ -225,11 +216,7 @@ class RenderedRow(Struct, frozen=True, dict=True):
 
 
 def expands_on_cursor(spec: TableSpec[Any], cells: int) -> bool:
-    """Returns whether a table shows extra lines, such as errors, below the selected row only.
-
-    This happens if the table is narrow and defines ``spec.expanded``. ``cells`` is the table's width in terminal
-    columns.
-    """
+    """Returns whether a table is so narrow that only the selected row shows its details, such as an error."""
     return spec.expanded is not None and cells < NARROW
 
 
@@ -276,9 +263,7 @@ def _overflow(cell: Line, size: int) -> Line:
 def lines_needed(spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext, cells: int) -> int:
     """Returns how many screen lines a table needs to show ``rows`` when it is ``cells`` characters wide.
 
-    The count includes extra lines below a row, such as an error message. Some narrow tables show extra lines only for
-    the selected row. They are measured as if the tallest row were selected, so that moving the cursor does not resize
-    them.
+    If the selected row expands, this allows for the tallest row, so that moving the cursor never resizes the table.
     """
     rows = list(rows)
     slots = place_columns(
@@ -352,12 +337,9 @@ def changed_cells(old: RenderedRow, new: RenderedRow) -> frozenset[int]:
 
 
 def first_line(block: RenderedRow, bar: Span, mark: Span, name: str, highlight: str, changed: frozenset[int]) -> Line:
-    """Returns the first screen line of a table row: two indicators, then the cells.
+    """Returns the first screen line of a table row: the cursor bar, the selection mark, then the cells.
 
-    ``bar`` is the cursor indicator, such as ``▌``. ``mark`` is the indicator for a row selected for a bulk action.
-
-    ``name``, if set, is a style for the first cell, which holds the row's name. ``highlight`` is a style, such as
-    ``bold``, that is added to the cells whose indices are in ``changed``.
+    ``name`` is the style for the first cell. ``highlight`` is the style for cells that have changed.
     """
     out: list[Span] = [bar, mark]
     for index, cell in enumerate(block.cells):

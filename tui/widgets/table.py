@@ -132,11 +132,10 @@ class ResourceTable(Scrolled, can_focus=True):
             self._sync()
 
     def update_metrics(self, ctx: RenderContext, resort: bool) -> None:
-        """Redraws the visible rows with new CPU, memory, network and disk metrics.
+        """Redraws the visible rows with new metrics, such as CPU usage.
 
-        With ``resort``, the rows are also sorted and filtered by the new values. Sorting a large table is slow, so the
-        sort is delayed until the user stops pressing keys. Sorts are also spaced out so that they take at most
-        ``SORT_TIME_SHARE`` of the time.
+        ``resort`` also sorts and filters the rows again. That can be slow, so it may be postponed to keep the UI
+        responsive.
         """
         self._table.tick(ctx.now, ctx)
         if resort or self._table.first:
@@ -158,11 +157,8 @@ class ResourceTable(Scrolled, can_focus=True):
     ) -> None:
         """Shows only the rows that match ``predicate``.
 
-        ``text`` is the filter as the user typed it. If no row matches, the table shows ``text`` and the hint that
-        ``explain`` returns.
-
-        ``within`` is an optimization: a broader predicate that matches every row that ``predicate`` matches. If the
-        table is already filtered by ``within``, only the visible rows are tested.
+        If none match, shows the typed filter ``text`` and a hint from ``explain``. For speed, pass the previous
+        predicate as ``within`` when the user narrows the filter, as from ``we`` to ``web``.
         """
         self._explain = explain
         self._look = replace(self._look, filter_text=text if predicate is not None else "")
@@ -264,11 +260,7 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def left_key(self) -> Key | None:
-        """Key of the row to select again if the user leaves this table and comes back.
-
-        Some tables, such as the event list, keep the top row selected until the user moves the cursor. For those, this
-        is ``None`` until the user does so.
-        """
+        """The ID of the row to select when the user returns to this table; ``None`` for the default row."""
         table = self._table
         return None if table.spec.cursor_stays_on_top and not table.moved_by_user else table.model.cursor_to_restore
 
@@ -284,14 +276,10 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def targets(self) -> tuple[Key, ...]:
-        """Keys of the rows that an action, such as remove, applies to.
+        """Keys of the rows that an action applies to: the visible marked rows, or else the row under the cursor.
 
-        If the user has marked rows, these are the marked rows that are visible. Otherwise it is the row under the
-        cursor.
-
-        The row under the cursor is left out if its object no longer exists. It is also left out for ``JUMP_GUARD``
-        seconds after the table moves the cursor by itself, so that a key press meant for one row does not act on
-        another.
+        A cursor that just moved by itself is ignored for ``JUMP_GUARD`` seconds, so that a key press does not hit the
+        wrong row.
         """
         if not self.marks and self._clock() - self._jumped < JUMP_GUARD:
             return ()
@@ -422,12 +410,9 @@ class ResourceTable(Scrolled, can_focus=True):
     # Changing
 
     def _apply(self, change: Callable[[], Delta], *, by_user: bool = False) -> None:
-        """Updates the table's rows by calling ``change``, then positions the cursor.
+        """Updates the rows by calling ``change``, and keeps the same object selected.
 
-        Normally the same object stays selected, on the same screen line if possible.
-
-        Some tables, such as the event list, instead keep the top row selected until the user moves the cursor. So does
-        any table that is still loading. ``by_user`` disables this exception; pass it when the user filters or sorts.
+        While the table loads, or in a list such as events, a cursor that the user has not moved stays on the top row.
         """
         table = self._table
         anchor, model = table.anchor(), table.model

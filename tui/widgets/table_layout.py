@@ -322,11 +322,9 @@ class TableLayout:
         return True
 
     def tick(self, now: float, measured: RenderContext | None = None) -> bool:
-        """Re-renders the visible rows so that times such as the age column stay current.
+        """Re-renders the visible rows to keep ages current. Returns whether any row changed.
 
-        Returns whether any row changed. Rows that rarely change are re-rendered less often.
-
-        ``measured`` is a render context with new metrics, such as CPU usage. Passing it re-renders all visible rows.
+        Pass ``measured`` to show new metrics too, such as CPU usage.
         """
         model = self.model
         if model.ctx is None:

@@ -73,10 +73,7 @@ def _mentions(message: str, text: str) -> bool:
 
 
 def _flag(name: str, parsed: Parsed) -> Sequence[Word]:
-    """Returns the values given for the flag ``name``, each with its position in the command line.
-
-    If ``--env`` is absent, for example, looks for ``--env-add``, which is what ``docker service update`` calls it.
-    """
+    """Returns the values typed for ``--NAME`` or else ``--NAME-add``, with their positions in the command line."""
     return parsed.value_words.get(name) or parsed.value_words.get(f"{name}-add") or ()
 
 

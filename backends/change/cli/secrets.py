@@ -1,8 +1,4 @@
-"""Replaces secrets in the values of docker flags with ``***``.
-
-If a flag is defined with ``Flag.secret`` set, its whole value is hidden. In the values of the remaining flags,
-``backends.redaction`` looks for text that resembles a secret.
-"""
+"""Replaces secrets, such as passwords, in the values of docker flags with ``***``."""
 
 from __future__ import annotations
 
@@ -32,10 +28,9 @@ def has_no_redactions(line: str) -> bool:
 
 
 def without_secret(value: str, flag: Flag | None, entrypoint: str = "") -> str:
-    """Returns the value of a docker flag with its secrets replaced by ``***``.
+    """Returns a docker flag's value, or a container's command arguments, with secrets replaced by ``***``.
 
-    To redact the arguments of a container's command, pass them as ``value``, with ``flag=None``. Pass the container's
-    ``entrypoint`` too, because password options depend on the program: ``-pabc`` is a password for ``mysql``.
+    ``entrypoint`` helps to spot passwords: ``-pabc`` is one if the program is ``mysql``.
     """
     if flag is None or flag.name == "args":
         program = f"{redacted_text(entrypoint)} " if entrypoint else ""

@@ -148,10 +148,7 @@ def separate_commands(text: str) -> tuple[str, ...] | FlagError:
 
 
 def words_from_argv(words: Sequence[str]) -> tuple[Word, ...]:
-    """Converts already split arguments, such as ``sys.argv[1:]``, into ``Word`` objects.
-
-    A ``Word`` stores its position in a command line. Here, that line is ``shlex.join(words)``.
-    """
+    """Converts arguments such as ``sys.argv[1:]`` to ``Word`` objects with offsets into ``shlex.join(words)``."""
     result: list[Word] = []
     offset = 0
     for word in words:
@@ -367,9 +364,9 @@ class _Splitter:
         return None
 
     def _tilde(self) -> tuple[str, int] | None:
-        """Expands a ``~`` at the current position. Returns (home directory, position at which to continue).
+        """Expands the ``~`` in a local path such as ``source=~/data``.
 
-        Returns ``None`` unless the ``~`` starts a path on this machine, as in ``~/data`` or ``source=~/data``.
+        Returns (home directory, position at which parsing continues), or ``None`` if there is nothing to expand.
         """
         if not _TILDE.match(self._text, self._at):
             return None

@@ -44,10 +44,7 @@ def path_of(name: str) -> str:
 def action_compiler(
     action: str, timeout: float | None = None
 ) -> Callable[[MultiTargetRequest, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns a function that plans a command such as ``docker stop``.
-
-    That function queues one ``POST /containers/NAME/ACTION`` per container in a ``Recorder``, without sending it.
-    """
+    """Returns a function that works out the API requests for a container command such as ``docker stop``."""
 
     async def compile(request: MultiTargetRequest, recorder: Recorder, env: CommandEnvironment) -> None:
         flag_values = {flag: str(values[-1]) for flag, values in request.options.parsed(request.flags).items()}

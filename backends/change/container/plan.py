@@ -63,13 +63,9 @@ def _task_notes(targets: Sequence[Container], effect: str, snapshot: Snapshot) -
 def action_planner(
     verb: str, effect: str, task_effect: str = "", needs_running: bool | None = None
 ) -> Callable[[MultiTargetRequest, Snapshot, Compiled | None], PlanSummary]:
-    """Returns a function that describes what a command such as ``docker stop`` will do to its containers.
+    """Returns a function that builds the preview text for a container command such as ``docker stop``.
 
-    ``effect`` follows the container's name in that description: ``stays stopped until you start it``. ``task_effect``,
-    if given, is used instead for the container of a swarm task: ``the swarm starts a replacement``.
-
-    ``needs_running=True``, as for ``docker stop``, reports containers that are not running as unchanged. ``False``, as
-    for ``docker start``, reports running containers as unchanged.
+    ``effect`` completes a sentence about the container: "web ``stays stopped until you start it``".
     """
 
     def plan(request: MultiTargetRequest, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:

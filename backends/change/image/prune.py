@@ -53,12 +53,9 @@ def service_images(snapshot: Snapshot) -> ServiceImages:
 
 
 def _keys(reference: str) -> set[str]:
-    """Returns the strings to compare when checking whether two image references name the same image.
+    """Returns lookup keys for an image reference: its ``name:tag`` and its shortened digest, if present.
 
-    ``nginx:1.28@sha256:…`` gives two strings: ``nginx:1.28``, and the first 12 hex digits of the digest.
-
-    The digest is returned without ``nginx@`` so that it can also match an image ID. In the containerd image store, an
-    image's ID is its digest.
+    The digest can also match an image ID, because containerd uses digests as IDs.
     """
     name, _, digest = with_tag(reference).partition("@")
     hexadecimal = _ID.fullmatch(digest or reference)
@@ -154,13 +151,10 @@ def needs_engine(request: ImagePrune, snapshot: Snapshot) -> bool:
 async def fetch_inputs(
     request: ImagePrune, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment
 ) -> tuple[ImagePrune, Snapshot]:
-    """Returns copies of ``request`` and ``snapshot`` that are ready for planning ``docker image prune``.
+    """Gathers what is needed to plan ``docker image prune``. Returns the updated request and snapshot.
 
-    The request gains the ``pruneFilters`` from Docker's ``config.json``.
-
-    With the containerd image store, ``--filter until=…`` tests when each tag was pulled or created. Only the engine
-    knows that, so it is queried. If any tag of an image is too recent, the snapshot gets ``created=None`` for that
-    image. This keeps the image from being pruned.
+    With the containerd image store, only the engine knows which images are too new for ``--filter until=…``. Those get
+    ``created=None``, which keeps them from being pruned.
     """
     request, snapshot = await pruning.fetch_inputs(request, snapshot, lookup, env)
     if not needs_engine(request, snapshot):

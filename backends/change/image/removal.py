@@ -50,7 +50,7 @@ def can_be_pulled(image: Image, snapshot: Snapshot) -> bool:
 
 
 def registry_digests(image: Image, snapshot: Snapshot) -> list[str]:
-    """Returns the image's references, such as ``nginx@sha256:...``, that prove that a registry has or had it."""
+    """Returns the image's digests, such as ``nginx@sha256:...``, that are known to come from a registry."""
     # The containerd store gives every named image a digest, which is its ID. That says nothing about a registry.
     pulled = [digest for digest in image.digests if _digest(digest) != image.image_id]
     specs = (name for service in snapshot.services.values() for name in (service.image, service.previous_image))

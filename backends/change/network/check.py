@@ -230,10 +230,9 @@ def suggest_subnets(
 
 
 def _search_ranges(subnet: Subnet, snapshot: Snapshot, overlay: bool) -> tuple[tuple[str, int], ...]:
-    """Returns the IP ranges to search for a free alternative to ``subnet``.
+    """Returns where to look for a free subnet to suggest instead of ``subnet``.
 
-    Each item is (range to search, prefix length wanted). For example, ``10.5.3.0/24`` gives ``("10.5.0.0/16", 24)``.
-    For IPv4, Docker's default address pools are included too.
+    For example, ``("10.5.0.0/16", 24)`` means to look for a ``/24`` in ``10.5.0.0/16``.
     """
     if subnet.version == 6:
         return ((str(subnet.supernet(min(8, subnet.prefixlen))), subnet.prefixlen),)

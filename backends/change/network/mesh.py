@@ -80,10 +80,7 @@ def replace_ingress(request: Request, snapshot: Snapshot) -> Request:
 
 
 def _targets(service: Service) -> list[str]:
-    """Returns the ``--publish-rm`` values, such as ``80/tcp``, that unpublish a service's ingress ports.
-
-    ``--publish-rm`` matches on the container port. So it also removes any host-mode mapping of the same container port.
-    """
+    """Returns the ``--publish-rm`` values, such as ``80/tcp``, that unpublish a service's ingress ports."""
     return list(dict.fromkeys(f"{port.target}/{port.protocol}" for port in service.ports if port.mode == "ingress"))
 
 

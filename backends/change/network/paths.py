@@ -49,10 +49,7 @@ def _default_gateway(networks: Sequence[Network]) -> str:
 
 
 def peers(container: Container, network: Network, snapshot: Snapshot) -> list[str]:
-    """Returns the names of the services and standalone containers that share ``network`` with ``container``.
-
-    Only running or paused containers count. ``container`` itself is left out, but its service is not.
-    """
+    """Returns the names of the services and standalone containers on ``network``, except ``container`` itself."""
     index = relations(snapshot)
     service_names = [s.name for s in index.services_on(network)]
     return service_names + [

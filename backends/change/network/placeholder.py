@@ -21,13 +21,10 @@ _OPTIONS = OptionSet.of(NetworkCreate.flags, {"config-only": ["true"], "opt": [f
 
 
 def with_placeholder(change: AtomicSequence, manager: EngineInfo | None) -> AtomicSequence:
-    """Returns ``change`` with an extra command that makes the manager accept ``--config-from``.
+    """Adds a step to ``change`` that creates a dummy config-only network on the manager, if needed.
 
-    ``change`` must end with ``network create --config-from NAME``. Since Docker 28.1 (API 1.49), a manager rejects that
-    command unless it has a network called NAME itself. The extra command creates a dummy config-only network of that
-    name.
-
-    Nothing is added if the manager runs an older version, or if ``change`` already creates NAME on it.
+    Since Docker 28.1, a manager rejects ``network create --config-from NAME`` unless it has NAME itself. That command
+    must be the last step of ``change``.
     """
     *configurations, network = change.parts
     if (

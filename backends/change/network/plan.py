@@ -179,7 +179,7 @@ def pruned(request: NetworkPrune, snapshot: Snapshot) -> tuple[Network, ...]:
 
 
 def _own(snapshot: Snapshot) -> tuple[str, ...]:
-    """Returns the node IDs that mean "on the connected engine" in ``Network.node_id``: ``""`` and its own ID."""
+    """Returns the values of ``Network.node_id`` that refer to the engine dnet-tui is connected to."""
     return ("", snapshot.node_id)
 
 

@@ -169,9 +169,7 @@ def _summary_rows(
 ) -> list[KeptNetwork]:
     """Returns table rows that summarise which networks ``docker network prune`` will keep, and why.
 
-    ``swarm`` holds the swarm networks in use. ``filtered_out`` holds the unused networks that the prune's filters
-    exclude. Each of these lists becomes one row, unless it is empty. Rows for built-in networks, such as ``bridge`` and
-    ``ingress``, come last.
+    ``swarm`` holds the swarm networks in use, and ``filtered_out`` the unused networks that ``--filter`` spares.
     """
     rows = []
     if swarm:

@@ -48,10 +48,9 @@ def set_role(role: str) -> Callable[[MultiTargetRequest, Recorder, CommandEnviro
 
 
 async def _edit_nodes(names: Iterable[str], edit: Callable[[Spec, str], bool], recorder: Recorder) -> None:
-    """Queues one update request per named node in ``recorder``, to be sent later.
+    """Queues an update request for each node, with the changes that ``edit`` makes to its spec.
 
-    ``edit(spec, name)`` modifies a copy of the node's spec. It returns ``False`` to skip a node that already has the
-    requested role. The user gets a warning about each skipped node.
+    ``edit`` returns ``False`` to skip a node that already has the requested role.
     """
     for name in names:
         node = await recorder.get(f"/nodes/{name_segment('node', name)}")

@@ -267,11 +267,7 @@ def _displaced_tasks(
 
 
 def _is_failing(tasks: Iterable[Task], live: Sequence[Task], now: float) -> bool:
-    """Returns whether any of a service's ``tasks`` has failed recently.
-
-    A failed task is recent if it was created in the last ``FAILURE_WINDOW`` seconds. It is also recent if it is newer
-    than all of the service's running tasks, which are passed as ``live``.
-    """
+    """Returns whether a service has a failed task that is recent, or newer than all of its ``live`` tasks."""
     since = min(now - FAILURE_WINDOW, max((task.created or 0.0 for task in live), default=now))
     return any(task.failed and (task.created or 0.0) > since for task in tasks)
 

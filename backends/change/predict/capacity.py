@@ -26,8 +26,8 @@ _RESOURCES = (
 def _without(task_ids: Collection[str], snapshot: Snapshot) -> Snapshot:
     """Returns the snapshot without the given tasks, to simulate scheduling after they have stopped.
 
-    The result marks its task list as complete, even if only some tasks were fetched. Otherwise ``placement`` could not
-    confirm that a node has room. This is safe, because every task that reserves resources has been fetched.
+    The task list is marked as complete because ``placement`` requires that. This is safe: every task that reserves
+    resources has been fetched.
     """
     tasks = {id: task for id, task in snapshot.tasks.items() if id not in task_ids}
     return replace(snapshot, tasks=tasks, listed={Kind.TASK: 0.0, **snapshot.listed})
@@ -46,10 +46,9 @@ def is_too_small(node: Node, resources: Resources) -> bool:
 
 
 def competitors(ended: Collection[str], snapshot: Snapshot) -> Iterator[tuple[Service, int, set[str]]]:
-    """Finds the pending tasks that could use the resources freed by stopping the task IDs in ``ended``.
+    """Finds the services whose pending tasks could start once the tasks in ``ended`` have stopped.
 
-    Yields one tuple per service: (service, number of its pending tasks, IDs of the nodes where such a task would then
-    fit).
+    Yields (service, number of pending tasks, IDs of the nodes that would have room).
     """
     waiting: dict[str, list[str]] = {}
     for task in snapshot.tasks.values():
@@ -67,10 +66,9 @@ def competitors(ended: Collection[str], snapshot: Snapshot) -> Iterator[tuple[Se
 
 
 def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot: Snapshot) -> list[PredictedEffect]:
-    """Returns the predicted ``effects`` of a service update, adjusted for new tasks that may fit on no node.
+    """Adds warnings to a service update's predicted ``effects`` if its new tasks may not fit on any node.
 
-    With ``stop-first``, the result warns that an old task stops while its replacement stays pending. With
-    ``start-first``, it warns that the update stalls. ``service`` must already have the new spec.
+    ``service`` must already have the new spec.
     """
     start_first = any(map(_starts_first, effects))
     # With stop-first, nothing is lost where a pending task follows a pending one.
@@ -123,11 +121,7 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
 
 
 def may_stay_pending(effects: Iterable[PredictedEffect], reason: str) -> Iterator[PredictedEffect]:
-    """Yields a warning for each task that a change may stop without being able to start a replacement.
-
-    Used when the nodes may lack room for all new tasks, and it is unknown which ones will stay pending. A
-    ``start-first`` update gets no warning, because the old task keeps running.
-    """
+    """Yields a warning for each task that may be stopped while no node has room for its replacement."""
     for effect in effects:
         if effect.action in (Action.REPLACE, Action.MOVE) and not _starts_first(effect):
             yield replace(effect, action=Action.EVICT, certain=False, note=reason)
@@ -152,10 +146,9 @@ def _makes_room(old: Task, service: Service, snapshot: Snapshot) -> bool:
 def contended(
     effects: Sequence[PredictedEffect], services: Mapping[str, Service], snapshot: Snapshot
 ) -> Iterator[PredictedEffect]:
-    """Yields warnings about new tasks that may stay pending because they compete for room on the same nodes.
+    """Yields warnings about new tasks that may stay pending because the nodes lack room for all of them.
 
-    For example, draining a node moves the tasks of two services, but there is only enough memory for one of them.
-    ``services`` (keyed by name) and the snapshot's nodes must describe the state after the planned command has run.
+    Pass ``services`` (keyed by name) and the snapshot's nodes as they will be after the planned command.
     """
     new: dict[str, list[PredictedEffect]] = {}
     for effect in effects:
@@ -192,10 +185,9 @@ def contended(
 
 
 def _spare(free: Sequence[int], wanted: int, count: int, service: Service) -> float:
-    """Returns how much CPU or memory other services can safely reserve without crowding out ``service``.
+    """Returns how much CPU or memory other services can take and still leave room for ``count`` new tasks.
 
-    ``service`` needs room for ``count`` new tasks. ``wanted`` is the amount that one task reserves. ``free`` lists the
-    unreserved amount on each node that can run the service.
+    Each task of ``service`` needs ``wanted``, and ``free`` is the amount available on each node.
     """
     if not wanted or not free:
         return float("inf")

@@ -22,11 +22,7 @@ from backends.state.wording import listing
 async def with_missed_data(
     service: Service, effects: list[PredictedEffect], snapshot: Snapshot, inspector: Inspector
 ) -> list[PredictedEffect]:
-    """Returns ``effects``, a command's predicted effects, plus warnings about missing volume data.
-
-    A new task may start on a node that lacks one of the service's named volumes. It then gets an empty volume. The
-    nodes are queried to find out where each volume is. A new warning replaces one in ``effects`` about the same volume.
-    """
+    """Returns ``effects`` plus warnings that a task may start on a node that lacks its volume's data."""
     if not service.mounts:
         return effects
     effects = [*effects, *data_of_pending(service, snapshot)]
@@ -45,10 +41,9 @@ async def with_missed_data(
 async def _missed_data(
     service: Service, in_use: Collection[str], snapshot: Snapshot, inspector: Inspector
 ) -> list[PredictedEffect]:
-    """Returns warnings for named volumes whose data is missing on a node where ``service`` may start a task.
+    """Warns if a task of ``service`` may start on a node that lacks the data of one of its named volumes.
 
-    Skips the volumes named in ``in_use``, which the service already mounts. The nodes are queried only if there is a
-    volume to check.
+    ``in_use`` names the volumes to skip because the service already mounts them.
     """
     eligible = {node.id for node in eligible_nodes(service, snapshot)}
     # Even if the mount requests a network share: an existing local volume of that name keeps its settings.

@@ -20,10 +20,7 @@ from backends.state.wording import listing
 async def unless_in_use(effect: PredictedEffect, stacks: Collection[str], inspector: Inspector) -> PredictedEffect:
     """Changes a prediction from "removed" to "kept" if the network, secret or config is still in use.
 
-    The engine refuses to remove such an object. Any other prediction is returned unchanged.
-
-    An object is in use if a service refers to it. A network is also in use if a container on any node is attached to
-    it. The services of ``stacks`` do not count, because those stacks are being removed too.
+    ``stacks`` are the stacks being removed too, so use by their services does not count.
     """
     if effect.action is not Action.REMOVE or effect.kind not in (Kind.NETWORK, Kind.SECRET, Kind.CONFIG):
         return effect

@@ -1,14 +1,10 @@
-"""Predicts a docker command's side effects on tasks that it does not change directly. Does no I/O.
+"""Predicts which tasks a docker command starts or stops as a side effect. Does no I/O.
 
-A pending task may start, because the command frees reserved CPU, memory or host ports.
+A pending task may start because the command frees CPU, memory or a host port.
 
-A running task may be rejected. Whenever a node object is updated, swarmkit's constraint enforcer
-(``manager/orchestrator/constraintenforcer``) rechecks that node's tasks. It rejects those that violate their placement
-constraints or reserve more CPU or memory than the node has left.
-
-The enforcer can reject a task that the scheduler accepted. Unlike the scheduler, it counts the reservations of pending
-global tasks and, before Docker 29.6, of completed jobs. It adds up reservations in order of task ID, so a pending task
-with a lower ID can displace a running one.
+A running task may be rejected, because each node update makes swarmkit's ``constraintenforcer`` recheck that the node's
+tasks fit. It is stricter than the scheduler: pending global tasks use up resources too, as do completed jobs before
+Docker 29.6. Tasks with lower IDs get resources first.
 """
 
 from __future__ import annotations
@@ -53,30 +49,22 @@ class _Claim:
 
     @property
     def may_run(self) -> bool:
-        """Whether Swarm might start this task even on a node that has too little free CPU or memory for it.
+        """Whether Swarm might start this task even though its node lacks the free CPU or memory.
 
-        A new task of a replicated service may start first and be rejected only afterwards. A job's task may be
-        restarted after it was rejected.
+        Swarm can start a new replica before noticing that it does not fit, and can restart a job's rejected task.
         """
         return self.service.is_job or (self.task is None and not self.service.mode.is_global)
 
     @property
     def is_scheduled(self) -> bool:
-        """Whether Swarm's scheduler counts this task's reserved CPU and memory as used on the node.
-
-        For a task that does not exist yet, this is true unless its service is global or a job.
-        """
+        """Whether Swarm's scheduler takes this task's reserved CPU and memory into account when placing tasks."""
         return self.runs if self.task is not None else not (self.service.is_job or self.service.mode.is_global)
 
 
 def affected_services(snapshot: Snapshot) -> list[str]:
-    """Returns the IDs of the services that a docker command could affect indirectly.
+    """Returns the IDs of the services that may compete for CPU, memory or host ports on the nodes.
 
-    For example, removing service A frees memory, so a pending task of service B may start. The caller fetches the tasks
-    of these services to predict such effects.
-
-    A service is included if it reserves resources or host ports, since it competes for room on the nodes. Jobs and
-    services with an unfinished update are included too: their tasks may still hold reservations from an older spec.
+    Jobs and half-updated services count too, because their tasks may hold reservations from an older spec.
     """
     ids = {
         service.id
@@ -99,14 +87,10 @@ def affected(
     *,
     several_writes: bool,
 ) -> list[PredictedEffect]:
-    """Predicts a docker command's side effects on tasks that it does not change directly.
+    """Predicts side effects on tasks, such as a pending task starting because a docker command frees memory.
 
-    For example, stopping one task may free enough memory for a pending task to start.
-
-    ``effects`` are the command's direct effects. ``written`` has the IDs of the nodes that the command may update.
-    ``services`` maps each service's name to the service as it will be after the command. ``snapshot.nodes`` must also
-    be as it will be after the command. Set ``several_writes`` if the command makes more than one API call that changes
-    something.
+    ``services`` and ``snapshot.nodes`` must show the state after the command. ``written`` has the IDs of the nodes that
+    the command may update.
     """
 
     def effects_on(node_ids: Set[str]) -> list[PredictedEffect]:
@@ -140,13 +124,10 @@ def affected(
 def unsettled(
     effect: PredictedEffect, crowded: Sequence[Node], services: Mapping[str, Service]
 ) -> Iterator[PredictedEffect]:
-    """Yields ``effect``, plus a warning if it replaces a task and the new task may stay pending.
+    """Yields ``effect``, plus a "may stay pending" warning if its new task could land on a ``crowded`` node.
 
-    The warning is added if the new task reserves CPU or memory and could be placed on a node in ``crowded``. These
-    nodes have more reserved than they can provide. Swarm will reschedule some of their tasks, so it is unknown whether
-    the new task will fit.
-
-    In that case, ``EVICT`` (the new task will certainly stay pending) is also softened to ``REPLACE``.
+    A crowded node has too much CPU or memory reserved. Swarm will reschedule some of its tasks, so nobody can tell
+    whether the new task will fit.
     """
     service = services.get(effect.owner) if effect.kind == "task" and effect.certain else None
     if service is not None and _reserves(service.resources):
@@ -205,9 +186,9 @@ def _claims(node: Node, services: Mapping[str, Service], snapshot: Snapshot) -> 
 def _new_claims(
     effects: Sequence[PredictedEffect], services: Mapping[str, Service], snapshot: Snapshot
 ) -> dict[str, list[_Claim]]:
-    """Returns the CPU and memory that the tasks started by a docker command will reserve, by node ID.
+    """Estimates, by node ID, the CPU and memory that a docker command's new tasks will reserve.
 
-    Assumes that the scheduler spreads replicas evenly.
+    Assumes that replicas are spread evenly.
     """
     starting: dict[str, list[PredictedEffect]] = {}
     for effect in effects:
@@ -231,11 +212,7 @@ def _reserved(claim: _Claim) -> tuple[int, int]:
 
 
 def _excess(claims: Sequence[_Claim], node: Node) -> list[_Claim]:
-    """Returns the tasks that the swarm may reject because ``node`` lacks the CPU or memory that they reserve.
-
-    A task that reserves more than the whole node has is always returned. It is left out when the reservations of the
-    remaining tasks are added up.
-    """
+    """Returns the tasks that Swarm may reject because ``node`` has too little CPU or memory for them."""
     excess = [claim for claim in claims if is_too_small(node, claim.resources)]
     rest = [claim for claim in claims if not is_too_small(node, claim.resources)]
     for resource, size in enumerate((node.nano_cpus, node.memory)):
@@ -258,10 +235,7 @@ def _admitted(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterato
 def _resumed(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[PredictedEffect]:
     """Predicts which tasks stop and start when a docker command unblocks a stalled rolling update.
 
-    For example, an update of ``web`` is stalled because its new task is pending for lack of memory. Removing ``db``
-    frees that memory, so the update continues.
-
-    ``effects`` is what has been predicted for the command so far. Tasks that it already covers are left out.
+    For example, removing ``db`` frees the memory that an update of ``web`` is waiting for.
     """
     starting = {e.owner for e in effects if (e.action, e.kind) == (Action.START, "task") and not e.certain}
     seen = {effect.id for effect in effects}
@@ -272,8 +246,7 @@ def _resumed(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[Pre
 def _jobs_reconciled(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[PredictedEffect]:
     """Predicts which tasks of global jobs may start or stop as a side effect of a docker command.
 
-    ``effects`` are the command's effects predicted so far. If they end one task of a global job, Swarm checks again
-    which nodes should run that job. Jobs that the command itself changes are left out.
+    When one task of a global job ends, Swarm rechecks which nodes should run that job.
     """
     of_tasks = [effect for effect in effects if effect.kind == "task" and effect.action is not Action.REMOVE]
     names = {effect.owner for effect in of_tasks if effect.id} - {e.name for e in effects if e.kind == "service"}

@@ -37,11 +37,7 @@ def node_updated(before: Node, after: Node) -> Iterator[PredictedEffect]:
 
 
 def quorum_risks(nodes: list[Node], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields a warning if promoting ``nodes`` to managers would put the quorum at risk.
-
-    It warns if the promotion lowers the number of manager failures that the swarm can survive to zero or below. Below
-    zero means that the quorum is lost.
-    """
+    """Yields a warning if promoting ``nodes`` would lose the quorum or leave it one manager failure from that."""
     change: QuorumChange = promoting(nodes, snapshot)
     if nodes and change.after.fault_tolerance <= 0 and change.after.fault_tolerance < change.before.fault_tolerance:
         yield PredictedEffect(Action.WEAKEN, "quorum", note=str(change.after))
@@ -50,8 +46,7 @@ def quorum_risks(nodes: list[Node], snapshot: Snapshot) -> Iterator[PredictedEff
 def node_removed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """Predicts the effects of ``docker node rm``.
 
-    Removing a worker that is down only deletes its entry in the node list. That removal is marked ``recoverable``,
-    which lowers its risk level.
+    Removing a worker that is already down counts as less risky, because only its entry in the node list is lost.
     """
     idle = node.state == "down" and not is_manager(node)
     yield PredictedEffect(Action.REMOVE, "node", node.name, node.id, recoverable=idle)

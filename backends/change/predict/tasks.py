@@ -40,19 +40,13 @@ class SpecUpdate:
 
     @property
     def ports_changed(self) -> bool:
-        """Whether the service's last update changed its published ports (``EndpointSpec``).
-
-        This compares the service's ``PreviousSpec`` with its current spec. It says nothing about the upcoming update.
-        """
+        """Whether the previous update, not the one being predicted, changed the service's published ports."""
         return bool(self.previous) and self.previous.get("EndpointSpec") != self.before.get("EndpointSpec")
 
     def is_dirty(self, task: Task, node_matches: bool) -> bool | None:
-        """Returns whether this update would replace a task, following swarmkit's ``IsTaskDirty``.
+        """Returns whether this update would replace ``task``, or ``None`` if that cannot be determined.
 
-        ``node_matches`` says whether the task's node meets the new constraints.
-
-        Returns ``None`` if the answer depends on the task's published ports and these are unknown. They are unknown if
-        the task was created from a spec older than the service's ``PreviousSpec``.
+        Mirrors swarmkit's ``IsTaskDirty``. ``node_matches`` says whether the task's node meets the new constraints.
         """
         current, desired = (as_object(spec.get("TaskTemplate")) for spec in (self.before, self.after))
         template = self.templates.get(task.id, current)
@@ -110,11 +104,7 @@ def _remaining(service: Service, stopped: Collection[str], snapshot: Snapshot) -
 
 
 def stopped_services(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields a predicted ``STOP`` for each service that loses its last task as a side effect of a command.
-
-    ``effects`` are the predictions made so far for that docker command. Services that they already stop or remove are
-    skipped, and so are jobs.
-    """
+    """Predicts which services will be left with no tasks once ``effects`` have happened."""
     stopped = _stopped_ids(effects)
     names = {effect.owner for effect in effects if (effect.action, effect.kind) == (Action.STOP, "task")}
     names -= {effect.owner for effect in effects if effect.starts_task}
@@ -288,12 +278,9 @@ def removed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 def _rolled(
     slot: _ReplicaSlot, holder: Task, service: Service, update: SpecUpdate, snapshot: Snapshot
 ) -> Iterator[PredictedEffect]:
-    """Predicts what a rolling update does to the tasks of one replica, such as ``web.2``.
+    """Predicts what a rolling update does to one replica, such as ``web.2``.
 
     ``service`` already has the new spec. ``holder`` is the replica's current task.
-
-    An unfinished ``start-first`` update can leave a replica with two tasks. If one of them already matches the new
-    spec, it is kept and the other is stopped.
     """
     tasks = [task for task in slot.tasks if _is_active(task)] or [holder]
     fits = {task.id: matches(service, snapshot.nodes.get(task.node_id)) for task in tasks}
@@ -448,12 +435,10 @@ def possibly_outdated(node: Node, snapshot: Snapshot) -> list[Service]:
 def node_changed(
     node: Node, snapshot: Snapshot, current: Mapping[str, SpecUpdate] = MappingProxyType({})
 ) -> Iterator[PredictedEffect]:
-    """Predicts the tasks that stop, move or start when a node's availability, role or labels change.
+    """Predicts which tasks stop, move or start when a node is updated. ``node`` is its new state.
 
-    ``node`` is the node after the change. A paused node keeps its tasks even if it no longer meets their constraints.
-
-    Any update of a node also makes Swarm replace the outdated tasks of global services on that node. To predict this,
-    ``current`` must map the ID of each service from ``possibly_outdated()`` to that service's specs.
+    Any node update also makes Swarm replace outdated global tasks on that node. To predict that, pass the specs of the
+    ``possibly_outdated()`` services as ``current``.
     """
     before, after = snapshot.nodes[node.id], replace(snapshot, nodes={**snapshot.nodes, node.id: node})
     for service in snapshot.services.values():
@@ -486,10 +471,9 @@ def node_changed(
 def _reconciled(
     slot: _ReplicaSlot, spec: SpecUpdate | None, snapshot: Snapshot, *, resumed: bool
 ) -> Iterator[PredictedEffect]:
-    """Predicts which tasks of a global service stop and start on a node when that node changes.
+    """Predicts whether updating a node replaces a global service's task on it.
 
-    After any change to a node, Swarm replaces the service's task there if the task has an outdated spec. It does so
-    even if the service's rolling update is paused.
+    Any node update makes Swarm replace such a task if its spec is outdated, even during a paused rollout.
     """
     service, task = slot.service, slot.holder
     assert task is not None
@@ -501,10 +485,7 @@ def _reconciled(
 
 
 def update_resumed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts which tasks stop and start when a stalled service update resumes.
-
-    The update was waiting for a pending task, and continues once that task starts.
-    """
+    """Predicts which tasks stop and start when a service update that was stuck on a pending task resumes."""
     if service.update is None or service.update.state not in ("updating", "rollback_started") or service.is_job:
         return
     started = service.update.started or float("inf")
@@ -540,10 +521,9 @@ def job_reconciled(service: Service, snapshot: Snapshot) -> Iterator[PredictedEf
 
 
 def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts whether ``task`` is stopped or replaced if the swarm marks it as ``rejected``.
+    """Predicts what happens if Swarm rejects ``task``, for example because its node now fails a constraint.
 
-    The swarm rejects a task when, for example, its node no longer meets the service's constraints. Even a job's
-    completed task can be rejected, and may then run again.
+    Even a job's completed task can be rejected, and may then run again.
     """
     service = snapshot.services[task.service_id]
     slot = next(slot for slot in _slots(service, snapshot) if task in slot.tasks)
@@ -560,10 +540,9 @@ def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def new_ones_rejected(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts what happens if the swarm rejects every new task of ``service``, as on an overcommitted node.
+    """Predicts the effects of Swarm rejecting every new task of ``service``, as on an overcommitted node.
 
-    Tasks that are waiting for a node are rejected as soon as they are assigned to one. The rejected tasks may then fill
-    the task history, so that Swarm deletes older tasks.
+    One effect is that the rejected tasks can push older ones out of the task history.
     """
     for slot in _slots(service, snapshot):
         if (task := slot.active) is not None and not task.node_id:
@@ -572,10 +551,9 @@ def new_ones_rejected(service: Service, snapshot: Snapshot) -> Iterator[Predicte
 
 
 def _history_lost(slot: _ReplicaSlot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts which old tasks of a replica may vanish from ``docker service ps`` if new ones keep failing.
+    """Predicts which old tasks may drop out of ``docker service ps`` if a replica's new tasks keep failing.
 
-    Swarm keeps a limited number of tasks per replica, so each rejected new task can push out an old one. Yields nothing
-    if there is no limit, as for jobs.
+    Swarm keeps only a limited task history per replica.
     """
     if not slot.service.is_job and _history_limit(slot.service, snapshot) >= 0:
         yield from _as_uncertain(

@@ -70,8 +70,7 @@ async def of_new_tasks(service: Service, inspector: Inspector) -> list[Predicted
 async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector) -> list[list[PredictedEffect]]:
     """Predicts which anonymous volumes a docker command deletes when it removes containers.
 
-    ``effects`` lists what the command is predicted to do, such as removing a container. Item ``i`` of the result lists
-    the volume deletions that ``effects[i]`` causes, if any.
+    Returns one list of deletions for each item in ``effects``.
     """
     snapshot = inspector.snapshot
     effects = await _with_containers(effects, inspector)
@@ -116,10 +115,9 @@ async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector)
 
 
 async def _with_containers(effects: Sequence[PredictedEffect], inspector: Inspector) -> list[PredictedEffect]:
-    """Returns ``effects`` with missing container IDs filled in for the tasks that a command would discard.
+    """Returns ``effects`` with container IDs filled in for tasks that have not started yet.
 
-    A task reports its container ID only once it has started. Its container and volumes can exist earlier, for example
-    in the state ``ready``. So the container is looked up on the task's node.
+    Swarm reports no container ID for such a task, but its container and volumes may already exist.
     """
     tasks = inspector.snapshot.tasks
     discarding = [e for e in effects if e.kind == "task" and e.action is not Action.START and e.id in tasks]
@@ -165,8 +163,7 @@ def _volume_names(container: Spec) -> list[str]:
 async def _is_anonymous(mount: Spec, effect: PredictedEffect, inspector: Inspector) -> bool | None:
     """Returns whether a mount is an anonymous volume; ``None`` if unknown.
 
-    The volume's name cannot settle this. Docker names anonymous volumes with 64 hex digits, but a user can also mount a
-    volume explicitly by such a name.
+    A name of 64 hex digits is no proof, because a named volume can have one too.
     """
     if (service := _service(effect, inspector)) is not None:
         return not any((own.source, own.target) == (mount["Name"], mount.get("Destination")) for own in service.mounts)
@@ -195,10 +192,9 @@ async def _was_unnamed(mount: Spec, container: str, inspector: Inspector, heirs:
 
 
 async def _holds(container: Spec, volume: str, node_id: str, inspector: Inspector) -> bool:
-    """Returns whether a container that mounts ``volume`` is certain to prevent the volume's deletion.
+    """Returns whether ``container`` is certain to block the removal of ``volume``, which it mounts.
 
-    Returns ``False`` if the container has never been started and got the volume only through ``--volumes-from``. Docker
-    may then delete the volume anyway.
+    A mount inherited through ``--volumes-from`` may not block removal until the container has been started.
     """
     if container.get("State") != "created":
         return True
@@ -221,20 +217,17 @@ def _deleted(cause: PredictedEffect, name: str, path: str) -> PredictedEffect:
 
 
 async def _has_none(effect: PredictedEffect, inspector: Inspector) -> bool:
-    """Returns whether a task certainly has no anonymous volumes, so that its node need not be queried.
+    """Returns whether a task is known to have no anonymous volumes, without asking its node.
 
-    Checks the service's mounts and the image's ``VOLUME`` paths. Returns ``False`` unless the image is pinned by
-    digest. That is because the image is inspected on the engine that receives the command, and the same tag could mean
-    a different image on the task's node.
+    The image must be pinned by digest, because a tag could mean a different image on that node.
     """
     return "@" in inspector.snapshot.tasks[effect.id].image and not await _derived(effect, inspector)
 
 
 async def _derived(effect: PredictedEffect, inspector: Inspector) -> list[PredictedEffect]:
-    """Predicts which anonymous volumes are deleted with a task's container, without querying its node.
+    """Predicts from a task's service spec and image which anonymous volumes are deleted with its container.
 
-    ``effect`` is the predicted change to the task, such as its removal. The volumes' mount paths come from the service
-    spec and the image. Their names stay unknown.
+    Useful when the task's node cannot be queried.
     """
     service, image = _service(effect, inspector), inspector.snapshot.tasks[effect.id].image
     declared = await inspector.image_volumes(image)

@@ -84,27 +84,15 @@ class _Predictor:
         """Names of new containers, keyed by their ID placeholders."""
 
     async def of_steps(self) -> list[list[PredictedEffect]]:
-        """Returns one list of predicted effects per API call. The list is empty for a read-only call.
-
-        Knock-on effects are not included, such as a pending task of another service that can now start.
-        ``with_other_tasks`` adds those.
-        """
+        """Predicts the direct effects of each API call, such as stopping a task. Returns one list per call."""
         return [[] if step.reads else await self._effects(step) for step in self._steps]
 
     def reaches_tasks(self, steps: list[list[PredictedEffect]]) -> bool:
-        """Returns whether the docker command may have side effects on tasks, such as letting a pending one start.
-
-        This is assumed if the command updates a node or directly affects at least one task. ``steps`` holds the
-        predicted direct effects of each of the command's API requests.
-        """
+        """Returns whether a docker command may have side effects on tasks, such as letting a pending one start."""
         return bool(self._written_nodes) or any(effect.kind == "task" for effects in steps for effect in effects)
 
     def nodes_with_volumes(self, steps: list[list[PredictedEffect]]) -> set[str]:
-        """Returns the IDs of the nodes where the command may replace a task that mounts a named volume.
-
-        If the new task starts on a different node, the volume's data stays behind. Global services are skipped.
-        ``steps`` holds the predicted effects of each of the command's API requests.
-        """
+        """Returns the IDs of the nodes where a replaced task could leave a named volume's data behind."""
         owners = {
             name
             for name, service in self._services.items()
@@ -152,10 +140,9 @@ class _Predictor:
         return effects
 
     async def with_other_tasks(self, steps: list[list[PredictedEffect]]) -> list[list[PredictedEffect]]:
-        """Adds a docker command's indirect effects on tasks, such as a pending task that can now start.
+        """Adds a docker command's side effects to ``steps``, such as a pending task that can now start.
 
-        ``steps`` holds the predicted effects of each of the command's API calls. The indirect effects are added to
-        those of the last call that modifies something.
+        ``steps`` has one list of predicted effects per API call.
         """
         services, snapshot = self._services, self._snapshot
         writes = [index for index, step in enumerate(self._steps) if not step.reads]
@@ -209,13 +196,7 @@ class _Predictor:
     async def _spec_update(
         self, name: str, before: Spec | None = None, after: Spec | None = None, *, rollback: bool = False
     ) -> tasks.SpecUpdate:
-        """Collects the specs needed to predict how an update affects the tasks of the service ``name``.
-
-        Fetches the service's ``PreviousSpec`` and the spec of each task.
-
-        ``before`` is the service's spec before the update, by default its current spec. ``after`` is its spec after the
-        update, by default unchanged. With ``rollback``, ``PreviousSpec`` is used as ``after``.
-        """
+        """Collects the service and task specs needed to predict what a service update will do to its tasks."""
         stored = await self._inspector.read(f"/services/{segment(name)}{query(insertDefaults='false')}")
         previous = as_object(nested(stored, "PreviousSpec"))
         before = as_object(nested(stored, "Spec")) if before is None else before
@@ -257,10 +238,9 @@ class _Predictor:
         return effects
 
     def _attach(self, networks: Iterable[str]) -> None:
-        """Adds the current node to ``_written_nodes`` if any of ``networks`` is swarm-scoped.
+        """Notes that a container joins or leaves ``networks``, so that side effects on tasks can be predicted.
 
-        Call this when a container would join or leave ``networks``. Swarm may then update the node and re-check the
-        tasks on it. That can get tasks rejected, so the prediction must cover them too.
+        On a swarm network, this can make Swarm re-check the tasks on the container's node and reject some.
         """
         resolved = (find_network(self._snapshot, name) for name in networks)
         if any(network is not None and network.is_swarm for network in resolved):

@@ -203,12 +203,9 @@ async def prepare_atomic(
 async def apply_concurrently(
     parts: Sequence[Part], on_progress: ProgressCallback, on_accepted: AcceptedCallback, *, keep_going: bool
 ) -> Sequence[ChangeResult]:
-    """Sends docker commands in order, and only then waits for all of them to take effect.
+    """Sends docker commands one after another, then waits for all of them to take effect.
 
-    If a command is rejected, the rest are not sent, unless ``keep_going`` is set.
-
-    A command counts as rejected if dnet-tui's log of changes cannot be written. If that happens to the first command
-    and ``keep_going`` is not set, ``OSError`` is raised instead.
+    Stops sending at the first failure, unless ``keep_going`` is set.
     """
     outcomes: list[Outcome] = []
     goals: list[tuple[Goal, ...]] = []
@@ -242,11 +239,9 @@ def refused(request: Request, message: str) -> ChangeResult:
 
 
 def _paused(prepared: Prepared, result: ChangeResult, now: Snapshot) -> bool:
-    """Returns whether a temporary service update, such as unpublishing the service's ports, has taken effect.
+    """Returns whether a temporary service update, such as unpublishing ports, has stopped the old tasks.
 
-    ``prepared`` is the update command. It has taken effect once all the tasks from before the update have stopped.
-    Tasks on nodes that are down are ignored. The replacement tasks need not be running, because the service may have
-    been broken already.
+    The new tasks need not be running, because the service may have been broken before the update.
     """
     if result.status is ChangeStatus.DONE or result.outcome.state is not OutcomeState.DONE:
         return result.ok

@@ -53,10 +53,7 @@ class Batch:
             return await self._apply(self.tracked(operation), on_progress, on_accepted)
 
     def tracked(self, operation: Operation) -> list[tuple[Changer, Prepared]]:
-        """Returns a copy of ``parts`` in which each docker command reports its progress to ``operation``.
-
-        ``operation`` saves the progress to a file, so that an interrupted batch can be finished or undone later.
-        """
+        """Returns the batch's commands, set up to save their progress in ``operation`` for crash recovery."""
         return [(replace(at, tracker=operation.part(n)), prepared) for n, (at, prepared) in enumerate(self.parts)]
 
     @staticmethod
@@ -126,16 +123,9 @@ def with_step_prefix(on_progress: ProgressCallback, number: int, count: int) -> 
 async def prepare_all(
     changer: Changer, requests: Sequence[Request], *, expected: Collection[Key], in_order: bool = False
 ) -> Batch | tuple[FlagError, ...]:
-    """Plans several docker commands without running them: builds their API requests and predicts their effects.
+    """Prepares several docker commands for preview, without running them. Returns errors if one is invalid.
 
-    If a command is invalid, returns that command's errors instead. Raises ``BackendError`` if the engine cannot be
-    queried.
-
-    ``expected`` holds the Docker objects that the user selected. If one has since been replaced by a new object of the
-    same name, that is an error.
-
-    By default, each command is planned as if all the rest of ``requests`` had already run. With ``in_order``, only the
-    commands before it count as having run.
+    Each preview assumes that the other commands have already run; with ``in_order``, only the earlier ones.
     """
     parts: list[tuple[Changer, Prepared]] = []
     seen: Snapshot | None = None
@@ -164,10 +154,9 @@ async def prepare_all(
 
 
 async def _with_joint_effects(whole: Prepared, parts: Sequence[Prepared], changer: Changer) -> Prepared:
-    """Predicts the extra effects of running several docker commands together, and adds them to their plan.
+    """Adds to the plan ``whole`` the effects that occur only when its docker commands run together.
 
-    For example, the new tasks of two services may each fit on the nodes, but not both together. ``parts`` holds one
-    plan per command, and ``whole`` is those plans merged. Returns ``whole`` with the extra effects added.
+    For example, two services may each fit on the nodes, but not both at once.
     """
     compiled = whole.compiled
     writes = tuple(step for step in compiled.writes if step.parsed.collection in ("services", "nodes"))

@@ -58,12 +58,9 @@ def keys_of(bound: Bound) -> tuple[Key, ...]:
 
 
 def stale_target_message(request: Request, snapshot: Snapshot, expected: Collection[Key]) -> str:
-    """Returns an error message if an object that the user selected has since been removed or recreated.
+    """Returns an error message if a command's target was removed or recreated after the user selected it.
 
-    ``expected`` holds the keys of the selected objects, and ``request`` is the docker command to run on them. Returns
-    an empty string if every name in the command still refers to a selected object.
-
-    Names of other kinds are not checked. For example, if the user selected only containers, a network name is ignored.
+    ``expected`` is what the user selected.
     """
     bound = bind(request, snapshot)
     for target in named_objects(request):
@@ -91,14 +88,10 @@ class BoundEngine:
     def __init__(
         self, engine: Lookup, bound: Bound, now: Callable[[], Snapshot], planned: Snapshot | None = None
     ) -> None:
-        """``bound`` maps the object names in a docker command to the IDs to send instead.
+        """``bound`` maps object names to IDs, and ``now`` returns the current cluster snapshot.
 
-        ``now`` returns the current cluster snapshot. It lets an error message say whether a missing object was
-        recreated.
-
-        ``planned`` is the snapshot from when the command was prepared. Volumes and image tags can be removed only by
-        name. If ``planned`` is given, they are compared with it before removal, to check that they have not been
-        replaced.
+        Volumes and image tags can be removed only by name. To refuse removing one that was replaced, pass the snapshot
+        from when the command was prepared as ``planned``.
         """
         self._engine, self._bound, self._now = engine, bound, now
         self._identities = Identities(engine, planned) if planned is not None else None

@@ -187,8 +187,7 @@ class Changer:
     async def _relist(self, request: Request) -> Snapshot:
         """Returns a snapshot with fresh copies of the objects that the docker command ``request`` needs.
 
-        Only a manager can list swarm objects, and a node can be promoted or demoted at any time. Checking its role with
-        ``GET /info`` is slow, so this method adds that check only when the cached role is in doubt.
+        ``GET /info`` is slow, so it is sent only when it is unclear whether the node is currently a manager.
         """
         snapshot = await self._seen_from_node(self.cluster.snapshot)
         if snapshot.engine is None or not (snapshot.is_manager or verb_of(request).needs_target_node_only):
@@ -218,10 +217,9 @@ class Changer:
         )
 
     async def _seen_from_node(self, snapshot: Snapshot) -> Snapshot:
-        """Returns the cluster snapshot as seen from ``self.node_id``, the node that will run the docker command.
+        """Returns ``snapshot`` as if dnet-tui were connected to the node that will run the docker command.
 
-        The result has that node's ``docker info``, which includes its API version and image store. For a manager,
-        ``docker info`` is always fetched again, because the node may have been demoted.
+        Fetches a manager's ``docker info`` again, in case it has been demoted.
         """
         info = snapshot.engines.get(self.node_id)
         if self.node_engine is not None and (info is None or info.swarm.control_available):
@@ -229,11 +227,7 @@ class Changer:
         return seen_from(snapshot, self.node_id)
 
     async def _with_owners(self, request: Request, snapshot: Snapshot) -> Snapshot:
-        """Fetches the services that own the containers named in ``request``, along with their tasks.
-
-        Returns a copy of ``snapshot`` that includes them. If dnet-tui is not connected to a working manager, returns
-        ``snapshot`` unchanged.
-        """
+        """Returns ``snapshot`` plus the services that own the containers in ``request``, and those services' tasks."""
         containers = (find_container(snapshot, name) for kind, name in named_objects(request) if kind is Kind.CONTAINER)
         ids = sorted({container.service_id for container in containers if container and container.service_id})
         if not ids or not self.cluster.snapshot.is_manager or self.cluster.snapshot.manager_problem:
@@ -244,10 +238,9 @@ class Changer:
         return await _with_history_limit(await _with_tasks_of(ids, snapshot, manager), manager)
 
     async def _with_other_tasks(self, snapshot: Snapshot) -> Snapshot:
-        """Returns ``snapshot`` plus the tasks of services that a docker command could affect without naming them.
+        """Returns ``snapshot`` plus the tasks that a docker command could affect indirectly.
 
-        For example, removing one service frees memory, so a pending task of a second service may start. The tasks are
-        fetched from a manager. Without one, ``snapshot`` is returned unchanged.
+        For example, removing one service frees memory, which may let another service's pending task start.
         """
         own, manager = self.cluster.snapshot, self.cluster.engine
         if not own.is_manager or own.manager_problem:
@@ -309,12 +302,8 @@ class Changer:
     ) -> Prepared | tuple[FlagError, ...]:
         """Builds the preview and the API calls for a docker command, or returns its errors. Changes nothing.
 
-        ``expected`` identifies the objects that the user selected. For example, if the selected service ``web`` has
-        since been removed and recreated, a command that names ``web`` returns an error.
-
-        ``alongside`` lists commands from the same batch. The preview assumes that they have already run.
-
-        Raises ``BackendError`` if the engine cannot be queried.
+        ``expected`` has the objects that the user selected; it is an error if one has since been recreated. The preview
+        assumes that the commands in ``alongside`` have already run. Raises ``BackendError``.
         """
         env = env or self.environment
         snapshot = await self.fetch_snapshot(request)
@@ -345,9 +334,9 @@ class Changer:
         return prepared if other is None else (FlagError(removed_message(other.name, recreated=True)),)
 
     async def prepare_merged(self, compiled: Compiled) -> Prepared:
-        """Prepares to retry an update that failed because someone else changed the same object first.
+        """Prepares to retry an update on top of someone else's conflicting change.
 
-        Pass the failed update's ``Outcome.retry`` as ``compiled``. Its API requests apply our change and keep theirs.
+        ``compiled`` is the failed update's ``Outcome.retry``.
         """
         snapshot = await self.fetch_snapshot(compiled.request)
         return self._prepared(await plan_of(compiled, self.inspector(snapshot)), snapshot)
@@ -449,13 +438,9 @@ class Changer:
         *,
         wait_forever: bool = False,
     ) -> ChangeResult:
-        """Waits until an already sent command, such as ``docker service update``, has taken full effect or failed.
+        """Waits for a command that was already sent, such as ``docker service update``, to converge or fail.
 
-        Records the result in the log of changes. With ``wait_forever``, keeps waiting even if the engine stops
-        responding.
-
-        This method reads progress from cached cluster data. The caller must keep that data up to date, by calling
-        ``cluster.watch(interest_for(goals))``.
+        The caller must run ``cluster.watch(interest_for(goals))``, or this will not see any progress.
         """
         statuses: tuple[Convergence, ...] = ()
         last_text = ""
@@ -490,10 +475,7 @@ class Changer:
         wait_forever: bool = False,
         on_accepted: AcceptedCallback | None = None,
     ) -> ChangeResult:
-        """Sends a docker command's queued API requests, and waits until they have taken full effect or failed.
-
-        Raises the same exceptions as ``submit``.
-        """
+        """Runs a prepared docker command, and waits until it has taken full effect or failed."""
         outcome = await self.submit(prepared, override=override, on_progress=on_progress)
         goals = self.goals(prepared, outcome)
         if on_accepted is not None and outcome.state is OutcomeState.DONE:

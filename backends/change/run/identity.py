@@ -69,11 +69,9 @@ def _comparable(value: Any, key: str = "") -> Any:
 
 
 def planned_identity(snapshot: Snapshot, collection: str, name: str) -> str:
-    """Returns an image's ID, or a hash of a volume's creation time and settings, as found in ``snapshot``.
+    """Returns a fingerprint of the image or volume ``name``, to detect later whether it has been replaced.
 
-    Comparing this with ``inspected_identity`` later shows whether ``name`` still refers to the same object.
-
-    ``collection`` is ``images`` or ``volumes``. Any other value gives an empty string.
+    Compare it with the result of ``inspected_identity``.
     """
     if collection == "images":
         return ImageStore(snapshot).resolve(name)[0]
@@ -113,11 +111,7 @@ class Identities:
         """Tags that earlier calls of this change removed."""
 
     async def delete(self, path: str, **more: Any) -> Json:
-        """Sends a ``DELETE`` request. For a volume or image, first checks that it is the one the user confirmed.
-
-        The name may refer to a different object by now. In that case, or if the check cannot be made, raises
-        ``ApiError`` and deletes nothing.
-        """
+        """Sends a ``DELETE`` request, but refuses if the volume or image has changed since the user confirmed."""
         parsed = ApiCall("DELETE", path).parsed
         collection, name = parsed.collection, parsed.name
         if collection in ("volumes", "images"):

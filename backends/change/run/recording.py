@@ -32,8 +32,7 @@ if TYPE_CHECKING:
 def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> ChangeRecord:
     """Returns a record of the docker commands ``parts``, used to finish or undo them after an interruption.
 
-    ``restores`` are commands that run last, to revert temporary changes: ``restores[n]`` reverts ``parts[n]``. For
-    example, ``parts[0]`` unpublishes a port, and ``restores[0]`` publishes it again.
+    If ``parts[n]`` is temporary, such as unpublishing a port, ``restores[n]`` reverts it at the end.
     """
     steps: list[Step] = []
     for number, prepared in enumerate(parts):
@@ -77,11 +76,7 @@ def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:
 
 
 def step_of(write: ApiCall, prepared: Prepared) -> Step:
-    """Returns a ``Step``: a record of one API request, used to finish or undo a command after a crash.
-
-    The record names an action and its object, such as ``update service web``. Its ``line`` and ``undo`` fields are left
-    empty. They are for the docker commands that perform and revert the request.
-    """
+    """Describes one API request as a ``Step``, so that its command can be finished or undone after a crash."""
     path = write.parsed
     collection, name, action, params = path.collection, path.name, path.action, path.params
     noun, id, before, targets = collection.removesuffix("s"), "", "", prepared.compiled.targets
@@ -148,10 +143,9 @@ class WriteRecorder:
         self._operation.update(changed)
 
     def accepted(self, write: ApiCall, response: Json) -> None:
-        """Records that the API request just sent has succeeded, for use in crash recovery.
+        """Notes that an API request succeeded, so that dnet-tui can recover after a crash.
 
-        If the request created an object, such as a network, also records its ID. Recovery can then tell it from another
-        network of the same name. The record is not written to disk until its next update.
+        The note reaches the disk only with the next save.
         """
         path, steps = write.parsed, self._operation.record.steps
         state = StepState.PENDING if self._tracker.undoes else StepState.DONE
@@ -166,10 +160,7 @@ class WriteRecorder:
         self._operation.update(changed, store=False)
 
     def rejected(self) -> None:
-        """Records that the last API request failed without changing anything.
-
-        ``sending`` had marked the request as sent, for crash recovery. This takes that mark back.
-        """
+        """Records that the last API request changed nothing, so that crash recovery treats it as never sent."""
         self._operation.update(self._previous, store=False)
 
 

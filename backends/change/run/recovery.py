@@ -63,10 +63,9 @@ _INSPECTED = ("services", "nodes", "networks", "secrets", "configs", "containers
 
 @dataclass(frozen=True, slots=True)
 class RecoveryCommand:
-    """One docker command to run to finish or undo an interrupted operation, such as a stack deploy.
+    """A docker command that helps to finish or undo an interrupted operation, such as a stack deploy.
 
-    An operation is recorded as a list of steps, one per Engine API request. ``positions`` holds the indexes of the
-    steps that this command finishes or undoes. ``step`` is the first of those steps.
+    ``positions`` says which of the operation's steps it finishes or undoes. ``step`` is the first of them.
     """
 
     line: str
@@ -92,10 +91,9 @@ class Unfinished:
         return f"{count}{f', {unknown} unknown' if unknown else ''}; remaining: {left}."
 
     def commands(self, *, undo: bool) -> tuple[list[RecoveryCommand], list[str]]:
-        """Returns the docker commands that finish an interrupted operation or, with ``undo``, revert it.
+        """Returns the docker commands that finish an interrupted change or, with ``undo``, revert it.
 
-        The result is a pair: the commands in the order to run them, and descriptions of the API requests that no
-        command can repeat or revert.
+        The second list describes the steps for which there is no such command.
         """
         steps = list(enumerate(self.record.steps))
         if undo:
@@ -192,10 +190,9 @@ def discard(changer: Changer, change: Unfinished) -> None:
 
 
 async def _inspect(changer: Changer, step: Step, reference: str) -> Spec | None:
-    """Returns the inspect data of a Docker object, or ``None`` if it does not exist.
+    """Inspects the Docker object with the ID or name ``reference``; returns ``None`` if it does not exist.
 
-    ``reference`` is the object's ID or name. ``step`` is an API call of an interrupted change; it supplies the object's
-    type and the node to ask. Raises ``BackendError``.
+    The object's type and node are taken from ``step``.
     """
     own = step.node in ("", changer.cluster.snapshot.node_id)
     engine = changer.engine if own else await changer.cluster.engine_at(step.node)
@@ -206,13 +203,9 @@ async def _inspect(changer: Changer, step: Step, reference: str) -> Spec | None:
 
 
 async def _probed(changer: Changer, step: Step) -> Step:
-    """Asks the engine whether ``step``, one API call of an interrupted docker command, took effect.
+    """Asks the engine whether one API call of an interrupted change took effect, and returns ``step`` updated.
 
-    Returns ``step`` with the state ``DONE`` if it did, or ``PENDING`` if it did not. The state is unchanged if that
-    cannot be determined.
-
-    If someone else has changed or replaced the call's target, such as a service, the state is unchanged and ``foreign``
-    is set on the result.
+    Sets ``foreign`` on the result if someone else has since changed or replaced the call's target.
     """
     in_flight = step.state in (StepState.SENT, StepState.UNDOING)
     # The response with the ID was lost, or the name may belong to another volume or image by now.
@@ -253,10 +246,9 @@ async def _probed(changer: Changer, step: Step) -> Step:
 
 
 def _is_our_creation(step: Step, current: Spec) -> bool:
-    """Returns whether an existing object was created by our interrupted command, rather than by someone else.
+    """Returns whether our interrupted command, rather than someone else, created a Docker object.
 
-    ``step`` is the command's create request. ``current`` is the object's inspect JSON. The object counts as ours if its
-    spec matches the request and it was created no later than ``_IN_FLIGHT`` seconds after the request.
+    ``current`` is the object's inspect JSON.
     """
     created = rfc3339.parse(str(current.get("CreatedAt") or current.get("Created") or ""))
     expected = step.reverted if step.state is StepState.UNDOING else step.after
@@ -297,11 +289,9 @@ async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryComma
 
 
 def _changed_since(record: ChangeRecord, parts: Sequence[Part]) -> list[str]:
-    """Returns the names of objects, such as services, whose newer edits a recovery could overwrite.
+    """Returns the names of objects that someone else has changed since a command was interrupted.
 
-    A recovery finishes or undoes an interrupted operation, such as ``docker stack deploy``. ``record`` logs what that
-    operation did, and ``parts`` are the recovery's commands. An object that they update is listed if someone else has
-    changed or created it since the interruption.
+    Finishing or undoing that command could overwrite their changes.
     """
     names = []
     to_create = {step.target for step in record.steps if step.action == "create" and step.state is not StepState.DONE}
@@ -316,11 +306,7 @@ def _changed_since(record: ChangeRecord, parts: Sequence[Part]) -> list[str]:
 
 
 async def _plan(changer: Changer, recovery: Recovery, command: RecoveryCommand, request: Request) -> Part | str:
-    """Plans one of the docker commands that finish or undo an interrupted operation, such as a stack deploy.
-
-    Returns an error message if the command cannot be planned. This happens, for example, if the service that it names
-    has since been removed and recreated.
-    """
+    """Plans one docker command that finishes or undoes an interrupted change, or returns an error message."""
     step, noun = command.step, command.step.collection.removesuffix("s")
     creates = step.action == ("remove" if recovery.undo else "create")
     expected = (Key(Kind(noun), step.id),) if step.id and not creates and noun in set(Kind) else ()

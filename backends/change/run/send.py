@@ -116,10 +116,9 @@ async def send(
 
 
 def with_outcome(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
-    """Returns a copy of a docker command's history entry, with the warnings from its result added.
+    """Returns a copy of a docker command's journal entry, with the command's warnings added.
 
-    The copy is marked ``partial`` if the command stopped after only some of its API requests were applied. That happens
-    if the engine rejects a request, or if someone else modifies the object in the meantime.
+    The copy is marked ``partial`` if the command failed partway through.
     """
     warnings = tuple(dict.fromkeys((*entry.warnings, *map(redacted_text, outcome.warnings))))
     stopped = outcome.state in (OutcomeState.REFUSED, OutcomeState.CONFLICT)
@@ -252,11 +251,7 @@ class _Sender:
         return replace(step, body=json.loads(text), path=path)
 
     async def _send_one(self, step: ApiCall, target: SpecChange | None) -> Outcome | None:
-        """Sends one of a docker command's API requests.
-
-        Returns ``None`` if the next request should follow. Returns the command's final result if sending must stop
-        here.
-        """
+        """Sends one API request of a docker command. Returns an ``Outcome`` only if the command must stop here."""
         if step.effects and all(effect.missing for effect in step.effects):
             self._mark_done(step, None, self._done_message)  # any object with that name was not in the plan
             return None
@@ -319,11 +314,9 @@ class _Sender:
         return None if independent else self._refusal(error, independent=False)
 
     def _refusal(self, error: BackendError, *, independent: bool = True) -> Outcome:
-        """Returns the failure result for a docker command after the engine rejected one of its API requests.
+        """Turns an error from the engine into a docker command's result, with progress such as ``2 of 5 done``.
 
-        The error message counts the requests that succeeded, as in ``2 of 5 done``. Pass ``independent=False`` if the
-        rejection stopped the command partway. The message then also names those requests and says that the command
-        stopped.
+        Pass ``independent=False`` if the error cancelled the command's remaining API requests.
         """
         flags = frozenset(verb_of(self._request).table)
         finding = explain_error(error, flags)
@@ -334,12 +327,9 @@ class _Sender:
         return self._outcome(OutcomeState.REFUSED, message, error=error, finding=finding, hint=hint)
 
     def _so_far(self, *, names: bool = True) -> str:
-        """Returns a prefix for an error message, such as ``2 of 5 done (front, web), then stopped:``.
+        """Returns how far a failed docker command got, such as ``2 of 5 done (front, web), then stopped:``.
 
-        One docker command can need several API requests. The prefix says how many succeeded, and is empty if none did.
-
-        Pass ``names=False`` if the remaining requests were still sent after one failed. The prefix is then like ``2 of
-        3 done; failed:``.
+        The numbers count API requests.
         """
         done = [str(nested(one.body, "Name") or one.path) for one in self._done]
         rest = f" ({listing(done, 8)}), then stopped" if names else "; failed"
@@ -353,15 +343,10 @@ class _Sender:
     async def _on_version_conflict(
         self, step: ApiCall, target: SpecChange
     ) -> tuple[ApiCall, SpecChange] | Outcome | None:
-        """Handles an update that the engine rejected because the object's version is out of date.
+        """Handles Docker's "update out of sequence" error.
 
-        If only the version changed, not the spec, returns the API call to retry. This happens during a rollout.
-
-        If someone else changed the spec, returns a ``CONFLICT`` outcome. If this update is the docker command's only
-        write, the outcome includes a retry that merges their change with ours.
-
-        Returns ``None`` if our update was in fact applied. This happens when the Raft leader changes: the old leader
-        applies the update, and the new leader rejects a resent copy of it.
+        Returns the call to retry if the spec is unchanged, or a conflict if someone else edited it. Returns ``None`` if
+        our update was applied after all, which can happen when the Raft leader changes.
         """
         try:
             response = await self._engine.call("GET", target.path)

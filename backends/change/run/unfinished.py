@@ -1,10 +1,7 @@
 """Saves the progress of multi-step changes, so that an interrupted one can be finished or undone later.
 
-One such change is replacing the ingress network. Each change has a progress file that only the current user can read.
-The file holds docker commands without secrets, and never an API request body.
-
-The process that applies the change holds a lock on a second file. If the process dies, the kernel releases the lock,
-which shows that the change was interrupted.
+A running change holds a file lock, so saved progress without a lock means that its process died. Only the current user
+can read the progress files. They must never contain secrets or API request bodies.
 """
 
 from __future__ import annotations
@@ -87,10 +84,7 @@ class Step:
 
     @property
     def target(self) -> tuple[str, str]:
-        """The Docker object that this step changes, as (object type, identifier), such as ``("services", ID)``.
-
-        The identifier is ``self.identity`` if set, else ``self.id``, else ``self.name``.
-        """
+        """The Docker object that this step changes, such as ``("services", ID)``."""
         return self.collection, self.identity or self.id or self.name
 
 
@@ -187,22 +181,15 @@ class InUse(Exception):
 
 
 class Operation:
-    """Context manager that saves the progress of a multi-step cluster change to a file.
+    """Context manager that saves a multi-step change's progress, so it can be finished or undone after a crash.
 
-    After a crash, the file lets dnet-tui finish or undo the change.
-
-    Leaving the ``with`` block normally deletes the file. The file of a half-done change is kept after an exception or a
-    termination signal, or if ``keep`` is set.
-
-    Errors in writing the file are ignored. ``Journal`` logs changes to the same directory, and the user is already
-    asked whether to continue when that fails.
+    Errors in writing the file are ignored, because ``Journal`` uses the same directory and already warns the user.
     """
 
     def __init__(self, record: ChangeRecord, folder: Path | None, *, resumes: ChangeRecord | None = None) -> None:
-        """Prepares to save the progress of a multi-step change (``record``) to a file in ``folder``.
+        """Prepares to save ``record``, the progress of a multi-step change, to a file in ``folder``.
 
-        To resume an interrupted change, pass the record that was read from its file as ``resumes``. Entering the
-        ``with`` block then raises ``InUse`` if another process has locked or modified that file.
+        To resume an interrupted change, pass its saved record as ``resumes``.
         """
         self.record, self._resumes = record, resumes
         self.resumed = resumes is not None
@@ -275,10 +262,9 @@ class Operation:
 
 @dataclass(frozen=True, slots=True)
 class Tracker:
-    """Records how far one docker command got, so that it can be finished or undone after a crash.
+    """Records whether one docker command of a multi-step change succeeded, for recovery after a crash.
 
-    The command is part of ``operation``, a sequence of commands. ``positions`` are the indexes of its API requests in
-    ``operation.record.steps``. ``undoes`` is true if the command is being reverted.
+    ``positions`` are the indexes of the command's API requests in ``operation.record.steps``.
     """
 
     operation: Operation
@@ -286,14 +272,7 @@ class Tracker:
     undoes: bool = False
 
     def sent(self, outcome: Outcome) -> None:
-        """Records whether the docker command succeeded, so that an interrupted change can be recovered later.
-
-        If it succeeded, its API requests are marked as done in the change's progress file. If the command was an undo
-        (``self.undoes``), the requests that it reverted are marked as pending again instead.
-
-        If it is unknown whether the command took effect, the progress file is kept, to be checked against the engine
-        later.
-        """
+        """Saves a docker command's outcome to disk, so that an interrupted operation can be finished or undone."""
         self.operation.keep |= outcome.state is OutcomeState.UNKNOWN
         done = self.positions if outcome.state is OutcomeState.DONE else ()
         state, steps = StepState.PENDING if self.undoes else StepState.DONE, self.operation.record.steps

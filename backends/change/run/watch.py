@@ -71,11 +71,7 @@ def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goa
 
 
 def _unchanged(service: Service, before: Snapshot) -> Watch:
-    """Returns what ``docker stack deploy`` must wait for in a service whose spec it left unchanged.
-
-    Such a service may still be in the middle of an earlier rolling update. The deploy then waits for that update to
-    finish.
-    """
+    """Lets ``docker stack deploy`` wait for an unchanged service, which may still be in an earlier rollout."""
     state, started = (service.update.state, service.update.started) if service.update is not None else ("", None)
     finished = state in ("completed", "rollback_completed")
     # The failures that paused a rollout are its reason; otherwise only new failures count.
@@ -116,11 +112,10 @@ _DISCONNECTED = frozenset({LinkState.STALE, LinkState.UNREACHABLE, LinkState.DEN
 
 
 class _Freshness:
-    """Checks whether the cached cluster state is recent enough to show the result of a docker command.
+    """Checks whether a snapshot is recent enough to show the result of a docker command.
 
-    Services, nodes and tasks are fetched separately. After ``service update``, for example, the service may be up to
-    date while its task list is still from before the update. To detect this, the class checks that the tasks were
-    fetched no earlier than the updated service. It never compares these times with the local clock.
+    Services and tasks are fetched separately, so an updated service may briefly appear with its old tasks. The check
+    never uses the local clock, which may differ from the engine's.
     """
 
     def __init__(self, goal: Goal) -> None:
@@ -134,11 +129,9 @@ class _Freshness:
         """Timestamps of the service or node listings from which the watched object was missing."""
 
     def awaited(self, snapshot: Snapshot) -> str:
-        """Checks whether ``snapshot`` is recent enough to show the result of a docker command.
+        """Returns a "Waiting for ..." message if ``snapshot`` is too old to show a command's result, else ``""``.
 
-        Returns an empty string if it is. Otherwise returns a message such as "Waiting for the tasks of web."
-
-        Call this for every new snapshot, because it compares each one with the earlier ones.
+        Call it for every new snapshot, because it compares each with the earlier ones.
         """
         key, goal = self._key, self._goal
         current = snapshot.services.get(key.id) or snapshot.nodes.get(key.id)
@@ -163,11 +156,7 @@ class _Freshness:
 
 
 class ChangeWatcher:
-    """Follows the progress of one docker command after it was sent, such as a service update.
-
-    Checks each new cluster snapshot to see whether the command has taken full effect or has failed. Between snapshots,
-    it remembers how long conditions such as "all tasks are running" have been true.
-    """
+    """Watches the cluster after a command such as ``service update``, to see whether it succeeds or fails."""
 
     def __init__(self, target: Goal, clock: Clock, *, wait_forever: bool = False) -> None:
         """Starts watching for a service or node to reach the state ``target``.
@@ -251,11 +240,9 @@ class ChangeWatcher:
         return now - self._since.setdefault(condition, now)
 
     def _with_reason(self, status: Convergence, now: float) -> Convergence:
-        """Returns ``status``, changed to "in progress" while the cause of a failed service update is unknown.
+        """Delays reporting a failed service update until the task's error arrives, so that the user sees why.
 
-        Swarm reports a paused or rolled-back update at once. The failed task's error comes later, because tasks must be
-        polled. Waiting for it lets the user see why the update failed. After ``_REASON_TIMEOUT`` seconds, ``status`` is
-        returned unchanged.
+        Waits at most ``_REASON_TIMEOUT`` seconds.
         """
         if status.failures or status.progress not in (ConvergenceState.PAUSED, ConvergenceState.ROLLED_BACK):
             return status

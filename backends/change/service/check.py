@@ -49,19 +49,12 @@ class CheckedService:
     updating: bool
 
     def flag(self, name: str) -> str:
-        """Returns the name of a repeatable flag as the checked docker command spells it.
-
-        For example, ``flag("network")`` is ``network`` for ``service create``, but ``network-add`` for ``service
-        update``.
-        """
+        """Returns a flag's name, such as ``network``, with ``-add`` appended if the command is ``service update``."""
         return f"{name}-add" if self.updating else name
 
 
 def checked_service(spec: Spec, id: str = "", updating: bool = False) -> CheckedService:
-    """Returns the input for the service checks: ``spec`` and the ``Service`` parsed from it. Runs no checks.
-
-    ``id`` is the service's ID if the service already exists.
-    """
+    """Parses a service spec into a ``CheckedService``, ready to be validated."""
     body = msgspec.json.encode([{"ID": id or _NEW, "Spec": spec}])
     return CheckedService(spec, decode.services(body)[0], updating)
 

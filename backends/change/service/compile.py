@@ -137,7 +137,7 @@ async def rollback(request: ServiceRollback, recorder: Recorder, env: CommandEnv
 
 
 async def scale(request: ServiceScale, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Adds the API requests for ``docker service scale`` to ``recorder``, to be sent later: one per service."""
+    """Plans ``docker service scale``: queues its API requests in ``recorder`` without sending them."""
     for name, count in request.replicas:
         service = await _service(name, recorder)
         spec = copy.deepcopy(service.get("Spec") or {})
@@ -277,10 +277,9 @@ async def _resolve_image(build: Build, options: OptionSet, recorder: Recorder, a
 
 
 def _platform(platform: Spec) -> Spec:
-    """Converts an image platform reported by a registry to an entry of a service's ``Placement.Platforms``.
+    """Converts an image's platform, as a registry reports it, to a ``Placement.Platforms`` entry.
 
-    Only the OS and architecture are kept. For ``arm``, the architecture is left out too. Nodes report names such as
-    ``armv7l`` instead, so none of them would match.
+    The architecture ``arm`` is omitted: nodes report names such as ``armv7l``, so it would match no node.
     """
     result: Spec = {}
     architecture = str(platform.get("architecture", ""))

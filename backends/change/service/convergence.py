@@ -243,13 +243,9 @@ def _without_tasks(service: Service, facts: _Facts, elapsed: float) -> Convergen
 def _one_shot(
     service: Service, rollout: str | None, tasks: Sequence[Task], facts: _Facts, done: int, elapsed: float
 ) -> Convergence | None:
-    """Returns the progress of a change to a service whose tasks run once and exit.
+    """Returns the progress of a service whose tasks exit when done; ``None`` to treat it as long-running.
 
-    Returns ``None`` if the caller should apply the rules for long-running services instead, such as during a rollback.
-    ``done`` is the number of replicas that exited with code 0 and will not be restarted.
-
-    Swarm pauses an update when a new task exits, even with code 0. If all replicas are done, this function still
-    reports success.
+    Swarm pauses an update even when a task exits with code 0, so a paused update can still be a success.
     """
     count, desired, failures, _ = facts
     if done == desired and rollout in (None, "updating", "paused", "completed"):

@@ -139,11 +139,7 @@ def update_of(
 
 
 def _unset(flag: Flag) -> str:
-    """Returns the value that resets a ``docker service update`` flag to its default.
-
-    For example, if the help text ``flag.default`` is ``0, unlimited``, returns ``0``. Without such a text, the result
-    depends on the flag's type: ``false`` for a boolean, ``0s`` for a duration.
-    """
+    """Returns the value that resets a ``docker service update`` flag to its default, such as ``0`` or ``0s``."""
     return flag.default.partition(",")[0] or _EMPTY.get(flag.type.name, "")
 
 
@@ -217,11 +213,9 @@ _PAIRS = ("cap-add", "cap-drop", "log-driver", "log-opt")
 
 
 def _health(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, list[str]]) -> None:
-    """Adjusts the health check flags in ``flag_values`` so that ``docker service update`` accepts them.
+    """Fixes up the ``service update`` flags in ``flag_values`` when an edit turns the health check off or on.
 
-    ``original`` and ``edited`` are the service's settings before and after the user's edit. If the edit turns the
-    health check off, all ``--health-*`` flags are removed. If it turns the check back on, ``--health-cmd`` is set even
-    if empty. An empty command restores the image's health check.
+    An empty ``--health-cmd`` restores the image's own health check.
     """
     if edited.options.flag("no-healthcheck"):
         for name in [n for n in flag_values if n.startswith("health-")]:

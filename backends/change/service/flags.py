@@ -94,10 +94,9 @@ def _resource(name: str, type: ValueType, path: Path, help: str, **more: Any) ->
 
 
 def _policy(path: Path, defaults: dict[str, Any], kept: tuple[str, ...], *flags: Flag) -> _Declared:
-    """Declares a group of flags that fill one object in the service spec, such as ``RestartPolicy``.
+    """Declares the flags for one section of the service spec, such as ``--restart-*`` for ``RestartPolicy``.
 
-    ``path`` locates the object in the spec. Field names come from the flag names: ``--restart-max-attempts`` sets
-    ``MaxAttempts``. The fields named in ``kept`` are sent to the engine even if their value is zero.
+    The fields in ``kept`` are sent to Docker even when they are zero.
     """
     keys = {flag.name: "".join(map(str.capitalize, flag.name.split("-")[1:])) for flag in flags}
     part = Policy(path, defaults, {flag.name: (keys[flag.name], flag.type.show) for flag in flags}, kept)

@@ -69,11 +69,7 @@ class SpecPart(Protocol):
     """
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
-        """Applies ``service create`` flags to the new service spec in ``build``. May raise ``BadCommand``.
-
-        Called only if the command has at least one flag that this class handles. ``flag_values`` holds only those
-        flags.
-        """
+        """Writes ``service create`` flags into the new service's spec. Not called if ``flag_values`` is empty."""
         ...
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
@@ -178,10 +174,9 @@ class Policy:
     update = create
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Returns the CLI flags that reproduce one policy of a service spec, such as its ``UpdateConfig``.
+        """Returns the CLI flags that recreate a policy of the service, such as its ``UpdateConfig``.
 
-        Flags with default values are left out. However, a policy that has only defaults still gets one flag. Without
-        that flag, a service created from the result would not have the policy at all.
+        Default values are left out, but at least one flag is kept so that the new service still gets the policy.
         """
         policy = nested(spec, *self.path)
         if not isinstance(policy, dict):
@@ -200,10 +195,7 @@ class Policy:
 
 @dataclass(frozen=True)
 class TextList:
-    """Handles a repeatable flag, such as ``--constraint``, whose values form a string list in a service spec.
-
-    The ``update`` method sorts the list only if it adds or removes a value, as the docker CLI does.
-    """
+    """Maps a repeatable flag, such as ``--constraint``, to a list of strings in a service spec."""
 
     flag: str
     path: Path

@@ -161,10 +161,9 @@ async def _record_writes(
     env: CommandEnvironment,
     files: Sequence[ComposeFile],
 ) -> None:
-    """Queues the API requests of a ``stack deploy`` in ``recorder``, in dependency order, without sending them.
+    """Queues in ``recorder`` the API writes that ``docker stack deploy`` made in a dry run.
 
-    The real docker CLI has already been run against ``responder``, a stand-in for the engine. Its create, update and
-    delete requests are taken from there. Updates that change nothing are skipped.
+    ``responder`` is the fake engine that received them.
     """
     swarm = await swarm_id(recorder)
     last = load_deploy(env.state, swarm, request.name)
@@ -271,13 +270,10 @@ async def _is_running(recorder: Recorder, id: str) -> bool:
 
 
 async def _network_ids(recorder: Recorder, listed: Sequence[Spec], writes: Sequence[CliRequest]) -> dict[str, str]:
-    """Returns swarm network IDs by name. The engine stores these IDs, not the names, in service specs.
+    """Returns swarm network IDs by name, because the engine stores IDs in service specs.
 
-    ``listed`` is the response of ``GET /networks``. ``writes`` holds the API requests that deploy the stack.
-
-    A service in ``writes`` may use an existing network that has no swarm-scoped entry of that name in ``listed``. Its
-    ID is then fetched separately. This happens for ``host``, ``bridge`` and ``none``, and when a compose file gives a
-    network's ID instead of its name.
+    ``listed``, the response of ``GET /networks``, lacks the swarm IDs of networks such as ``host``, so those are
+    fetched.
     """
     ids = {network["Name"]: network["Id"] for network in listed if network.get("Scope") == "swarm"}
     created = {nested(call.body, "Name") for call in writes if call.path == "/networks/create"}
@@ -307,8 +303,7 @@ def _check_ports(request: StackDeploy, body: Spec, services: Mapping[str, Spec],
 def _same_data(before: Spec, body: Spec) -> Spec:
     """Returns the spec to send when ``stack deploy`` updates an existing secret or config.
 
-    Docker can change only the labels of such an object. If the labels are unchanged, returns the current spec
-    ``before``. Otherwise returns the new spec ``body`` without its ``Data``.
+    Leaves its content as it is, because Docker allows only the labels to change.
     """
     return before if (before.get("Labels") or {}) == (body.get("Labels") or {}) else {**body, "Data": None}
 

@@ -202,10 +202,9 @@ def _is_complete(use: re.Match[str]) -> bool:
 
 
 def _values(node: yaml.Node | None, key: str = "") -> Iterator[tuple[str, yaml.ScalarNode, str]]:
-    """Yields (key, scalar node, its text with secrets redacted) for each scalar in a YAML tree.
+    """Yields ``(key, node, text)`` for each scalar in a YAML tree. Secrets in ``text`` are redacted.
 
-    The key is the name that the value is set under. It is ``PORT`` for both ``PORT: 80`` and the list item ``-
-    PORT=80``.
+    For a list item such as ``PORT=80``, the key is ``PORT``.
     """
     if isinstance(node, yaml.ScalarNode):
         yield key, node, redacted_value(key, node.value)

@@ -179,10 +179,9 @@ def _labels(labels: Mapping[str, str] | None) -> dict[str, str]:
 
 
 def _remaining(value: Any, path: str = "") -> Iterator[str]:
-    """Yields the path of each field that is set in ``value``, such as ``Mounts[0].Consistency``.
+    """Yields the settings left out of an exported compose file, such as ``Mounts[0].Consistency``.
 
-    Used to list the settings that an exported compose file lacks. The export removes each field that it writes from the
-    service spec, then passes what is left as ``value``.
+    ``value`` is the service spec with the exported fields already removed.
     """
     if isinstance(value, dict):
         for key, member in value.items():

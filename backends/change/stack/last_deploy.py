@@ -37,12 +37,10 @@ class LastDeploy:
     """Short digests of the spec values, keyed by service and then by path."""
 
     def manual_changes(self, name: str, before: Spec, after: Spec) -> frozenset[tuple[str, ...]]:
-        """Returns the manually changed fields that an update of the service ``name`` would overwrite.
+        """Returns the fields of service ``name`` that were edited since the last deploy and would be overwritten.
 
-        A field counts as manually changed if it no longer has the value that the last ``docker stack deploy`` gave it.
-        Each field is returned as a path of keys in the service spec, such as ``("Mode", "Replicated", "Replicas")``.
-
-        ``before`` is the service's current spec, and ``after`` is its spec after the update.
+        ``before`` is the current spec and ``after`` is the new one. A field looks like ``("Mode", "Replicated",
+        "Replicas")``.
         """
         digests = self.values.get(name)
         if digests is None:

@@ -73,10 +73,7 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
 
 
 def deployed(request: StackDeploy, compiled: Compiled) -> str:
-    """Returns the outcome of a ``stack deploy`` as the end of a sentence that starts with the stack's name.
-
-    Examples: ``deployed``, or ``already matches the file; nothing changes``.
-    """
+    """Returns the words after the stack's name in the ``stack deploy`` result message, such as ``deployed``."""
     if not compiled.ignored:
         return "deployed" if compiled.writes else "already matches the file; nothing changes"
     names = listing(compiled.ignored)

@@ -68,13 +68,9 @@ def _comparable(path: Path, value: Any) -> Any:
 
 
 def _merged(path: Path, before: Any, stored: Any, after: Any) -> Any:
-    """Returns the value to send for one field of a service spec, reusing the old parts that mean the same.
+    """Returns the spec value ``after``, but keeps each part of ``before`` that means the same.
 
-    Swarm restarts tasks even for a meaningless change, such as a reordered ``Env`` list. Reusing the old parts avoids
-    that.
-
-    ``path`` locates the field in the spec. ``before`` is its current value, and ``after`` is the wanted value.
-    ``stored`` is ``before`` passed through ``normalized``, so that it can be compared with ``after``.
+    Otherwise Swarm would restart tasks for a mere reordering of ``Env``. ``stored`` is ``before`` in normalized form.
     """
     if _comparable(path, stored) == _comparable(path, after):
         return before

@@ -176,8 +176,5 @@ def _autolock(on: bool) -> tuple[str, ...]:
 
 
 def undo_rotation(request: Request, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Returns an ``Undo`` which says that the command cannot be undone.
-
-    Used for ``swarm join-token``, ``swarm unlock-key`` and ``swarm ca``. With ``--rotate``, it includes the reason.
-    """
+    """Returns "cannot be undone" for a command that rotates a join token, the unlock key or the swarm's CA."""
     return Undo(note="none: the engine does not reveal the previous one") if request.options.flag("rotate") else Undo()

@@ -115,10 +115,9 @@ def populate(world: World) -> None:
 
 
 def _keep_to_metrics(world: World, task: Obj) -> None:
-    """Detaches a task from every network except ``observe_metrics``, in the simulated demo cluster.
+    """Detaches a task on the demo's failed node, ``worker-5``, from every network but ``observe_metrics``.
 
-    Used for tasks on the failed node ``worker-5``. They would otherwise count towards the used IP addresses of the
-    other networks.
+    This keeps the node from using up IP addresses on those networks.
     """
     metrics = next(key for key, n in world.networks.items() if n["Name"] == "observe_metrics")
     task["NetworksAttachments"] = [a for a in task["NetworksAttachments"] if a["Network"]["ID"] == metrics]
@@ -240,11 +239,10 @@ def _worker(world: World) -> None:
 
 
 def _standalone_containers(world: World) -> None:
-    """Adds standalone containers to the simulated demo swarm.
+    """Adds standalone containers to the demo swarm, helping to nearly fill the network ``observe_metrics``.
 
-    Seven are Prometheus exporters that help to nearly fill the network ``observe_metrics`` (27 of 29 addresses). They
-    run on ``manager-1``, the node that the demo connects to. On another node, dnet-tui could miss them: each engine
-    lists only its own containers.
+    The ones on that network run on ``manager-1``, because the demo connects there and an engine lists only its own
+    containers.
     """
     metrics = next(n for n in world.networks.values() if n["Name"] == "observe_metrics")
     node = "manager-1"

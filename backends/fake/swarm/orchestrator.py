@@ -210,18 +210,12 @@ class Orchestrator:
             self._start(task)
 
     def wake(self, task: Obj) -> None:
-        """Starts a task that the simulated swarm's initial data left in the ``ready`` or ``starting`` state.
-
-        Such a task stays in that state until this method is called.
-        """
+        """Starts a task that the demo created as ``ready`` or ``starting``. It would never start otherwise."""
         if task["ID"] in self.world.tasks and task["DesiredState"] in ("running", "ready"):
             self._wake(task)
 
     def restart(self, task: Obj) -> None:
-        """Replaces a failed simulated task with a new one, if its restart policy allows that.
-
-        Use it for a task that was created as ``failed``. Such a task never ran, so nothing else triggers its restart.
-        """
+        """Replaces a task that was already ``failed`` when the demo started, if its restart policy allows that."""
         self._replace(task)
 
     def _wake(self, task: Obj) -> None:

@@ -36,10 +36,9 @@ _MAX_ENVIRONMENT = 2 << 20
 
 
 def container(id: str, terms: "list[str]") -> "dict[str, Any]":
-    """Returns a container's interfaces, DNS settings, sockets and other network state.
+    """Returns a container's network state, with the fields of ``responses.ContainerNetState``.
 
-    The dict has the fields of ``responses.ContainerNetState``. One of them holds some of the container's environment
-    variables: its proxy settings, and any variable whose value contains a string from ``terms``.
+    An environment variable is included only if it sets a proxy or its value contains one of ``terms``.
     """
     pids = PROCESSES.of(id)
     if not pids:

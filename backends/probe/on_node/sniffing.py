@@ -100,13 +100,9 @@ def connect_attempts(seconds: float) -> "dict[str, Any]":
 
 
 def sniff(port: int, seconds: float, ready: "Callable[[], None]", marks: int = 0) -> "dict[str, Any]":
-    """Counts overlay network packets on this node, both before and after its firewall.
+    """Counts overlay network packets before and after this node's firewall, to show whether it drops them.
 
-    Calls ``ready`` once it is listening, then listens for ``seconds``. Returns a dict with the fields of
-    ``responses.SniffResult``.
-
-    With ``marks`` above 0, it counts only the test packets that dnet-tui sends from other nodes. It stops early once
-    ``marks`` different ones have passed the firewall.
+    If ``marks`` is set, counts only dnet-tui's test packets, and stops once that many different ones get through.
     """
     packet_socket = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ALL))
     attach(packet_socket, _MARKED if marks else overlay_filter(port))
@@ -135,19 +131,17 @@ def sniff(port: int, seconds: float, ready: "Callable[[], None]", marks: int = 0
 def _mark(data: bytes, stage: str) -> "tuple[str, ...]":
     """Parses a firewall test packet into (``stage``, source IP, destination IP, payload text).
 
-    dnet-tui sends these packets between nodes to see whether they get through. ``stage`` says where this node captured
-    the packet: ``sent`` (going out), ``arrived`` (before its firewall) or ``passed`` (after its firewall).
+    ``stage`` is where it was captured: ``sent``, ``arrived`` (before the firewall) or ``passed`` (after it).
     """
     text = data[(data[0] & 15) * 4 + (8 if data[9] == _UDP else 0) :].decode("ascii", "replace")
     return (stage, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]), text)
 
 
 def _key(data: bytes, port: int, stage: str) -> "tuple[str, ...]":
-    """Returns the key under which a captured overlay packet is counted; empty for other traffic.
+    """Summarises an overlay network packet so that similar ones can be counted; ``()`` for other traffic.
 
-    The key is (``stage``, source IP, destination IP, content). ``stage`` says how far the packet got: ``sent``,
-    ``arrived`` or ``passed`` (the firewall). The content is ``encrypted``, ``arp``, or a summary of the inner packet
-    such as ``tcp 10.0.1.2 10.0.1.3``.
+    Example: ``("sent", "192.168.0.1", "192.168.0.2", "tcp 10.0.1.2 10.0.1.3")``. The last item describes the tunnelled
+    packet.
     """
     outer = data[(data[0] & 15) * 4 :]
     ends = (stage, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]))

@@ -64,11 +64,7 @@ class EngineStatus:
         return self._clock.time() + (self._offset or 0.0)
 
     def on_event(self, time: float) -> None:
-        """Checks whether the engine's clock was set back, using the timestamp of an event that just arrived.
-
-        If it was, corrects the stored difference between the engine's clock and this machine's. It also schedules a
-        reload of the engine's objects.
-        """
+        """Uses a new event's timestamp to detect that the engine's clock was set back, and resyncs if so."""
         offset = time - self._clock.time()
         if self._offset is not None and offset < self._offset - _STEP:
             self._set_offset(offset)
@@ -83,10 +79,9 @@ class EngineStatus:
     # -- its role in the swarm --------------------------------------------------------------------------
 
     def start_session(self, info: EngineInfo, *, first: bool) -> list[Input]:
-        """Handles the first ``docker info`` response after connecting or reconnecting to an engine.
+        """Handles the first ``docker info`` response on a new connection. Returns updates for the state cache.
 
-        Returns the resulting updates to the cached cluster state. Pass ``first=False`` after a reconnect. Raises
-        ``WrongEngine`` if the response came from a different node than expected.
+        ``first`` is ``False`` after a reconnect.
         """
         self.mark_alive()
         inputs = self.on_info(info)

@@ -81,12 +81,10 @@ class Fetcher:
         return self._clock.monotonic() - min(self._in_flight) if self._in_flight else 0.0
 
     async def fetch(self, fetch: EngineQuery) -> BackendError | None:
-        """Sends one API request, and stores the response in the cached cluster state.
+        """Runs one Docker API query and updates the cached cluster state.
 
-        Returns an error only if the connection may be lost, as after a timeout. The caller must then ping the engine.
-        If the ping succeeds, the caller must pass the error to :meth:`on_unanswered`.
-
-        Raises ``WrongEngine`` if the response comes from the wrong node. Other API errors are handled here.
+        Handles most errors itself. Returns those that may mean a lost connection, so that the caller can ping the
+        engine.
         """
         try:
             await self._send_limited(fetch)
@@ -127,11 +125,7 @@ class Fetcher:
         self._engine.report_slow(since)
 
     def on_unanswered(self, query: EngineQuery, error: BackendError) -> None:
-        """Handles a query that timed out or lost its connection while the engine still answers pings.
-
-        If the connection is known to be slow, the query is simply retried. Otherwise, if a query for swarm objects such
-        as services timed out, the swarm is marked as unavailable. Such queries hang when the swarm has no leader.
-        """
+        """Handles a query that got no answer although the engine responds to pings, as when a swarm has no leader."""
         if self._clock.monotonic() < self._schedule.slow_until:
             self._schedule.on_failure(query, self._clock.monotonic())
             return

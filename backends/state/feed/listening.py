@@ -189,10 +189,7 @@ class EventListener:
             self._on_dirty()
 
     def _remember(self, events: Sequence[Event]) -> float | None:
-        """Remembers ``events``, to recognise duplicates if the engine sends them again after a reconnect.
-
-        Returns the time of the newest node-local event, such as a container start, or ``None`` if there is none.
-        """
+        """Remembers ``events`` to spot duplicates after a reconnect. Returns the newest node-local event's time."""
         engine = EventSource.ENGINE
         engine_events = [e for e in events if e.source is engine]
         self._unindexed += engine_events
@@ -202,10 +199,9 @@ class EventListener:
         return newest
 
     def _seen_events(self) -> dict[object, bool]:
-        """Returns a record of recently received Docker events, to detect duplicates after a reconnect.
+        """Returns the hashes of recent Docker events, for spotting duplicates after a reconnect.
 
-        Each key is an event's hash, from ``identity``. The value is ``True`` for a node-local event, such as a
-        container start. It is ``False`` for a swarm event, such as a service update.
+        Each hash maps to whether the event is node-local rather than swarm-wide.
         """
         self._seen.update({identity(e): e.scope != "swarm" for e in self._unindexed})
         self._unindexed.clear()
@@ -228,13 +224,10 @@ class EventListener:
         self._was_down = True
 
     def _check_continuity(self, replayed: Sequence[Event]) -> None:
-        """After a reconnect, adds a warning to the event log if Docker events may have been missed.
+        """After a reconnect, warns in the event log if Docker events may have been missed.
 
-        ``replayed`` holds the recent events that the engine resent on reconnecting. If one of them is a node-local
-        event that we had already received, such as a container start, nothing was missed.
-
-        An already received swarm event, such as a service update, is not enough proof. A restarted manager still
-        resends those, although it has lost its node-local events.
+        Nothing was missed if the engine replays a node-local event that we already have. Swarm events cannot prove
+        this, because they survive an engine restart.
         """
         seen = self._seen_events()
         known = [e for e in replayed if identity(e) in seen]
@@ -245,25 +238,18 @@ class EventListener:
             self._resolve_gap(continuous=self._swarm_events_suffice(new), before=replayed)
 
     def _swarm_events_suffice(self, new: int) -> bool:
-        """Returns whether we can be sure that no Docker events were missed while we were disconnected.
+        """Returns whether the swarm events that the engine resent after a reconnect show that we missed nothing.
 
-        After a reconnect, the engine resends its last 256 events. ``new`` is how many of them are new to us. Call this
-        only if none of the resent events is a node-local event (such as a container start) that we already have.
-
-        The result is true if all of these hold:
-
-        - We already have one of the resent swarm events, such as a service update.
-        - We did not see the engine go down. A restart keeps swarm events but loses node-local ones.
-        - All our node-local events are too old to be resent. A recent one that was not resent would suggest a restart.
+        Getting a swarm event twice is not enough, because an engine restart keeps swarm events but loses node-local
+        ones. So there must also be no sign of a restart. ``new`` counts the resent events that we had not seen before.
         """
         retained = islice(reversed(self._seen_events().values()), max(0, _ENGINE_EVENT_LIMIT - new))
         return self._seen_again and not self._was_down and not any(retained)
 
     def _resolve_gap(self, *, continuous: bool, before: Sequence[Event] = ()) -> None:
-        """Adds an "events may be missing" marker to the event log if events may have been lost while disconnected.
+        """After a reconnect, adds "events may be missing" to the event log, unless ``continuous`` says none are.
 
-        Pass ``continuous=True`` if none were lost. ``before`` holds the events that the engine replayed after the
-        reconnect. The gap ends at the oldest of them, or now if there are none.
+        ``before`` holds the events that the engine resent. The gap ends at the oldest of them.
         """
         since, self._possible_gap_since = self._possible_gap_since, None
         self._was_down = False

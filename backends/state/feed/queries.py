@@ -1,8 +1,7 @@
 """Docker API queries, and how often each kind of object is polled.
 
-While the cluster is idle, polling should cost at most one request and 100 kB per second, even with 1,000 services and
-10,000 tasks. That bandwidth is divided among the kinds of object (services, tasks and so on). So small responses are
-polled often, and large ones rarely.
+Large responses are polled less often. The goal is at most one request and 100 kB per second on an idle swarm, even with
+1,000 services and 10,000 tasks.
 """
 
 from __future__ import annotations
@@ -176,11 +175,7 @@ class PollState:
 
     @property
     def flooded(self) -> bool:
-        """True while Docker events arrive faster than the changed objects can be fetched.
-
-        Two counts must both exceed ``BACKLOG``: the events received between the last two polls, and the objects still
-        waiting to be fetched.
-        """
+        """True while Docker events arrive faster than the changed objects can be fetched."""
         return min(self.previous_event_count, len(self.dirty)) > BACKLOG
 
     def request_full(self, now: float) -> None:
@@ -189,10 +184,9 @@ class PollState:
         self.needs_full_newest = now
 
     def settle_all(self, settled: float) -> None:
-        """Cancels the pending refetches that a request for the full list of objects makes unnecessary.
+        """Cancels the refetches queued for changes up to the time ``settled``.
 
-        Call it when sending that request. The response is assumed to include every change up to the time ``settled``.
-        Objects that changed after that time will still be refetched.
+        Call it when requesting the full list of objects, which will include those changes.
         """
         self.settle(tuple(self.dirty), settled)
         self.needs_full = self.needs_full and self.needs_full_newest > settled
@@ -205,11 +199,7 @@ class PollState:
         self.event_count += 1
 
     def settle(self, ids: Iterable[str], settled: float) -> None:
-        """Takes the objects ``ids`` off the list of objects that need to be refetched.
-
-        ``settled`` is a cutoff time. An object whose latest Docker event came after it stays on the list, because the
-        request being sent may miss that change.
-        """
+        """Cancels the pending refetch of each object in ``ids``, unless it changed after the time ``settled``."""
         for id in ids:
             if (newest := self.newest.pop(id, self.dirty.get(id))) is None:
                 continue

@@ -50,11 +50,7 @@ def _due_time(candidate: tuple[float, EngineQuery]) -> float:
 
 
 class QuerySchedule:
-    """Decides which queries to send to one engine, and when. Times are monotonic seconds.
-
-    ``self.manager`` is true if the engine can list swarm objects, such as services. ``self.swarm_unavailable`` is true
-    while listing them fails.
-    """
+    """Decides which queries to send to one engine, and when. Times are monotonic seconds."""
 
     def __init__(self, *, primary: bool = True, engine_count: Callable[[], int] = lambda: 1) -> None:
         """``engine_count`` returns the number of monitored engines. With more engines, each is polled less often."""
@@ -148,10 +144,7 @@ class QuerySchedule:
         self._inspected.clear()
 
     def left_swarm(self) -> None:
-        """Marks swarm objects, such as services, as never loaded, and drops their scheduled refetches.
-
-        Called when the engine reports that it is not in a swarm.
-        """
+        """Resets the polling of services and other swarm objects, because the engine is not in a swarm."""
         for name in _MANAGED:
             self._kinds[name].full_at = NEVER
             self._kinds[name].clean()
@@ -169,11 +162,7 @@ class QuerySchedule:
     # -- deciding ---------------------------------------------------------------------------------------
 
     def next(self, now: float, snapshot: Snapshot) -> tuple[float | None, list[EngineQuery]]:
-        """Decides which Docker API queries to send now, and when to check again.
-
-        Returns ``(time, queries to send now)``. ``time`` is when the first of the queries that are not yet due can be
-        sent, or ``None`` if that is unknown.
-        """
+        """Returns when to call this again (``None`` if unknown), and the Docker API queries to send now."""
         slow = now < self.slow_until
         if slow and any(kind.busy for kind in (*self._kinds.values(), self._endpoints)):
             return None, []
@@ -287,9 +276,9 @@ class QuerySchedule:
         return (WITHOUT_EVENTS if self.no_events else REPAIR[name]).interval(kind.size)
 
     def _counted_by_tasks(self, snapshot: Snapshot) -> bool:
-        """Returns whether every service's tasks are polled often enough to keep its replica count current.
+        """Returns whether tasks are polled often enough to get every service's replica count from them.
 
-        If so, the replicas are counted from those tasks, and the service list can be polled less often.
+        If so, the service list can be polled less often.
         """
         if Kind.TASK in self.interest.kinds:
             return TASKS.interval(self._kinds[Kind.TASK].size) <= 2 * TASKS.shortest

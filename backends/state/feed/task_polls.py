@@ -61,12 +61,9 @@ class TaskPolls:
     def due(
         self, now: float, snapshot: Snapshot, seen: frozenset[str], flooded: bool = False
     ) -> tuple[float | None, tuple[str, ...]]:
-        """Returns (time of the next task poll, IDs of the services to poll), or ``(None, ())`` if none is needed.
+        """Returns when to poll tasks next and for which service IDs, or ``(None, ())`` if there is no need.
 
-        ``seen`` holds the IDs of the services whose tasks are on screen.
-
-        Set ``flooded`` when services change too fast to poll them all. A backlog of changed services is then polled
-        only for those that are on screen or have missing replicas.
+        ``seen`` holds the IDs of the services on screen. Set ``flooded`` if services change too fast to poll them all.
         """
         self._hot = {id: end for id, end in self._hot.items() if end > now}
         services = snapshot.services
@@ -142,10 +139,9 @@ class TaskPolls:
         self._settle(tuple(self._dirty), now)
 
     def _settle(self, services: Iterable[str], sent_at: float) -> None:
-        """Takes ``services`` off the list of changed services whose tasks still need to be fetched.
+        """Marks the tasks of ``services`` as up to date after a poll that was sent at ``sent_at``.
 
-        ``sent_at`` is when their tasks were requested. A service that changed after that time, or just before it, stays
-        on the list, because the response may miss the change.
+        A service that changed around that time or later is polled again, because the response may miss the change.
         """
         for id in services:
             newest = self._newest.pop(id, NEVER)

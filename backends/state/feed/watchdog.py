@@ -54,12 +54,9 @@ class EngineWatchdog:
         on_change: Callable[[], None],
         min_idle: Callable[[], float] = lambda: 0.0,
     ) -> None:
-        """Creates a watchdog that detects a hung engine by pinging it. It does not detect broken connections.
+        """``on_change`` is called when ``self.problem`` changes.
 
-        ``on_change`` is called whenever the status message, ``self.problem``, changes.
-
-        ``min_idle`` returns how many seconds an idle engine must at least be silent before it is pinged. Use it to send
-        fewer pings when monitoring many engines.
+        An idle engine is pinged only after at least ``min_idle()`` seconds of silence.
         """
         self._min_idle = min_idle
         self._engine, self._clock, self._status, self._fetcher = engine, clock, status, fetcher

@@ -88,7 +88,7 @@ _BY_NODE: dict[Kind, Grouping[Any]] = {kind: Grouping(lambda one: (one.node_id,)
 
 
 class _Fields(dict[str, Any]):
-    """Maps field names to values for the next ``Snapshot``. Unset fields are read from the snapshot ``base``."""
+    """The field values of the next ``Snapshot``, by name. Each defaults to its value in ``base``."""
 
     def __init__(self, base: Snapshot) -> None:
         self._base = base
@@ -139,10 +139,7 @@ class SnapshotDraft:
         return self.all(kind).get(id)
 
     def candidate_ids_on(self, kind: Kind, node_id: str) -> Iterable[str]:
-        """Returns the IDs of all objects of ``kind`` on a node, and possibly some from other nodes.
-
-        The extra IDs belong to recently changed objects. The caller must therefore check each object's node.
-        """
+        """Returns the IDs of the objects that may be on a node. The caller must filter out those on other nodes."""
         return self._written[kind].union(_BY_NODE[kind].ids(getattr(self.base, FIELDS[kind]), node_id))
 
     @property
@@ -166,19 +163,14 @@ class SnapshotDraft:
         return cast("Mapping[str, Task]", self.field("tasks"))
 
     def reported_at(self, key: Key) -> float | None:
-        """Returns when the object ``key`` was last updated or removed by an event or a single-object query.
+        """Returns when the object ``key`` was last reported on its own (not in a full list), or ``None``.
 
-        Callers use this time to keep a late API response from overwriting newer data. Returns ``None`` if no time is
-        recorded. Fetching a full list, such as all services, does not record one.
+        Used to keep a late API response from overwriting newer data.
         """
         return cast("Mapping[Key, float]", self.field("as_of")).get(key)
 
     def listed(self, kind: Kind, node_id: str, swarm: bool = False) -> float | None:
-        """Returns when the full list of ``kind`` objects was last fetched from node ``node_id``; ``None`` if never.
-
-        If ``swarm`` is true, ignores ``node_id`` and returns the time for the swarm-wide list, such as the list of all
-        services.
-        """
+        """Returns when the list of ``kind`` objects was last fetched from a node, or swarm-wide with ``swarm``."""
         if swarm:
             return cast("Mapping[Kind, float]", self.field("listed")).get(kind)
         return cast("Mapping[tuple[Kind, str], float]", self.field("listed_on")).get((kind, node_id))

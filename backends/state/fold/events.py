@@ -56,10 +56,7 @@ def _remove(draft: SnapshotDraft, event: Event, kind: Kind, id: str) -> None:
 
 
 def _is_outdated(draft: SnapshotDraft, event: Event, key: Key) -> bool:
-    """Returns whether ``event`` is older than the data that the snapshot ``draft`` has on the object ``key``.
-
-    Used for objects that belong to one node, such as containers.
-    """
+    """Returns whether ``event`` is older than what is already known about an object, such as a container."""
     base = draft.listed(key.kind, event.node_id)
     if base is not None and event.time <= base:
         return True
@@ -184,11 +181,10 @@ def _network(draft: SnapshotDraft, event: Event) -> None:
 
 
 def _left_node(draft: SnapshotDraft, event: Event) -> bool:
-    """Returns whether a network still exists in the swarm despite its ``destroy`` event.
+    """Returns whether a network's ``destroy`` event means only that one node stopped using the network.
 
-    A node destroys its local copy of an overlay network when its last task on that network ends. That also emits
-    ``destroy``. When dnet-tui is connected to a worker, it sees only the local copy, so the event counts as a real
-    removal.
+    A node emits ``destroy`` when its last task on an overlay network ends. Only a manager can see that the network
+    still exists.
     """
     network = draft.networks.get(event.id)
     sees_swarm = draft.listed(Kind.NODE, "", swarm=True) is not None

@@ -30,9 +30,9 @@ class Dirty(NamedTuple):
 
 
 class Scope(Struct, frozen=True):
-    """Records which objects a filtered list request asked for, such as only the tasks of one service.
+    """The filter of a Docker list request, such as "only the tasks of service ``web``".
 
-    If an object was asked for but is missing from the response, it no longer exists.
+    A known object that matches the filter but is missing from the response has been removed.
     """
 
     ids: frozenset[str] = frozenset()
@@ -118,10 +118,7 @@ class ManagerProblem(Struct, frozen=True):
 
 
 class ClockChanged(Struct, frozen=True):
-    """Reports that an engine's clock was set back, and now reads ``at``.
-
-    The snapshot records when its data was last fetched. Any such time that is now in the future is reset to ``at``.
-    """
+    """Reports that an engine's clock was set back, so stored fetch times later than ``at`` need correcting."""
 
     at: float
     node_id: str = ""

@@ -105,11 +105,9 @@ def _reported_after(draft: SnapshotDraft, key: Key, at: float) -> bool:
 
 
 def _is_authoritative(draft: SnapshotDraft, listing: Listing, known: Value | None) -> bool:
-    """Returns whether ``listing``, an engine's list of objects, must include ``known`` if it still exists.
+    """Returns whether the object ``known`` can be considered deleted if it is missing from ``listing``.
 
-    If so, and ``known`` is missing from the list, it can be dropped from the cache. For example, a node's container
-    list must include that node's containers, but not those of any other node. For swarm-wide objects, only a list from
-    a manager with quorum counts.
+    For example, one node's container list says nothing about containers on a different node.
     """
     if known is None:
         return False
@@ -121,12 +119,9 @@ def _is_authoritative(draft: SnapshotDraft, listing: Listing, known: Value | Non
 
 
 def is_leftover(draft: SnapshotDraft, network: Network) -> bool:
-    """Returns whether ``network`` was removed from the swarm, although a node still reports it.
+    """Returns whether ``network`` was removed from the swarm but lingers on a node until its tasks stop.
 
-    A node keeps its copy of a network until the last task that uses it has stopped.
-
-    The caller must first check that ``network`` is not in ``draft``. Otherwise a network that still exists can be
-    mistaken for a removed one.
+    Valid only for a network that is not in ``draft``.
     """
     sees_swarm = draft.listed(Kind.NODE, "", swarm=True) is not None
     return network.is_swarm and sees_swarm and draft.reported_at(network.key) is not None

@@ -31,7 +31,7 @@ for path in sys.argv[1:]:
         result = "accepted"
     except BadCommand as refused:
         (error,) = refused.errors
-        assert error.instead
+        assert error.suggestion
         assert error.file is None or max(map(len, error.file.text)) < 2000
         result = f"{error.file.line if error.file else 0}: {error.message}"
     results[os.path.basename(path)] = result

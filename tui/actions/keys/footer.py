@@ -40,12 +40,9 @@ def footer(
     kind: Kind | None = None,
     pane: str = "list",
 ) -> Line:
-    """Renders the footer, ``width`` cells wide.
+    """Renders the footer, which shows the key hints for the focused pane.
 
-    The left side has the key hints for the focused pane, dimmed if unavailable. The right side has the fixed hints ``:
-    command`` and ``? help``.
-
-    ``kind`` is the type of the selected object. If no row is selected, it is the type of object that the list shows.
+    ``kind`` is the type of object that the keys act on, such as a service.
     """
     gap = "   " if width >= _WIDE else "  "
     right = _right_hints(keymap)

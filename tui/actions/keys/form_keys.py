@@ -7,10 +7,7 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies
 
 
 def _is_edit_form(context: ActionContext) -> Applies:
-    """Returns ``True``, or the reason why an edit-only action is unavailable.
-
-    The action is unavailable when the open form creates a new object instead of editing an existing one.
-    """
+    """Returns "only available when editing" if the open form creates a new object, and ``True`` otherwise."""
     name = context.location.argument
     if context.location.view != "form" or not name:
         return True

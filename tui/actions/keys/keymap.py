@@ -112,10 +112,7 @@ class Keymap:
         }
 
     def is_global(self, key: str) -> bool:
-        """Returns whether ``key`` works everywhere, even in a text input.
-
-        These are the keys for quit, help and the command palette, except those that type a character.
-        """
+        """Returns whether ``key`` is a shortcut that works everywhere, even while the user types in a text field."""
         return normalize_key(key) in self._global_keys
 
     def is_bound_to(self, key: str, action_id: str) -> bool:
@@ -365,7 +362,7 @@ def _pairs(actions: Sequence[ActionSpec]) -> Iterable[tuple[ActionSpec, ActionSp
 
 
 def _shared_view(first: ActionSpec, second: ActionSpec) -> str:
-    """Returns the name of a view where the two actions cannot share a shortcut; empty if they always can."""
+    """Returns the name of a view where the two actions would clash if bound to the same key; empty if none."""
     if first.mode or second.mode:
         return _shared_mode(first, second)
     if first.panes and second.panes and not first.panes & second.panes:
@@ -376,14 +373,9 @@ def _shared_view(first: ActionSpec, second: ActionSpec) -> str:
 
 
 def _shared_mode(first: ActionSpec, second: ActionSpec) -> str:
-    """Returns the name of the page on which two actions cannot share a key; empty if they can share one.
+    """Returns the page on which two actions would clash if bound to the same key; empty if there is none.
 
-    At least one action must belong to a mode. A mode is a page state with its own keys, such as an open dropdown list.
-
-    If both actions belong to a mode, ``modes_overlap`` decides.
-
-    If only one does, they can normally share a key, because the mode's action takes priority. But no mode may take the
-    key for quit, help or the command palette. Only a temporary mode (``KeyMode.overlay``) may take the key for "back".
+    At least one action must belong to a mode: a UI state with its own keys, such as an open dropdown.
     """
     if first.mode and second.mode:
         return MODES[first.mode].view if modes_overlap(first.mode, second.mode) else ""

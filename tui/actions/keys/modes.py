@@ -140,10 +140,9 @@ class ModeKeys:
         return next((found for mode in modes if (found := self._keys.get(mode, {}).get(name)) is not None), None)
 
     def of(self, modes: Sequence[str]) -> tuple[ActionSpec, ...]:
-        """Returns the actions that the user can trigger with a key in ``modes``.
+        """Returns the actions that have a working shortcut in ``modes``, such as ``["form"]``.
 
-        A mode is a named set of key bindings, such as ``form``. If two modes bind the same key, the first in ``modes``
-        wins. An action that loses all of its keys is left out.
+        If two modes bind the same key, the earlier mode wins.
         """
         return tuple(
             action
@@ -160,11 +159,7 @@ class ModeKeys:
         return tuple(action for action in self.actions if view in action.views)
 
     def pairs(self, modes: Sequence[str]) -> list[tuple[str, str]]:
-        """Returns the key hints for a dialog's bottom border, such as ``[("^s", "send"), ("1 2", "choose")]``.
-
-        ``modes`` names the active sets of key bindings, such as ``form``. Actions with the same label share one hint.
-        An action whose ``footer`` is 0 gets no hint.
-        """
+        """Returns the key hints for a dialog's bottom border, such as ``[("^s", "send"), ("1 2", "choose")]``."""
         by_label: dict[str, list[str]] = {}
         for action in (one for one in self.of(modes) if one.footer):
             by_label.setdefault(action.shared or action.title, []).append(display(action.keys[0]))
@@ -180,13 +175,9 @@ class ModeKeys:
 
 
 def modes_overlap(first: str, second: str) -> bool:
-    """Returns whether binding the same key in both modes would be a conflict.
+    """Returns whether binding the same key in two UI modes would be a conflict.
 
-    A mode is a page state with its own key bindings, such as ``form``. Modes nest: ``form.list`` (an open dropdown
-    list) is a child of ``form``, and both are active together.
-
-    Returns true for the same mode twice, and for a parent and its child. But a child with ``overlay`` set, such as
-    ``form.list``, is meant to override its parent's keys, so that pair gives false.
+    A mode such as ``form`` conflicts with its submodes, except overlays such as ``form.list``, which override its keys.
     """
     if first == second:
         return True

@@ -8,12 +8,9 @@ from tui.actions.registry import ACTIONS
 
 
 def remapped(keymap: Keymap) -> dict[str, str]:
-    """Returns a dict for looking up which key to show in an on-screen hint, given the user's key bindings.
+    """Returns the keys to show in on-screen hints: ``{"d": "x"}`` if the user rebound ``d`` to ``x``.
 
-    Most actions are looked up by their default key, and are included only if rebound. For example, ``{"d": "x"}`` means
-    that the user moved an action from ``d`` to ``x``.
-
-    Form and dialog actions are looked up by ID, and are always included: ``{"form.send": "^s"}``.
+    It also has the key of every form and dialog action, by action ID: ``{"form.send": "^s"}``.
     """
     defaults = {action.id: display(action.keys[0]) for action in ACTIONS if action.keys and not action.mode}
     now = {action.id: display(action.keys[0]) for action in keymap.actions if action.keys}

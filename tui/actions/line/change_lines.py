@@ -84,10 +84,9 @@ def parse_batch(commands: Sequence[str], line_ctx: LineContext) -> ParsedCommand
 
 
 def _short_verb_action(verb: str, rest: str, line_ctx: LineContext) -> ActionSpec | None:
-    """Returns the action for a ``:`` command that changes something, such as ``:scale``; otherwise ``None``.
+    """Returns the action for a typed command that changes something, such as ``:restart web``; else ``None``.
 
-    The action can depend on the kind of object: ``:restart`` has one for services and one for containers. The object is
-    named by ``rest``, the text after the verb. If ``rest`` is empty, the first selected row is used.
+    The action can depend on whether ``web`` is a service or a container.
     """
     actions = [one for one in verbs(line_ctx.keymap).get(verb, ()) if one.lines is not None]
     if len(actions) < 2:
@@ -102,10 +101,9 @@ def _is_change(line: str) -> bool:
 
 
 def _first_invalid(commands: Sequence[str]) -> tuple[int, str]:
-    """Returns (index, error message) for the first invalid command in a paste; ``(0, "")`` if there is none.
+    """Returns (index, error message) for the first invalid docker command in a paste, or ``(0, "")``.
 
-    Each must be a supported docker command that changes something, such as ``docker service update``. Arguments are
-    checked for syntax only. The arguments of ``commands[0]`` are skipped, because callers check them.
+    The caller must check the arguments of ``commands[0]`` itself.
     """
     count = len(commands)
     for number, line in enumerate(commands, 1):

@@ -59,10 +59,9 @@ class LineContext:
     """The snapshot from when the ``:`` prompt was opened; ``None`` means the same as ``snapshot``."""
 
     def context(self, targets: tuple[Key, ...], arguments: Sequence[str] = ()) -> ActionContext:
-        """Returns the ``ActionContext`` for running a typed command on the objects ``targets``.
+        """Returns the ``ActionContext`` for running a typed command on ``targets``.
 
-        If a target is not among the selected rows, the action does not inherit what the list was narrowed to. For
-        example, it sees the location "tasks" instead of "tasks of service web".
+        A command that names an unselected object ignores the current list's scope, such as "tasks of service web".
         """
         location = self.location if all(key in self.targets for key in targets) else Location(self.location.view)
         return ActionContext(self.ui, self.snapshot, location, targets, arguments)

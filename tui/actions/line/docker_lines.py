@@ -165,7 +165,7 @@ def is_docker_text(text: str) -> bool:
 
 
 def is_docker_line(words: Sequence[str]) -> bool:
-    """Returns whether ``words`` starts with a docker subcommand such as ``service ls``, without ``docker``."""
+    """Returns whether ``words`` starts with a docker subcommand, such as ``["service", "ls"]``."""
     if len(words) < 2 or words[0] not in NOUNS:
         return False
     return tuple(words[:2]) in _BY_WORDS or words[1] in _UNSUPPORTED.get(words[0], "").split()

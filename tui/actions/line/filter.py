@@ -69,10 +69,9 @@ class Filter(Struct, frozen=True):
     """Names of the metrics that the filter compares. Load metrics change over time, and so can the matches."""
 
     def broader_predicate(self, other: Filter | None) -> Test | None:
-        """Returns the predicate of the previous filter, ``other``, if it matches every row that this filter does.
+        """Returns the predicate of the previous filter, ``other``, if this filter only narrows it; else ``None``.
 
-        This speeds up filtering as the user types. When ``we`` becomes ``web``, only the rows that matched ``we`` need
-        to be tested again. Returns ``None`` if this filter might match additional rows.
+        This speeds up typing: when ``we`` becomes ``web``, only the rows that matched ``we`` need testing.
         """
         if other is None or not (self.plain and other.plain):
             return None
@@ -234,10 +233,9 @@ def _fuzzy(letters: str, spec: TableSpec[Any]) -> Test:
 
 
 def matcher_of(value: str, open_end: bool) -> tuple[Callable[[str, str], bool], str]:
-    """Returns (match function, error message) for the value of a ``field=value`` filter term.
+    """Returns (match function, error message or ``""``) for the value in a ``field=value`` filter.
 
-    The message is empty if the value is valid. A regular expression matches anywhere. Other values match whole words:
-    ``worker-1`` does not match ``worker-10``. With ``open_end``, the value only has to match the start of a word.
+    Plain text matches whole words, so ``worker-1`` misses ``worker-10``. With ``open_end``, a prefix is enough.
     """
     if not value or _REGEX.search(value):
         return _matcher(value)
@@ -358,11 +356,9 @@ def _label(value: str, open_end: bool) -> Test:
 
 
 def _joined_label(read: Callable[[Any, RenderContext], str], value: str, open_end: bool) -> Test:
-    """Returns a predicate for a ``label=`` filter, for tables whose rows give their labels as one string.
+    """Returns a ``label=`` filter for rows whose labels are one string, such as ``env=prod tier=web``.
 
-    ``read`` returns that string, such as ``env=prod tier=web``. ``value`` is the label to find: ``env`` or
-    ``env=prod``. ``open_end`` is true while the user is still typing ``value``. Then ``env=pr`` also matches
-    ``env=prod``.
+    With ``open_end``, a half-typed ``env=pr`` matches too.
     """
     needle = f" {value}" if open_end else f" {value} " if "=" in value else f" {value}="
     return lambda row, ctx: needle in f" {read(row, ctx)} "

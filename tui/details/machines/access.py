@@ -61,11 +61,7 @@ def access_line(node: Node, ctx: RenderContext) -> Line:
 
 
 def access_text(node: Node, ctx: RenderContext) -> str:
-    """Returns the status of the connection to a node, with details, as plain text.
-
-    For a live SSH connection, the details are the address, where that address was configured, and the way to the Docker
-    engine, such as ``forwarded socket``. For a failed connection, the detail is the error message.
-    """
+    """Describes dnet-tui's connection to a node in plain text, including the SSH address or the error."""
     status = plain(access_line(node, ctx))
     link, access_status = ctx.snapshot.links.get(node.id), ctx.access_status.get(node.id)
     if link is None:
@@ -180,13 +176,9 @@ def host_label(host: str, ctx: RenderContext) -> str:
 
 
 def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line, Line]:
-    """Builds the note, shown below a list, that explains why a node's data is missing.
+    """Returns (sort order, message, key hint) for the note under a table about a node that sends no data.
 
-    ``cached`` describes the node's old data that the list still shows, such as ``5 containers``. It is empty if there
-    is none.
-
-    Returns (sort rank, message, keyboard shortcut hint). Nodes that wait for user input sort first, then nodes with
-    errors, then nodes with stale data.
+    ``cached`` describes the node's stale rows in the table, such as ``5 containers``.
     """
     link, access_status = ctx.snapshot.links.get(node.id), ctx.access_status.get(node.id)
     if link is None:

@@ -153,11 +153,10 @@ def _header(rows: Sequence[JoinCandidate], wide: bool) -> Line:
 
 
 def _check_id(row: JoinCandidate, column: str) -> str:
-    """Returns the ID of the check to show in ``column`` of the table of machines about to join the swarm.
+    """Returns the ID of the check that a table column shows, such as ``4789/udp`` for the ``data`` column.
 
-    The ID is usually ``column`` itself. The manager port and the overlay data port are exceptions: their IDs, such as
-    ``2377/tcp``, depend on the swarm's settings. In ``row.checks``, the manager port must be the first TCP check, and
-    the data port the last UDP check.
+    Port numbers vary by swarm, so this relies on the order of ``row.checks``: the manager port is the first TCP check,
+    and the data port is the last UDP check.
     """
     if column not in _CONFIGURABLE_PORTS:
         return column

@@ -31,11 +31,8 @@ def blocker_rows(
 ) -> list[Line]:
     """Renders the explanation of why a network cannot be removed.
 
-    - ``held``: the objects that still use the network. Tasks are left out unless ``tasks`` is true.
-    - ``numbers``: maps ``id(object)`` to the digit key that selects that object.
-    - ``missing``: a (node name, reason) pair for each node that could not be checked.
-    - ``lost``: descriptions of the connections that removing the network would break.
-    - ``tried``: the ``docker network rm`` command to show.
+    ``held`` lists what still uses it, ``missing`` the nodes that could not be checked, and ``lost`` the connections
+    that removing it would break.
     """
     held = [h for h in held if tasks or h.kind is not UsageKind.TASK]
     rows: list[Line] = [BLANK, *_wrapped(f"{sym('fail')} {message}", cells, "err"), BLANK]

@@ -94,10 +94,9 @@ class _CallGraph:
         return (clean(service.stack) if short != service.name else ""), clean(short)
 
     def sides(self, focus: Side, room: int) -> list[Side]:
-        """Returns at most ``room`` clients and servers to draw in the traffic diagram, from left to right.
+        """Picks at most ``room`` clients and servers for the traffic diagram, in left-to-right order.
 
-        If not all fit, prefers ``focus`` (the selected service), then its own clients and servers, then theirs, and so
-        on.
+        Prefers those that are the fewest connections away from ``focus``.
         """
         near = [focus] if focus in self._order else []
         for side in near:
@@ -189,13 +188,9 @@ def _tops(
     focus: Side,
     height: int,
 ) -> dict[str, int]:
-    """Maps each network's name to the row of the traffic diagram where its horizontal line is drawn.
+    """Returns the row at which each network is drawn in the traffic diagram.
 
-    Services are laid out from left to right. The further left a network's first client service is, the higher the
-    network is drawn.
-
-    Networks that do not fit in ``height`` rows are left out, and the last row is kept free for a note such as ``2 more
-    networks``. The networks of the selected service, ``focus``, are given space first.
+    Networks that do not fit are left out. Those of the selected service, ``focus``, get space first.
     """
 
     def sort_key(name: str) -> tuple[bool, int, str]:
@@ -255,12 +250,7 @@ def _arrow(canvas: Canvas, y: int, start: int, end: int, pair: _BusPair, own: bo
 
 
 def path(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: int) -> tuple[Line, ...]:
-    """Draws a chain of who connects to whom, such as ``outside ━━ 61 ━━▸ traefik ━━ 54 ━━▸ web``.
-
-    The chain starts with ``focus``, for example the service ``traefik``. It grows by adding the busiest client on the
-    left and the busiest server on the right, while they fit. Each arrow shows the number of open connections, with the
-    network's name below it.
-    """
+    """Draws the busiest chain of connections through ``focus``, such as ``outside ━▸ traefik ━▸ web``."""
     graph = _call_graph(traffic, ctx.snapshot)
     chain: list[Side] = [focus]
     links: list[_BusPair] = []

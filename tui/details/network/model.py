@@ -146,11 +146,9 @@ _SIZES: tuple[tuple[int, ...], ...] = ((1,), (2,), (2, 1), (2, 2))
 
 
 def _trees(ctx: RenderContext, room: int, driver: str) -> list[_Tree]:
-    """Chooses the networks that fit in a diagram ``room`` terminal columns wide. Returns one tree per driver.
+    """Picks the networks to draw in a diagram ``room`` columns wide, grouped by network driver.
 
-    Each network driver, such as ``overlay`` or ``bridge``, gets one network if it fits. The driver named in ``driver``
-    is served first, and may get a second network if space remains. If ``driver`` is empty, the leftmost driver has that
-    priority.
+    Networks that use ``driver`` get space first.
     """
     by_driver: dict[str, list[Network]] = {}
     related = relations(ctx.snapshot)

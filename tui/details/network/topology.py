@@ -52,8 +52,7 @@ class TopologyModel:
     def _follow(self, ctx: RenderContext, *, by_user: bool = False) -> None:
         """Rebuilds the service-by-network matrix, keeping the cursor on the same service and network.
 
-        If the selected service is gone, it is kept in ``self.removed``, and nothing is selected until the cursor moves.
-        With ``by_user``, another service is selected instead. Pass it when the user has changed the filter.
+        If that service is no longer listed, nothing is selected, unless the user filtered it out (``by_user``).
         """
         at, across = self.removed or self.service, self.network
         self.ctx = ctx

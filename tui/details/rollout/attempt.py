@@ -80,11 +80,7 @@ def _compact(task: Task, run: Rollout, ctx: RenderContext, cells: int) -> tuple[
 
 
 def rollout_command(run: Rollout) -> str:
-    """Returns the docker command to show for a rolling update or rollback.
-
-    This is ``docker service update --image`` for a new image, and ``docker service rollback`` for a manual rollback. In
-    all other cases it is ``docker service ps``, which only lists the tasks.
-    """
+    """Returns a docker command that could have started this rollout, or else ``docker service ps``."""
     name = run.service.name
     if run.phase.is_rollback and run.sides.manual:
         return command_line("docker service rollback", name)

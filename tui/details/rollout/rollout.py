@@ -222,11 +222,7 @@ def _gauge(run: Rollout, ctx: RenderContext, cells: int) -> tuple[Line, Line]:
 
 
 def lane_label(replica: Replica, run: Rollout, ctx: RenderContext, short: bool = False) -> Line:
-    """Formats one replica's label in the progress bar of a rolling update.
-
-    For example, ``4 ◐ retry`` means that replica 4 is being retried. A global service's replica shows its node's name
-    instead of a number. ``short`` leaves out the word after the symbol.
-    """
+    """Formats one replica's status in a rolling update, such as ``4 ◐ retry`` for replica 4."""
     name, tone, label = STEPS[replica.step]
     if replica.step is ReplicaStep.DONE:
         unchanged = replica.current is not None and not run.sides.is_new(replica.current)

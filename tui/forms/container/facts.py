@@ -44,10 +44,7 @@ def _node(view: FormView) -> Node | None:
 
 
 def _nodes(view: FormView) -> dict[str, str]:
-    """Maps each node ID to the reason why that node is unreachable, such as ``it is down``.
-
-    A reachable node maps to an empty string. The node that dnet-tui is directly connected to comes first.
-    """
+    """Maps every node's ID to why it cannot be reached, such as ``it is down``, or to ``""`` if it can."""
     snapshot = view.ctx.snapshot
     nodes = sorted(snapshot.nodes.values(), key=lambda n: (n.id != snapshot.node_id, n.name))
     return {node.id: skip_reason(node, snapshot) for node in nodes}

@@ -220,8 +220,7 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
 def seen_from_node(view: FormView) -> Snapshot:
     """Returns the cluster state as seen from the node that runs the container chosen in the form.
 
-    Every node has its own ``bridge`` network, for example. In the result, that name means the one on the container's
-    node.
+    This matters because a name such as ``bridge`` means a different network on each node.
     """
     extra = view.gathered.extra
     snapshot = extra.snapshot if isinstance(extra, Survey) else view.ctx.snapshot

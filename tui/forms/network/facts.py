@@ -474,11 +474,9 @@ def _row(subnet: Subnet, what: str, entry: UsedSubnet, chosen: Subnet | None, vi
 
 
 def _groups(taken: Iterable[UsedSubnet], snapshot: Snapshot) -> list[tuple[Subnet, str, UsedSubnet]]:
-    """Groups the subnets in use into rows for display, with one row per subnet and network or interface name.
+    """Returns the rows for a list of subnets in use, merging duplicates from different nodes.
 
-    Each row is (subnet, label, the group's first item in ``taken``). A label looks like ``bridge, 3 nodes``.
-
-    Subnets from the nodes' routing tables come first, then swarm networks, then local networks such as bridges.
+    Each row is (subnet, a label such as ``bridge, 3 nodes``, the first of the merged entries).
     """
     nodes = max(1, len(snapshot.nodes))
     rows: dict[tuple[str, str], tuple[int, UsedSubnet, set[str]]] = {}

@@ -28,10 +28,7 @@ def _to_flags(values: Values) -> Values:
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
-    """Returns the data for the form that replaces the ingress network, prefilled with its current settings.
-
-    Also fetches the IP routing tables of the reachable nodes.
-    """
+    """Returns the data for the "replace ingress network" form, prefilled with the network's current settings."""
     snapshot = cluster.snapshot
     old, names = ingress_of(snapshot), [service.name for service in publishers(snapshot)]
     request = recreate_request(old) if old is not None else NetworkCreate(name="ingress")

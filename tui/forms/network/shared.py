@@ -101,12 +101,9 @@ def _validate_rows(view: FormView) -> Iterator[_NodeRow]:
 
 
 def _part(view: FormView, field: str, subnet: Subnet, part: Subnet) -> tuple[NodeAllocation, Diagnostic | None]:
-    """Parses one node's field in the macvlan or ipvlan form, such as ``eth0 10.30.130.16/28``.
+    """Parses the parent interface and IP range entered for a node, such as ``eth0 10.30.130.16/28``.
 
-    Returns the node's parent interface and IP range, plus a validation error or ``None``.
-
-    The range defaults to ``part``, this node's share of the network's addresses. The interface defaults to the form's
-    parent field. If that is empty too, the interface is detected from the node's addresses and ``subnet``.
+    ``part`` is the default range.
     """
     name, words = field.removeprefix(_NODE_PREFIX), view.text(field).split()
     node, seen = find_node(view.ctx.snapshot, name), facts.known_routes(view)

@@ -75,10 +75,7 @@ def build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
 
 
 def _to_flags(values: Values) -> Values:
-    """Returns the form's values with the key ``label`` renamed to ``label-add``.
-
-    The labels are then validated like values of ``docker node update --label-add``.
-    """
+    """Renames the form's ``label`` field to ``label-add``, so that it is validated like ``--label-add``."""
     return {**{name: texts for name, texts in values.items() if name != "label"}, "label-add": values.get("label", ())}
 
 

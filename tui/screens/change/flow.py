@@ -49,8 +49,7 @@ _MAX_INLINE_LINES = 3
 class ChangeCallbacks:
     """Callbacks that tell a form what happened to the docker command that it submitted.
 
-    At most one of the callbacks ``refused``, ``done``, ``conflict`` and ``cancelled`` is called, and only once.
-    ``ended`` may be called after ``done``.
+    At most one is called, and only once, except that ``ended`` may follow ``done``.
     """
 
     refused: Callable[[str, str, str], None] | None = None
@@ -98,9 +97,9 @@ class ChangeFlow:
     """Takes each cluster change that the user requests through planning, confirmation, sending and reporting."""
 
     def __init__(self, screen: ScreenUi, underway: ActiveChanges) -> None:
-        """``underway`` lists the unfinished docker commands, so that the user can be warned before quitting.
+        """Sets up the running of docker commands for the current Docker context.
 
-        It is passed in because it must outlive this object when the user switches to another Docker context.
+        ``underway`` tracks unfinished commands. It is passed in so that it survives a switch to another context.
         """
         self._screen, self._underway = screen, underway
         self._session = session = screen.session
@@ -117,9 +116,7 @@ class ChangeFlow:
     def lines(self, lines: Sequence[str], targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
         """Runs docker commands, such as ``docker service scale web=3``, with one confirmation for all.
 
-        Only the last item of ``lines`` may hold several commands, such as a pasted script. The script's first command
-        is confirmed together with the earlier items. Each later command is planned and confirmed separately, once the
-        engine has accepted the command before it.
+        The last item of ``lines`` may be a pasted script. Its second and later commands are confirmed one by one.
         """
         requests: list[Request] = []
         rest: Sequence[str] = ()
@@ -144,16 +141,10 @@ class ChangeFlow:
         read: Json = None,
         on: ChangeCallbacks | None = None,
     ) -> None:
-        """Plans the docker command ``request``, has the user confirm it, and sends it, all in the background.
+        """Plans a docker command, has the user confirm it, and sends it, all in the background.
 
-        ``targets`` are the objects that the user selected. The command is rejected if the names in ``request`` now
-        refer to other objects. Pass no targets if the user typed the names.
-
-        ``title`` replaces the default title shown for the command. ``node`` is the ID of the node on which to run a
-        command such as ``docker stop``.
-
-        An edit form passes the spec that it originally loaded as ``read``. If someone else has changed that spec since,
-        the user is told.
+        ``targets`` are the objects that the user selected, if any. ``read`` is the spec that an edit form loaded. Both
+        are used to detect changes that someone else has made since.
         """
         on = on or ChangeCallbacks()
         request = replace(request, node=node or request.node)
@@ -181,10 +172,9 @@ class ChangeFlow:
     # Planning
 
     async def _plan(self, change: _Change) -> Batch | None:
-        """Returns a docker command's API requests and predicted effects, for the user to confirm.
+        """Works out what a docker command would do, without running it, so that the user can confirm it.
 
-        Changes nothing in the cluster. If the command is invalid, was cancelled, is a dry run or has no effect, tells
-        the user so and returns ``None``.
+        If there is nothing to confirm, tells the user why and returns ``None``.
         """
         screen = self._screen
         try:
@@ -300,11 +290,7 @@ class ChangeFlow:
         warned: list[str] = []
 
         def warn(outcome: Outcome) -> None:
-            """Shows any warnings about the docker command that the user has not seen yet.
-
-            Called as soon as the engine accepts the command. By the time a rollout ends, the user may be doing
-            something else.
-            """
+            """Shows the warnings that the user has not seen yet, without waiting for the rollout to end."""
             if new := [text for text in dict.fromkeys((*unseen, *outcome.warnings)) if text not in seen]:
                 seen.update(new)
                 warned.extend(new)
@@ -394,10 +380,9 @@ class ChangeFlow:
             self._underway.sent.remove(change)
 
     def with_goals(self, interest: Interest) -> Interest:
-        """Returns ``interest`` plus the data needed to show the progress of docker commands already sent.
+        """Returns ``interest``, the cluster data to keep fresh, plus what is needed to follow running commands.
 
-        An ``Interest`` says which cluster data to keep up to date. For example, after ``docker service update web``,
-        the tasks of ``web`` are added to it.
+        For example, ``docker service update web`` adds the tasks of ``web``.
         """
         need = interest_for([goal for change in self._sent for goal in change.goals])
         return replace(interest, kinds=interest.kinds | need.kinds, services=interest.services | need.services)
@@ -464,8 +449,7 @@ class ChangeFlow:
     def _conflict(self, outcome: Outcome, change: _Change) -> None:
         """Handles a docker command that was not sent because someone else modified the same object.
 
-        If ``change.on.conflict`` is set, as it is by forms, that callback takes over. Otherwise the user sees the error
-        and, if possible, is offered a merge of both changes.
+        By default, it offers to merge both changes if possible.
         """
         if change.on.conflict is not None:
             change.on.conflict(outcome)
@@ -511,10 +495,9 @@ def _with_left_out(prepared: Prepared, change: _Change) -> Prepared:
 
 
 def _skipped_commands(then: str, prefix: str) -> str:
-    """Returns a message such as ``2 more commands were not run``, or an empty string if none was skipped.
+    """Returns ``prefix`` plus a message such as ``2 more commands were not run``; empty if there are none.
 
-    ``then`` holds the skipped docker commands as one command line. ``prefix`` is a separator, such as ``"; "``, to put
-    before the message.
+    ``then`` is the rest of the command line that the user entered.
     """
     commands = separate_commands(then)
     count = len(commands) if isinstance(commands, tuple) else 1

@@ -48,9 +48,8 @@ class ConnectDialog(Dialog):
     ) -> None:
         """Creates the dialog for the container or network ``key``.
 
-        If ``docker network connect`` fails, the dialog is created again. ``form`` then holds what the user had entered.
-        ``taken`` holds the (network ID, IP address) pairs that Docker rejected as "already in use". The dialog treats
-        these addresses as used, even if it knows of no container that has them.
+        When it reopens after a failed attempt, ``form`` restores the user's input. ``taken`` lists the (network ID, IP
+        address) pairs that Docker rejected as already in use.
         """
         super().__init__()
         self._screen, self._key = screen, key
@@ -103,10 +102,7 @@ class ConnectDialog(Dialog):
             self._screen.dialog.redraw()
 
     def _follow(self, ctx: RenderContext) -> None:
-        """Refreshes the form's containers and networks from the latest cluster state.
-
-        A name such as ``bridge`` exists on every node. The form resolves it on the node of the chosen container.
-        """
+        """Refreshes the containers and networks that the form offers, using the latest cluster state."""
         latest = self._survey.snapshot if self._survey is not None else ctx.snapshot
         snapshot = seen_from(latest, self._node_id)
         now = self._form.ctx.snapshot
@@ -252,10 +248,7 @@ class ConnectDialog(Dialog):
         return True
 
     def _reload_if_network_changed(self) -> None:
-        """Fetches the selected network's endpoints, if the user has just selected a different network.
-
-        The endpoints show which IP addresses are taken. They are the only source for the addresses of load balancers.
-        """
+        """Loads the IP addresses in use on the selected network, if the selection has changed."""
         network = network_of(self._form.view)
         if network is not None and network.id != self._surveyed_network:
             self._surveyed_network = network.id

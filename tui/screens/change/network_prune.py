@@ -191,10 +191,7 @@ class PruneDialog(Dialog):
         return True
 
     def paste(self, text: str) -> None:
-        """Pastes text into the label filter while the user is editing it. Ignores a paste at any other time.
-
-        This keeps the user from pasting the word ``prune``, which must be typed to confirm on a production cluster.
-        """
+        """Pastes into the label filter only, so that the confirmation word ``prune`` has to be typed by hand."""
         if self._typing_label:
             self._edit = self._edit.insert(text)
 

@@ -48,8 +48,7 @@ class NodeDialog(Dialog):
     def __init__(self, screen: ScreenUi, keys: Sequence[Key], title: str, options: Sequence[NodeChange]) -> None:
         """Creates a dialog that offers ``options``, such as drain or promote, for the nodes in ``keys``.
 
-        The options stay fixed while the dialog is open. A refresh could swap the option under the cursor when someone
-        else modifies a node.
+        The options are never refreshed, so that they cannot change just as the user presses Enter.
         """
         super().__init__()
         self._screen, self._keys, self._title, self._options = screen, tuple(keys), title, options

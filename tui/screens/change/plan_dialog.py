@@ -49,10 +49,9 @@ class TypedWord:
 
 
 class PlanDialog(Dialog):
-    """Dialog that shows what a docker command will do and asks for confirmation. Cancel has the focus.
+    """Dialog that shows what a docker command will do and asks for confirmation.
 
-    The user must type the object's name to enable the confirm button if the swarm would lose its quorum. In a Docker
-    context marked as production, this is also required if data may be lost.
+    For the riskiest commands, such as one that breaks the swarm's quorum, the user must type a name to confirm.
     """
 
     docked = False
@@ -193,12 +192,7 @@ class DryRunDialog(Dialog):
 
 
 def _copy_keys(plan: Plan, key: str) -> Sequence[tuple[str, str]]:
-    """Returns the key hints for copying a dialog's docker command, such as ``("c", "copy command")``.
-
-    ``key`` is the dialog's copy key: ``c``, or ``^y`` (ctrl+y) while the user is typing in a text field.
-
-    If the command contains secrets, ``c`` copies it with the secrets redacted, and ``^y`` copies it in full.
-    """
+    """Returns the key hints for copying a dialog's docker command, such as ``("c", "copy command")``."""
     if plan.redacted_command == plan.command:
         return ((key, "copy command"),)
     with_secrets = ("^y", "copy with secrets")

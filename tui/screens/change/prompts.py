@@ -161,11 +161,7 @@ class ScalePrompt(_ServicePrompt):
         self.screen.prompt_pane.redraw()
 
     def _render_context(self) -> RenderContext:
-        """Returns the data for drawing the preview of how many more replicas fit on the nodes.
-
-        The preview needs the list of all swarm tasks. Until the cluster snapshot has that list, the one fetched by
-        ``_load_tasks`` is used.
-        """
+        """Returns the data for previewing how many more replicas fit on the nodes."""
         ctx = self.screen.ctx
         snapshot = self.screen.cluster.snapshot
         if self._tasks is not None and Kind.TASK not in snapshot.listed:

@@ -53,10 +53,9 @@ class ActiveChanges:
     planned: list[WaitingForPlan] = field(default_factory=list)
 
     def messages(self, joining: Sequence[str]) -> tuple[list[str], list[str]]:
-        """Returns the warnings to show before quitting, one per unfinished docker command.
+        """Returns the warnings to show before quitting, as (about sent commands, about unsent commands).
 
-        The first list is for commands that were, or may have been, sent to the engine. The second is for unsent
-        commands, which quitting discards. ``joining`` lists the hosts that are still joining the swarm.
+        ``joining`` names the hosts that are still joining the swarm.
         """
         from backends.change.run.shutdown import unfinished_titles
 
@@ -86,12 +85,9 @@ class ActiveChanges:
 
 
 def confirm_quit(screen: ScreenUi, underway: ActiveChanges) -> bool:
-    """Asks the user to confirm quitting if a docker command is in progress or a form is partly filled in.
+    """Asks "Quit?" if work is unfinished, such as a half-filled form. Returns ``False`` if nothing was asked.
 
-    Returns ``True`` if the question is on screen, or ``False`` if the app can quit at once.
-
-    Asking cancels docker commands that are still being prepared, even if the user then stays. Otherwise their
-    confirmation prompts would replace the question.
+    Asking cancels docker commands that are still being prepared, so that their prompts cannot replace this one.
     """
     if isinstance(screen.prompt_pane.prompt, QuitPrompt):
         screen.hint("y: quit; n or esc: stay")

@@ -47,10 +47,9 @@ class WaitingForPlan(Prompt):
         self._cancelled = False
 
     async def result(self, work: Awaitable[T]) -> T:
-        """Awaits ``work`` and returns its result. Shows this progress prompt while waiting, after a short delay.
+        """Awaits ``work``, and shows this prompt if it takes a while.
 
-        Raises ``PlanningCancelled`` if the user cancels or switches to another Docker context. Errors from ``work``
-        propagate.
+        Raises ``PlanningCancelled`` if the user cancels or switches Docker context.
         """
         self._work = future = asyncio.ensure_future(work)
         self._underway.planned.append(self)
@@ -114,8 +113,7 @@ class WaitingForPlan(Prompt):
 async def show_pending(screen: ScreenUi, change: SentChange, *, takes_time: bool) -> None:
     """Shows a status such as ``sent, no response for 5 s`` for a docker command, until cancelled.
 
-    Set ``takes_time`` if the engine responds only once the command is complete. The status then reads ``sent, running
-    for 5 s``. For a command with several steps, the status shows which step is in progress.
+    Set ``takes_time`` if a slow response is normal, to show ``running`` instead of ``no response``.
     """
     state = "running" if takes_time else "no response"
     seconds = 0
@@ -129,11 +127,9 @@ async def show_pending(screen: ScreenUi, change: SentChange, *, takes_time: bool
 
 
 def status_row(text: str, title: str, name: str, cells: int, *, rollout: bool) -> str:
-    """Returns the one-line progress message for a running docker command, in the form ``title: text``.
+    """Returns the one-line progress message for a running docker command.
 
-    ``name`` is the object being changed, such as the service ``web``. If ``text`` contains it, ``title`` is left out.
-
-    If ``rollout`` is true, ``; see :rollouts`` is appended, provided that the line still fits in ``cells`` columns.
+    It starts with ``title``, unless ``text`` already mentions ``name``, such as the service ``web``.
     """
     named = text if name and name in text else f"{title}: {text}"
     more = f"{named.rstrip('.')}; see :rollouts"

@@ -240,11 +240,7 @@ class CommandPane(FooterPopup):
         return bool(word) and word not in verbs(keymap) and word not in keymap.aliases
 
     def _runnable(self, suggestion: Suggestion) -> ParsedCommand | None:
-        """Returns the parsed command of an autocomplete suggestion, if it is safe to run at once.
-
-        For example, typing ``ne`` and pressing Enter runs the suggestion ``networks``. Returns ``None`` if the command
-        is invalid or would change the cluster. Enter then only completes the name.
-        """
+        """Parses an autocomplete suggestion so that Enter can run it; ``None`` if it is invalid or makes changes."""
         from tui.actions.line.command import parse
 
         command = parse(suggestion.insert, self._line_context())

@@ -16,11 +16,7 @@ from tui.screens.protocol import ScreenUi
 
 @dataclass(slots=True)
 class CreateAndReturn:
-    """Takes the user back to their unfinished form or command after they create a network that it needs.
-
-    For example, the user enters an unknown network in a service form and opens the new-network form to create it. The
-    active instance is stored in ``ScreenUi.create_and_return``.
-    """
+    """Lets the user leave a form or command to create a missing network, then takes them back to it."""
 
     screen: ScreenUi
     location: Location
@@ -36,11 +32,7 @@ class CreateAndReturn:
     """The values that the new-network form held before it was prefilled with the missing network's name."""
 
     def opened(self, location: Location, form: Form) -> None:
-        """Handles the opening of any form. If it is the new-network form at ``self.location``, remembers it.
-
-        Opening a different form after that means that the user gave up on creating the network. The app then no longer
-        returns automatically to the page that needed the network.
-        """
+        """Called when any form opens. Remembers the new-network form; a different one after it cancels this flow."""
         if self.form is None and location == self.location:
             self.form, self.draft = form, form.values_before_fill
             send = self.screen.keymap.key("form.send")
@@ -49,11 +41,7 @@ class CreateAndReturn:
             self.closed()
 
     def closed(self) -> None:
-        """Cancels the automatic return to ``self.origin``, the page that opened the new-network form.
-
-        Called when the user leaves that form without creating a network. If the user has gone back to ``self.origin``,
-        this also runs the ``self.cancelled`` callback. Opening the help page does not count as leaving.
-        """
+        """Cancels the automatic return to the previous page when the user abandons the new-network form."""
         if self.form is None or self.screen.nav.location.view == "help":
             return
         self.screen.create_and_return = None
@@ -61,11 +49,7 @@ class CreateAndReturn:
             self.screen.call_later(self.cancelled)
 
     def finished(self, outcome: Outcome) -> bool:
-        """Called once the user has created a missing network. Goes back to the page that needed the network.
-
-        Then calls ``self.created`` with the network's name, and returns ``True``. Does nothing and returns ``False`` if
-        that page is no longer the previous page.
-        """
+        """Goes back to the form or command that needed the newly created network. Returns whether it went back."""
         if self.screen.nav.parent() != self.origin:
             return False
         self.screen.create_and_return = None

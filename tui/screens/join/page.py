@@ -185,11 +185,7 @@ class JoinPage(OwnKeysPage, FactsPage):
         return self._edit is not None and self.queue is not None
 
     def accepts_action(self, action: ActionSpec) -> bool:
-        """Returns whether a key binding applies to the machine selected on the page for joining a swarm.
-
-        For example, the page lists numbered fixes for a machine's problems, and the key ``2`` copies the second fix. If
-        there is no second fix, this returns ``False``, and ``2`` switches views as usual.
-        """
+        """Returns whether a key binding applies to the selected machine."""
         row = self._row
         if action.mode == "join.mend":
             return row is not None and int(action.id.rpartition("-")[2]) <= len(fixes(row))

@@ -74,11 +74,7 @@ class TokensPage(OwnKeysPage, FactsPage):
 
     @property
     def modes(self) -> tuple[str, ...]:
-        """Names of the groups of key bindings that are active on this page.
-
-        Empty unless dnet-tui was started on a manager. The bindings for the swarm's unlock key are active only if
-        autolock is on.
-        """
+        """Names of the groups of key bindings that are currently active on this page."""
         snapshot = self._ctx.snapshot if self._ctx is not None else None
         if snapshot is None or not snapshot.is_manager:
             return ()

@@ -31,11 +31,7 @@ LIST_TIMEOUT = 5.0
 
 
 class AllPage(FactsPage):
-    """Page that runs one command in all containers of a service, or on all nodes, and shows the results.
-
-    The page is opened with a ``Location`` whose ``argument`` is the command. Its ``scope`` holds the service's key, or
-    is empty to run on all nodes.
-    """
+    """Page that runs one command in all containers of a service, or on all nodes, and shows the results."""
 
     TITLE = "run on all"
 

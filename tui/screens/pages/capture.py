@@ -110,10 +110,7 @@ class CapturePage(ListPage):
         return not self.table.keys or self.table.cursor_key in (None, self.table.keys[-1])
 
     def _at_newest(self, change: Callable[[], None]) -> None:
-        """Calls ``change``, which updates the packet table, and lets the cursor follow new packets.
-
-        If the cursor was on the last row, it moves to the new last row.
-        """
+        """Calls ``change`` to update the packet table. A cursor on the last row moves to the new last row."""
         newest = self._newest
         change()
         if newest and self.table.keys:
@@ -156,7 +153,7 @@ class CapturePage(ListPage):
             self.show_state()
 
     async def _run(self, node_ids: Collection[str]) -> None:
-        """Gets access to the network namespaces on the nodes ``node_ids``, then runs the packet capture."""
+        """Runs the packet capture, first asking the user to allow helper containers on any nodes that need one."""
         cluster, keys = self.ui.cluster, self._keys
         names = [short_name(cluster.snapshot, key) for key in keys]
         if not await prepare_node_access(self.ui, node_ids, optional=len(node_ids) > 1):

@@ -26,9 +26,7 @@ _LISTED = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.CONFIG, Kind.
 class DescribePage(InspectPage):
     """Page that shows everything known about one Docker object, such as a service or container.
 
-    The object's key is the last item of ``location.scope``. For a container or swarm config, the page also fetches the
-    ``docker inspect`` data. Copying or saving a config's page gives the file stored in that config, not the text on
-    screen.
+    For a swarm config, copy and save use the config's content instead of the text on screen.
     """
 
     TITLE = "describe"
@@ -79,11 +77,7 @@ class DescribePage(InspectPage):
         return GONE
 
     def _is_fully_listed(self, ctx: RenderContext, kind: Kind) -> bool:
-        """Returns whether all objects of ``kind`` have loaded, so that the page can report a missing one as gone.
-
-        For example, when the user opens the container of a task on node-2, the containers of node-2 must have loaded
-        too. If node-2 is unreachable, it is not waited for.
-        """
+        """Returns whether enough objects of ``kind`` have loaded to say that a missing one no longer exists."""
         snapshot = ctx.snapshot
         if kind not in snapshot.listed:
             return False

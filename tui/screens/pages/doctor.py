@@ -100,10 +100,7 @@ class DoctorPage(ListPage):
     # Running the checks
 
     def _start_checks(self) -> None:
-        """Starts the swarm network checks, unless nodes, services, tasks or networks are still loading.
-
-        Does not wait for these lists if the engine cannot provide them, for example because it is not a manager.
-        """
+        """Starts the swarm network checks, unless the cluster data that they need is still loading."""
         self.close()
         snapshot = self.ui.cluster.snapshot
         if snapshot.listed.keys() >= _NEEDS or snapshot.manager_problem:
@@ -200,13 +197,7 @@ class DoctorPage(ListPage):
 
 
 def _affected_pair(fault: NetworkFault, snapshot: Snapshot) -> tuple[Key, str] | None:
-    """Picks a source and a destination for a connectivity trace that would show the network problem ``fault``.
-
-    If ``fault`` names both, those are used. If it names only nodes, picks two running tasks on those nodes that share a
-    network.
-
-    Returns (key of the source, name of the destination), or ``None`` if there is no suitable pair.
-    """
+    """Picks a source and a destination for a connectivity test that would reproduce ``fault``."""
     index = relations(snapshot)
     nodes = {name: id for id, name in index.node_names.items()}
     source, target = fault.where.source or fault.where.node, fault.where.target

@@ -45,10 +45,9 @@ class CommandReader:
         self._task: asyncio.Task[None] | None = None
 
     def supply(self, ui: ScreenUi, ctx: RenderContext, key: Key) -> RenderContext:
-        """Returns ``ctx`` with ``ctx.commands`` holding the Docker command that would recreate the object ``key``.
+        """Returns ``ctx`` plus the docker command that would recreate the object ``key``.
 
-        The command is built in the background, on first use and whenever the object changes. Until the page is redrawn
-        with the result, the command is missing or outdated.
+        The command is built in the background, so it may be missing or outdated at first.
         """
         if not _has_equivalent_command(ctx.snapshot, key):
             return ctx
@@ -60,7 +59,7 @@ class CommandReader:
         return replace(ctx, commands=self._commands)
 
     def invalidate(self) -> None:
-        """Makes the next ``supply`` call rebuild the Docker command that would recreate the page's object."""
+        """Makes the next ``supply`` call rebuild the cached command."""
         if self._task is not None:
             self._task.cancel()
         self._cache_key = self._task = None

@@ -119,10 +119,9 @@ class JournalPage(ListPage):
             self._run_if_same_cluster(entry, entry.undo, "undo it", lambda: self._plan(entry, entry.undo, entry.keys))
 
     def _run_if_same_cluster(self, entry: JournalEntry, line: str, what: str, go: Callable[[], None]) -> None:
-        """Calls ``go`` only if ``entry``, from the log of changes, was recorded in the current cluster.
+        """Calls ``go`` to repeat or undo a logged change, but only if the change was made in the current cluster.
 
-        Entries from older dnet-tui versions do not name their cluster. For those, the user is shown the command
-        ``line`` and asked to confirm. ``what`` names the action in messages, such as ``undo it``.
+        If ``entry`` does not name its cluster, asks the user first.
         """
         screen = self.ui
         snapshot, context = screen.cluster.snapshot, screen.change_flow.changer.context
@@ -153,9 +152,9 @@ class JournalPage(ListPage):
             screen.show_message(f"This change was made in {entry.context}: connect there to {what}.", bad=True)
 
     def _plan(self, entry: JournalEntry, line: str, targets: Sequence[Key]) -> None:
-        """Asks the user to confirm the docker command ``line``, which repeats or undoes an earlier change.
+        """Asks the user to confirm the docker command ``line``, which repeats or undoes a logged change.
 
-        ``entry`` is the record of that change. If the change was made on another node, ``line`` runs on that node too.
+        The command runs on the same node as that change did.
         """
         screen = self.ui
         request = request_of(line, screen.cluster.engine.api_version)

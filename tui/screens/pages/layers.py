@@ -19,10 +19,7 @@ from tui.text.span import Line
 
 
 class LayersPage(InspectPage):
-    """Page that shows the layers of an image, like ``docker history``.
-
-    ``location.scope`` lists the objects through which the user navigated here. The last one is the image.
-    """
+    """Page that shows the layers of an image, like ``docker history``."""
 
     TITLE = "layers"
 

@@ -316,11 +316,7 @@ class ListPage(Page):
         self.call_after_refresh(self.show_all)
 
     def table_for(self, location: Location) -> TableSpec[Any]:
-        """Returns the definition of the table to show at ``location``, such as the table of services.
-
-        The general-purpose page (ID ``list``) shows different tables as the user navigates. A dedicated page, such as
-        the alarms page, always shows its own table, ``self.spec``.
-        """
+        """Returns the definition of the table to show at ``location``, such as the table of services."""
         return self.ui.table_of(location) if self.page_id == "list" else self.spec
 
     # Queried by the screen
@@ -509,10 +505,9 @@ class ListPage(Page):
         self.show_rules()
 
     def on_descendant_focus(self) -> None:
-        """Highlights the title bar of the pane that now has the focus.
+        """Updates the page when the focus moves between the table and the detail pane.
 
-        If that is the detail pane, it is also redrawn, to load the docker command that would recreate the selected
-        object.
+        The detail pane is redrawn because it loads some of its content only while focused.
         """
         if self.on_detail:
             self.show_detail()

@@ -133,8 +133,7 @@ class OverviewPage(ListPage):
     def on_resize(self) -> None:
         """Redraws the swarm summary to fit the page's new size.
 
-        Handling resizes of the summary's pane is not enough. That pane is only as tall as its current text, so it may
-        keep its size when the page grows.
+        The summary is only as tall as its text, so it may get no resize event of its own.
         """
         self._show_body()
 

@@ -233,10 +233,7 @@ class RolloutPage(ListPage):
             self.rule.show(right=keys if self.size.width >= 80 else ())
 
     def _replicas(self, ctx: RenderContext) -> Line:
-        """Returns the replica count and sort order, such as ``3 by slot``, for the title of the replica list.
-
-        If rows are filtered or marked, returns the usual row counts of a list page (``title_counts``) instead.
-        """
+        """Returns the count shown in the replica list's title, such as ``3 by slot`` (3 replicas, sorted by slot)."""
         run = self.run
         if run is None or self.location.filter or self.location.faults or self.table.marks:
             return self.title_counts(ctx)

@@ -69,11 +69,7 @@ class TracePage(FactsPage):
             self._start_trace()
 
     def _start_trace(self) -> None:
-        """Starts the connectivity trace, if the swarm's nodes, services, tasks and networks have loaded.
-
-        It also starts if the engine cannot list them, for example because it is not a manager. While they are still
-        loading, ``frame`` calls this again.
-        """
+        """Starts the connectivity test, unless the cluster's data is still loading."""
         self.close()
         self._report, self._problem, self._asking = None, "", False
         snapshot = self.ui.cluster.snapshot

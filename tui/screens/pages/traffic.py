@@ -94,9 +94,9 @@ class TrafficPage(ListPage):
         return traffic_rows(traffic, snapshot, of) if traffic is not None else ()
 
     def sample(self, tasks: bool) -> Traffic | None:
-        """Returns the swarm's observed network connections, grouped by service or, with ``tasks``, by task.
+        """Returns cached data on which services talk to each other, or which tasks do if ``tasks`` is true.
 
-        The result is cached. While the page is hidden, returns the cached result, or ``None`` if there is none.
+        The data is computed only while the page is visible.
         """
         if tasks not in self._samples and self.display and self.ctx is not None:
             cluster, ctx = self.ui.cluster, self.ctx
@@ -160,11 +160,7 @@ class TrafficPage(ListPage):
         )
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        """Returns the title bar's row counts and, if the detail pane is hidden, the key that opens that pane.
-
-        The key is labelled ``show unused``, because the pane lists unused networks and ports. It is left out when the
-        page shows the traffic of a single object, such as one service.
-        """
+        """Returns the title bar's row counts, plus a keyboard hint for listing unused networks and ports."""
         hidden = not self.has_detail and not self.location.scope
         key = titles.keys((self.ui.keymap.key("pane.detail"), "show unused")) if hidden else ()
         return (*key, *((("   ", ""),) if key else ()), *super().title_counts(ctx))
