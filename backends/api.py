@@ -41,7 +41,7 @@ class SharedConnection(Protocol):
     def saturation_reason(self) -> str:
         """Why this connection is too busy for a stream such as ``docker events``; empty if it is not.
 
-        Worded to follow a colon: ``its sshd allows 10 sessions, ...``.
+        It has no leading capital, because it is inserted into a longer message.
         """
 
     @property
@@ -52,9 +52,9 @@ class SharedConnection(Protocol):
         """
 
     def starved(self, since: float) -> bool:
-        """Returns whether an API request is waiting for a free SSH session, or gave up after ``since``.
+        """Returns whether API requests are held up because all SSH sessions are busy.
 
-        ``since`` is a ``time.monotonic()`` value.
+        This includes a request that gave up waiting later than the ``time.monotonic()`` timestamp ``since``.
         """
 
 
@@ -223,10 +223,7 @@ class Engine(Protocol):
         """Cumulative request and byte counts."""
 
     def report_slow(self, since: float) -> None:
-        """Extends request timeouts by the time that the connection has been slow.
-
-        The slowness began at ``since``, a monotonic time in seconds.
-        """
+        """Keeps the time from ``since`` (a ``time.monotonic()`` value) until now from counting towards timeouts."""
 
     async def accepts_connections(self) -> bool:
         """Returns whether the engine accepts new connections.
@@ -389,7 +386,7 @@ class Nodes(Protocol):
 
     @property
     def local(self) -> bool:
-        """True if dnet-tui was started on a Docker engine that runs on this machine."""
+        """True if the Docker engine that dnet-tui connected to runs on this machine."""
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
@@ -474,7 +471,7 @@ class Cluster(Protocol):
 
     @property
     def inside(self) -> NodeProbePool:
-        """Runs network diagnostic scripts on the nodes."""
+        """The object through which dnet-tui runs network tests, such as DNS lookups, on any node."""
 
     def set_findings(self, findings: tuple[NetworkCheckFault, ...]) -> None:
         """Replaces the network problems in the snapshot with those found by the latest swarm network check."""

@@ -37,11 +37,7 @@ class TlsMaterial(NamedTuple):
 
 
 def engine_label(context: str, url: str) -> str:
-    """Returns the name that identifies an engine in saved files, such as the log of changes.
-
-    This is normally the name of the docker context. If ``--host`` or ``DOCKER_HOST`` gives an address other than the
-    default socket, it is that address.
-    """
+    """Returns an engine's name for use in saved files: its docker context, or a custom ``--host`` address."""
     usual = context != DEFAULT_CONTEXT or url in ("", f"unix://{DEFAULT_SOCKET}")
     return context if usual else url
 

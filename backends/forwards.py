@@ -115,9 +115,9 @@ class Dialer:
         return self.route.description if self.route is not None else ""
 
     async def check(self, local: int) -> str:
-        """Checks that the container's port can be forwarded. Returns a route such as ``directly from its node``.
+        """Checks that the container's port can be forwarded, and returns how, such as ``directly from its node``.
 
-        Makes no test connection, since a server may accept only one client.
+        Does not connect to the port, because some servers accept only one client.
         """
         inspected, pid = await self._inspect()
         open_ports = await self._open_ports(pid)

@@ -145,10 +145,9 @@ class LocalSession:
 def why_not_local(
     endpoint: str, engine: EngineInfo | None, host: str, needs: HostResource = HostResource.PROCESSES
 ) -> str:
-    """Returns why the Docker engine does not count as running on this machine, or ``""`` if it does.
+    """Returns why the Docker engine cannot be treated as local, or ``""`` if it can.
 
-    Host names are compared because ``ssh -L`` can make a remote socket look local. If dnet-tui runs in a container, it
-    must also have access to ``needs``, such as the host's processes.
+    A unix socket is no proof: ``ssh -L`` can forward one from another machine.
     """
     if not endpoint.startswith("unix:"):
         return "reached over the network, not over SSH"

@@ -36,10 +36,9 @@ _MANY_NODES, _GC_THRESHOLD, _GC_RELAX_SECONDS = 50, 50_000, 5.0
 
 
 class Machines:
-    """Manages the SSH connections to the Docker engines of the swarm's nodes.
+    """Manages the SSH connections to the swarm's nodes.
 
-    Nodes that cannot be reached directly are reached through ``primary``, the host that dnet-tui connects to at
-    startup.
+    If a node cannot be reached directly, the host that dnet-tui first connected to is used as a jump host.
     """
 
     def __init__(
@@ -78,9 +77,7 @@ class Machines:
     ) -> SshTransport:
         """Creates an SSH transport to a node's engine, without connecting.
 
-        Two callbacks are evaluated on connecting: ``current_node`` returns the node's latest state, and
-        ``has_duplicate_name`` returns whether another node has the same host name. ``on_return`` is called when a lost
-        connection is restored.
+        ``on_return`` is called when a lost connection is restored.
         """
 
         async def resolve() -> Resolution:

@@ -55,7 +55,7 @@ def hint(part: HostResource) -> str:
 
 
 def config_missing() -> bool:
-    """Returns whether dnet-tui runs in a container that may be hiding the user's config file from it."""
+    """Returns whether dnet-tui runs in a container and the user's config file seems not to be mounted."""
     path = folders.config_file()
     if not inside() or os.path.exists(path) or os.environ.get("DNET_TUI_NO_CONFIG") == "1":
         return False

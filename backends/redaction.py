@@ -335,7 +335,7 @@ class _Options:
         self._may_log_in = program in _LOGIN_CLIENTS or (self._may_log_in and word not in _OTHER_COMMANDS)
 
     def attached(self, word: str) -> str:
-        """Returns ``-p`` for ``-psecret``, or ``""`` if ``word`` is not an option with a password attached."""
+        """Returns the option part of a word that also holds a password: ``-p`` for ``-pHunter2``. Otherwise ``""``."""
         if _WHOLE_OPTION.match(word):
             return ""
         alone = self._without_switches(word)

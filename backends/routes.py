@@ -184,11 +184,7 @@ class RouteCache:
         return machine_of(node_id, name, table)
 
     async def _query_local(self, node_id: str, name: str) -> NodeRoutes | str:
-        """Reads the routing table of this machine, on the assumption that it is the node ``node_id``.
-
-        Returns a ``not checked: …`` message instead if the Docker engine may be on another machine, for example behind
-        a forwarded socket.
-        """
+        """Returns a node's IP routes if dnet-tui runs on that node. Otherwise returns a ``not checked`` message."""
         why = why_not_local(
             self._cluster.engine.endpoint, self._cluster.snapshot.engine, self._host(), HostResource.NETWORK
         )

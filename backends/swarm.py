@@ -56,9 +56,9 @@ class SwarmCluster(EngineCluster):
         interest: Interest = FIRST_INTEREST,
         connect_nodes: bool = True,
     ) -> None:
-        """With ``connect_nodes=False``, talks only to ``engine`` and contacts no other node.
+        """Creates a cluster around ``engine``. With ``connect_nodes=False``, no other node is contacted.
 
-        ``machines`` provides SSH access. It is a factory so that the SSH code is imported only when needed.
+        ``machines`` is a factory so that the SSH code is imported only when needed.
         """
         super().__init__(engine, interest=interest)
         self._machines_of, self._engine_for, self._connect_nodes = machines, engine_for, connect_nodes
@@ -355,7 +355,7 @@ def open_swarm(
 ) -> SwarmCluster:
     """Creates the ``SwarmCluster`` for the Docker endpoint ``spec``, without connecting yet.
 
-    ``engine_for`` creates each node's API client; ``first`` overrides it for the node at ``spec``.
+    ``first``, if given, creates the API client for that endpoint. ``engine_for`` creates all remaining clients.
     """
     instances: list[Machines] = []
 

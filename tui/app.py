@@ -79,10 +79,7 @@ class DnetApp(App[object], inherit_bindings=False):
         problems: Sequence[str] = (),
         takeover: Takeover | None = None,
     ) -> None:
-        """Creates the app. ``problems`` are configuration warnings to show at startup.
-
-        ``takeover`` hands the terminal over from the temporary screen that is shown while Textual loads.
-        """
+        """Creates the app. ``problems`` are configuration warnings to show at startup."""
         self.appearance = appearance or Appearance()
         super().__init__(driver_class=FrameDriver, ansi_color=self.appearance.choice.ansi)
         self.session = session
@@ -160,11 +157,7 @@ class DnetApp(App[object], inherit_bindings=False):
             self._driver.write(notification_sequence(text, os.environ))
 
     async def on_load(self) -> None:
-        """Waits briefly for cluster data before Textual draws its first frame.
-
-        dnet-tui draws a startup screen while Textual is loading, and that screen may already show cluster data. Without
-        this wait, Textual would replace it with an empty screen.
-        """
+        """Waits briefly for cluster data, so that the screen does not go blank when Textual starts drawing."""
         if self._takeover is not None:
             await self._takeover.catch_up(self.session.cluster)
 

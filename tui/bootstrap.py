@@ -70,10 +70,7 @@ class Composition:
         return CommandHistory(None if demo else Path(folders.state(), "history"))
 
     def initial_session(self, responses: FirstRequests | None = None) -> tuple[Session, bool]:
-        """Returns the session to start with, and whether to show a simulated swarm if no engine responds.
-
-        ``responses`` holds API requests that were sent early to speed up startup.
-        """
+        """Returns the session to start with, and whether to fall back to the demo if Docker does not respond."""
         options = self._options
         if options.demo or options.scene:
             return self.demo(), False
@@ -192,10 +189,7 @@ def _demo_routes(cluster: Cluster) -> RouteSource:
 
 
 def _first_interest(view: str) -> Interest:
-    """Returns the kinds of Docker object to start fetching at startup, before ``view`` is on screen.
-
-    ``view`` names the page that opens first, such as ``services``. Once open, that page requests its own data.
-    """
+    """Returns what to fetch at startup for the first page, such as ``services``, so its data arrives early."""
     from backends.api import Interest
     from backends.model import Kind
 

@@ -175,7 +175,7 @@ class Bridge:
         self._tick_next = asyncio.get_running_loop().call_later(self._tick_delay, self._on_tick)
 
     def _reset_tick(self) -> None:
-        """Goes back to refreshing the age columns every second, since a row may now show an age such as ``3s``."""
+        """Resumes updating displayed ages, such as ``3s``, every second. Updates slow down while no age changes."""
         if self._tick_delay > TICK and self._tick_next is not None:
             self._tick_next.cancel()
             self._tick_delay = TICK

@@ -1,7 +1,7 @@
-"""The user's configuration: ``$XDG_CONFIG_HOME/dnet-tui/config.toml``, overridden by ``DNET_TUI_*``.
+"""Loads the user's settings from ``$XDG_CONFIG_HOME/dnet-tui/config.toml`` and ``DNET_TUI_*`` variables.
 
-An invalid setting never prevents startup: it is reported and keeps its default. But a mistake in a safety setting
-(``readonly`` or ``mark``) makes dnet-tui read-only.
+An invalid setting is reported and keeps its default. But a typo in a safety setting, such as one that marks a cluster
+as production, makes dnet-tui read-only.
 """
 
 from __future__ import annotations
@@ -172,8 +172,7 @@ class Settings:
     def marks(self, spec: EndpointSpec) -> ContextSettings:
         """Returns the user's settings for an engine, such as read-only mode or a ``production`` label.
 
-        Merges the ``[contexts.NAME]`` config sections whose NAME is the engine's docker context or address.
-        ``[contexts.default]`` is ignored if there is a section for the engine's address.
+        They come from the config file's ``[contexts.NAME]`` sections.
         """
         names = [name for name in self.contexts if name.casefold() == spec.context.casefold()]
         names = [spec.context] if spec.context in names else names
@@ -329,7 +328,7 @@ def _line_of(text: str, at: _SettingPath) -> int:
 
 
 def _guard(name: str, value: Any) -> str:
-    """Returns the safety setting, ``"readonly"`` or ``"mark"``, that an invalid config entry probably meant.
+    """Guesses which safety setting an invalid config entry meant: ``"readonly"``, ``"mark"`` or ``""``.
 
     For example, ``env = "prod"`` probably meant ``mark = "production"``.
     """
@@ -371,9 +370,9 @@ def _is_typo(word: str, correct: str) -> bool:
 
 
 def _same_name(word: str, correct: str) -> bool:
-    """Returns whether ``word`` is a likely typo of the context name ``correct``, like ``prdo`` for ``prod``.
+    """Returns whether ``word`` looks like a misspelling of a Docker context's name: ``prdo`` for ``prod``.
 
-    ``prod2`` does not count, because it may be a real context on another machine.
+    The check is strict, because a similar name such as ``prod2`` may be a real context on another machine.
     """
     return _is_typo(word, correct) and (correct == "default" or sorted(word) == sorted(correct))
 

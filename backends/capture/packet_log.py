@@ -140,7 +140,7 @@ class PacketLog:
         """Maps container ID to (time of the latest gap in its capture, number of that gap's log entry)."""
 
     def record(self, captured: CapturedPacket) -> None:
-        """Queues a captured packet, so that ``settle()`` can log the packets from all nodes in time order."""
+        """Queues a captured packet to be logged later, because packets from different nodes arrive out of order."""
         head = parse_headers(captured.data)
         if head is not None and self.accepts(
             captured.container_id, head.target if captured.direction == 1 else head.source
@@ -171,9 +171,9 @@ class PacketLog:
             self._add(Packet(number=number, time=now, source=name, target="", what="missed", text=text))
 
     def settle(self, until: float) -> bool:
-        """Logs the packets captured up to time ``until``. Returns ``False`` if it must be called again to finish.
+        """Logs the packets captured up to time ``until``, one batch per call. Returns ``True`` when done.
 
-        Wait until every node has reported up to that time, or delivered packets may be marked as lost.
+        Every node must have sent its packets up to ``until``, or delivered packets may be marked as lost.
         """
         for _ in range(_BATCH_SIZE):
             if not self._waiting or self._waiting[0][0] > until:
@@ -299,9 +299,9 @@ class PacketLog:
         )
 
     def _mark_arrived(self, captured: CapturedPacket, head: PacketHeaders, pending: list[_Sent]) -> None:
-        """Marks sent packets as delivered when their data arrives in the packet ``captured``.
+        """Marks the sent packets whose data arrived in ``captured`` as delivered.
 
-        TCP data can be merged or split in transit, so sent and received packets do not match one to one.
+        There can be several, because TCP segments may be merged in transit.
         """
         at, rest = head.sequence, head.span or 1
         while pending:

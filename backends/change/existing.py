@@ -65,10 +65,7 @@ def _driver(noun: str, name: str, wanted: str) -> list[str]:
 
 
 def _entries(noun: str, existing: Spec, wanted: Spec, removable: set[str]) -> Iterator[str]:
-    """Yields phrases such as ``no label env`` that say how existing labels or options differ from wanted ones.
-
-    Extra keys count as a difference only if they are in ``removable``.
-    """
+    """Describes how an object's labels or options differ from the wanted ones, as in ``no label env``."""
     for key in sorted(wanted.keys() | removable):
         if key not in existing:
             yield f"no {noun} {key}"

@@ -86,7 +86,7 @@ find_volume, find_image = _finder(Kind.VOLUME, Volume), _finder(Kind.IMAGE, Imag
 def unlisted_nodes(snapshot: Snapshot, kind: Kind) -> list[str]:
     """Returns the names of the nodes whose containers, volumes or images (``kind``) are not loaded yet.
 
-    The node that dnet-tui was started on is never included.
+    Skips the node that dnet-tui is connected to.
     """
     others = (node for node in snapshot.nodes.values() if node.id != snapshot.node_id)
     return sorted(node.name for node in others if (kind, node.id) not in snapshot.listed_on)

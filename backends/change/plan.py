@@ -87,13 +87,7 @@ class Plan(PlanSummary):
 
     @property
     def confirmation_text(self) -> str:
-        """The text that the user must type to confirm a dangerous docker command.
-
-        This is the name of the object that the command acts on. If the command names no object or several, it is the
-        subcommand, such as ``prune``.
-
-        Typing is required if the swarm would lose its quorum, or if the Docker context is marked as production.
-        """
+        """What the user must type to confirm a dangerous command, such as ``web`` for ``docker service rm web``."""
         names = self.request.subjects
         return names[0] if len(names) == 1 else verb_of(self.request).words[-1]
 

@@ -72,10 +72,9 @@ class Prune(Request):
         return PruneFilter(by_name.get("label", ()), by_name.get("label!", ()), until)
 
     def required_keys(self, label: str, snapshot: Snapshot) -> tuple[str, ...]:
-        """Returns the label keys that an object must have to be pruned with ``--filter label!=<label>``.
+        """Returns the label keys that an object must have for ``prune --filter label!=...`` to remove it.
 
-        Usually there are none. But with ``label!=env=prod``, the containerd image store prunes only images that have an
-        ``env`` label.
+        With the containerd image store, ``label!=env=prod`` also spares images that have no ``env`` label.
         """
         return ()
 
@@ -182,10 +181,9 @@ def _keeps_nothing(request: Prune, label: str, snapshot: Snapshot) -> Iterator[D
 
 
 def with_default_filters(request: P, environ: Mapping[str, str]) -> P:
-    """Returns ``request`` with the ``pruneFilters`` of docker's ``config.json`` added as ``--filter`` flags.
+    """Returns a prune command with the ``pruneFilters`` from docker's ``config.json`` added as flags.
 
-    The user then sees them before confirming. The command line wins a conflict: ``label=x`` there overrides
-    ``label!=x`` in the file, and vice versa. Raises ``BadCommand`` for a filter that the engine would reject.
+    This lets the user see those filters before confirming.
     """
     config = docker_config.load(environ, Path(folders.home()))
     for text in config.prune_filters:
@@ -202,7 +200,7 @@ def with_default_filters(request: P, environ: Mapping[str, str]) -> P:
 
 
 def default_matcher(snapshot: Snapshot) -> Callable[[Container | Image | Network | Volume], bool]:
-    """Returns a test for whether ``pruneFilters`` in Docker's ``config.json`` allow pruning an object."""
+    """Returns a function that tells whether an object matches ``pruneFilters`` in Docker's ``config.json``."""
     return with_default_filters(Prune(), os.environ).validate(snapshot).matches
 
 
@@ -230,9 +228,9 @@ def prune_query(request: Prune, **more: str) -> str:
 def prunes(
     collection: str, more: Callable[[Request], Mapping[str, str]] = lambda _: {}
 ) -> Callable[[Prune, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns a function that records a prune command's API request, such as ``POST /volumes/prune``.
+    """Returns a function that builds Docker's API request for a prune, such as ``POST /volumes/prune``.
 
-    The request is never sent; see ``delete_each``. ``more`` returns extra filters, such as ``{"all": "true"}``.
+    That request is never sent: dnet-tui deletes the objects one by one instead (see ``delete_each``).
     """
 
     async def compile(request: Prune, recorder: Recorder, env: CommandEnvironment) -> None:

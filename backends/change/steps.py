@@ -184,7 +184,7 @@ class Compiled:
 
     @property
     def changed(self) -> tuple[SpecChange, ...]:
-        """The spec updates whose new spec differs from the old one."""
+        """The before and after specs of each object that this command really changes."""
         return tuple(target for target in self.targets if target.before != target.after)
 
     @property
@@ -242,20 +242,14 @@ class Recorder:
     async def get(
         self, path: str, headers: Mapping[str, str] | None = None, timeout: float | None = None
     ) -> dict[str, Any]:
-        """Sends a GET request and returns the JSON object in the response. Raises ``BackendError``.
-
-        The request is also added to ``self.steps``, the docker command's list of API calls.
-        """
+        """Sends a GET request, records it, and returns the response's JSON object. Raises ``BackendError``."""
         response = await self.fetch(path, headers, timeout)
         if not isinstance(response, dict):
             raise _unexpected_response(path, response)
         return response
 
     async def list(self, path: str) -> list[Any]:
-        """Sends a GET request and returns the JSON list in the response. Raises ``BackendError``.
-
-        The request is also added to ``self.steps``, the docker command's list of API calls.
-        """
+        """Like ``fetch``, for an API path that returns a JSON list."""
         response = await self.fetch(path)
         if not isinstance(response, list | None):
             raise _unexpected_response(path, response)

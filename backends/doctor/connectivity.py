@@ -45,10 +45,10 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
 
 
 def grouped(bad: set[Pair], pairs: Iterable[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
-    """Groups the node pairs that cannot connect (``bad``), so that a broken node is reported only once.
+    """Groups failed connections between nodes, so that a broken node is reported only once.
 
-    Yields (source, target, pairs in the group). An empty source or target means all other nodes. For example, ``("",
-    "n1", …)`` means that no node reaches ``n1``. ``pairs`` has all the tested pairs.
+    Yields (source, target, failed pairs). ``""`` stands for all nodes, so ``("", "n1", …)`` means that none reaches
+    ``n1``.
     """
     rest, all_pairs = set(bad), set(pairs)
     if len(all_pairs) > 2 and all_pairs <= rest:
@@ -72,10 +72,7 @@ def _names(view: NetworkState, source: str, target: str) -> tuple[str, str]:
 
 
 def _where(view: NetworkState, source: str, target: str) -> FaultLocation:
-    """Returns the node, or pair of nodes, to show as the location of a connectivity problem.
-
-    If a node cannot reach any other node, pass an empty ``target``. If no node can reach it, pass an empty ``source``.
-    """
+    """Returns the node names to show for a connectivity problem. An empty ``source`` or ``target`` is left out."""
     if source and target:
         return FaultLocation("", view.name(source), view.name(target))
     return FaultLocation(view.name(source or target) if source or target else "")
@@ -140,10 +137,9 @@ def _blocked_port_fault(
 
 
 def _fix_command(view: NetworkState, source: str, target: str, ports: Iterable[str], *, arrived: bool) -> str:
-    """Returns iptables commands that open ``ports`` on the node ``target`` to the node ``source``.
+    """Returns iptables commands that open ``ports`` on node ``target``; ``""`` if its firewall seems fine.
 
-    Returns ``""`` if the firewall does not seem to be at fault. ``arrived`` means that test packets reached ``target``
-    and were dropped there.
+    Pass ``arrived=True`` if test packets from ``source`` reached ``target`` but were dropped there.
     """
     node, address = view.nodes.get(target), view.address(source) if source else ""
     return allow_command(node.rules if node is not None else (), address, *ports, arrived=arrived)
@@ -175,10 +171,7 @@ def _overlay_faults(
 
 
 def _grouped_undirected(bad: set[Pair], pairs: set[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
-    """Groups failed pings in either direction, so that a broken node is reported once, not once per peer.
-
-    Yields (source, target, failed node pairs). A source or target of ``""`` means every node.
-    """
+    """Like ``grouped``, but a failure from node A to B and one from B to A count as the same problem."""
     both = bad | {(b, a) for a, b in bad}
     reported: set[frozenset[str]] = set()
     for source, target, within in grouped(both, pairs | both):

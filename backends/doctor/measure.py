@@ -49,7 +49,7 @@ class Measurements:
 async def measure(cluster: Cluster, view: NetworkState, pairs: Collection[frozenset[str]] = ()) -> Measurements:
     """Tests Swarm's ports, overlay networks and DNS on the nodes. Never raises ``BackendError``.
 
-    Pass ``pairs`` of node IDs for a slower, more thorough test that also measures the MTU between those nodes.
+    ``pairs`` lists the pairs of node IDs between which to measure the MTU too.
     """
     port_checks, pings, names = await asyncio.gather(
         ports_between(cluster, view, retry=bool(pairs)), _overlays(cluster, view, pairs), _names(cluster, view)
@@ -173,7 +173,7 @@ async def _overlays(
 ) -> dict[tuple[str, str, str], tuple[responses.PingResult, ...]]:
     """Pings between nodes over each overlay network. Returns results by (source node, target node, network).
 
-    The node pairs in ``pairs`` get extra packet sizes, to measure their path MTU.
+    Also measures the path MTU between the nodes in ``pairs``.
     """
 
     async def ping_from(node: str, network: Network, to: dict[str, str]) -> Iterator[tuple[str, responses.PingResult]]:

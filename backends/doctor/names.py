@@ -60,7 +60,7 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
 def _check_answer(view: NetworkState, task_id: str, answer: responses.LookupResult) -> tuple[FaultCause | None, str]:
     """Checks that a task's DNS lookup of a service name returned that service's addresses.
 
-    Returns (problem, the wrong address or the service that owns it), or ``(None, "")``.
+    Returns (the fault or ``None``, an address or service name for the error message).
     """
     short, networks = answer.name.removeprefix("tasks."), networks_of(view, task_id)
     service = next(

@@ -106,13 +106,9 @@ class LineSplitter:
 
 
 class Frames:
-    """Splits the output stream of a container without a TTY into stdout and stderr.
+    """Splits the output of a container without a TTY into stdout and stderr.
 
-    Each frame is an 8-byte header (stream and length) followed by data. See "Stream format" under ``POST
-    /containers/{id}/attach`` in the Engine API.
-
-    A frame larger than ``FRAME_LIMIT`` is returned in pieces. If ``cut_mark`` is given, such a frame is instead
-    truncated after its first piece, and ``cut_mark`` is appended.
+    See "Stream format" in the Engine API. Pass ``cut_mark`` to truncate oversized frames and end them with that marker.
     """
 
     def __init__(self, cut_mark: bytes | None = None) -> None:

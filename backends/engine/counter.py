@@ -40,10 +40,9 @@ class Counter:
             self._bytes += size
 
     def arrived(self, since: float, size: int) -> None:
-        """Keeps the time spent receiving ``size`` bytes from counting towards request timeouts.
+        """Extends request timeouts by the time just spent downloading ``size`` bytes.
 
-        ``since`` is the monotonic time when the wait began. The allowance is capped, so a stalled engine still times
-        out.
+        The extension is limited in proportion to ``size``, so a stalled engine still times out.
         """
         self._parts += 1
         self._add_transfer_time(since, size / _MIN_RATE)

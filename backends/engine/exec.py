@@ -353,9 +353,9 @@ async def start(engine: Caller, container_id: str, request: ExecRequest) -> Hija
 
 
 async def _start_shell_directly(engine: Caller, container_id: str, request: ExecRequest) -> HijackedExec | None:
-    """Tries to find and start a container's shell in a single exec. Returns ``None`` if it cannot.
+    """Opens a container's shell with one ``docker exec``, saving the extra exec of ``find_shell``.
 
-    The exec goes through ``sh``, so it is not tried if ``sh`` might drop an environment variable, such as
+    Returns ``None`` if that fails or could lose an environment variable: some ``sh`` versions drop names like
     ``node.role``.
     """
     try:

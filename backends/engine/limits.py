@@ -37,9 +37,9 @@ class Timeouts(Struct, frozen=True):
 
 
 class Deadline:
-    """A timeout of ``limit`` seconds that can be paused, for example while data is arriving.
+    """A timeout that does not count certain periods, such as time spent receiving data.
 
-    ``excluded_time()`` returns the total seconds paused so far.
+    ``excluded_time`` must return the running total of those periods, in seconds.
     """
 
     __slots__ = ("_end", "_excluded_time")

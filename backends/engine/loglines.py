@@ -34,8 +34,7 @@ CUT = f" [line cut at {LINE_LIMIT // 1024} KiB]"
 class LogParser:
     """Parses the byte stream of a container, task or service log into ``LogLine`` values.
 
-    Set ``details`` if lines start with ``key=value`` attributes, as service and task logs do. ``keep_details`` leaves
-    the user's own attributes in the text.
+    Set ``details`` for service and task logs, whose lines start with ``key=value`` attributes.
     """
 
     def __init__(self, source: str = "", *, details: bool = False, keep_details: bool = False) -> None:
@@ -108,9 +107,9 @@ class LogParser:
             self._continued = self._flush(False, lines)
 
     def _flush(self, whole: bool, lines: list[LogLine]) -> _PartialLine | None:
-        """Parses the buffered output of a TTY container, and appends any complete log line to ``lines``.
+        """Parses a TTY container's buffered output, appending complete lines to ``lines``.
 
-        Returns the line instead if it is unfinished. Set ``whole`` if no more of it will arrive.
+        Returns the unfinished line, if any. ``whole=True`` treats the end of the buffer as the end of a line.
         """
         if not self._raw:
             self._continued = None

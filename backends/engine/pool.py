@@ -42,7 +42,7 @@ class CallPool:
     ) -> None:
         """Creates a pool that runs at most ``size`` calls at once.
 
-        ``excluded_time`` returns a running total of seconds that do not count towards timeouts, such as download time.
+        Timeouts pause while a response downloads. ``excluded_time()`` returns the total seconds paused so far.
         """
         self._size, self._threads, self._excluded_time = size, threads, excluded_time
         self._jobs: deque[_Job] = deque()

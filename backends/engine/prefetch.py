@@ -74,7 +74,7 @@ class Prefetch:
         return self._responses[path].body or b""
 
     def has(self, path: str) -> bool:
-        """Returns whether ``path`` was requested at startup and its response is still unclaimed, or on its way."""
+        """Returns whether ``path`` was prefetched and ``take`` has not consumed it yet."""
         return path in self._responses
 
     def take_small(self, path: str) -> bytes | None:
@@ -109,11 +109,9 @@ class Prefetch:
 
 
 def prefetch(socket_path: str, paths: Sequence[str], timeout: float = 10.0) -> Prefetch:
-    """Starts GET requests for ``paths`` in background threads, so that the responses are ready when needed.
+    """Starts fetching Docker API ``paths`` in background threads, so that the responses are ready when needed.
 
-    The paths have no API version prefix, as in ``/containers/json?all=true``. The engine therefore answers in its
-    newest API version. If ``/version`` shows that this is too new for dnet-tui, the requests are sent again with the
-    newest supported version.
+    Pass paths without an API version, such as ``/containers/json?all=true``.
     """
     responses = {path: _Pending() for path in paths}
     defaults = defaults_for(f"unix://{socket_path}")

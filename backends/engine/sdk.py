@@ -73,7 +73,7 @@ class HttpSession:
     """HTTP session on one unix socket. Thread-safe."""
 
     def __init__(self, socket_path: str, defaults: RequestDefaults, counter: Counter) -> None:
-        """Creates a session whose timeouts do not count time spent receiving data. ``counter`` tracks that time."""
+        """Creates an HTTP session. Its timeouts pause while data arrives, so that a slow link does not look dead."""
         self._deadline = functools.partial(Deadline, excluded_time=lambda: counter.arriving)
         self._http = _pool_class()(socket_path, counter)
         self._prefix = defaults.prefix

@@ -210,9 +210,9 @@ STATS_CAPACITY = 60
 
 
 class ReadThrottle:
-    """Spaces out reads of the engine's event stream, so that events are handled in batches.
+    """Delays reads of Docker's event stream, so that events are handled in batches.
 
-    It speeds up when events pile up, because the engine drops events for slow clients.
+    The delay shrinks when events pile up, because Docker drops events for slow clients.
     """
 
     def __init__(self) -> None:
@@ -236,10 +236,9 @@ class Parser(Protocol[_P]):
     """Incrementally parses a response body into items."""
 
     def feed(self, data: bytes, ends: Sequence[int] = ()) -> Sequence[_P]:
-        """Parses the next bytes of the response body, and returns the items they complete, such as log lines.
+        """Parses more of the response body, and returns any items that are now complete, such as log lines.
 
-        ``ends`` lists the offsets in ``data`` at which HTTP chunks end. They help to separate the log messages of a
-        container with a TTY.
+        ``ends`` are the offsets in ``data`` where HTTP chunks end.
         """
 
     def finish(self) -> Sequence[_P]:
@@ -440,12 +439,9 @@ class Reader(Generic[_T]):
 
 
 class Batches(Generic[_T, _B]):
-    """Async iterator that reads a ``Channel`` (a queue filled by a thread) in batches.
+    """Async iterator that yields a queue's items in batches, at least ``BATCH_INTERVAL`` seconds apart.
 
-    The first batch is not delayed. Later batches are at least ``BATCH_INTERVAL`` seconds apart.
-
-    Each batch is yielded as ``shape(items, dropped)``. ``dropped`` is the number of items lost because the queue was
-    full.
+    ``shape`` builds each batch from its items and the number lost to queue overflow.
     """
 
     def __init__(self, channel: Channel[_T], shape: Callable[[list[_T], int], _B]) -> None:

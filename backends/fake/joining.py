@@ -22,10 +22,7 @@ Rule = tuple[str, str, str, int]
 
 
 class FakeNet:
-    """Simulated network for testing a machine's swarm ports before the machine joins.
-
-    It records which traffic is blocked, and the ``FakeAgent`` port listeners that run on each machine.
-    """
+    """Simulated network for testing a machine's swarm ports before the machine joins."""
 
     def __init__(self) -> None:
         self.blocked: set[Rule] = set()
@@ -94,7 +91,7 @@ class FakeAgent:
         return await self._out.get()
 
     async def write_eof(self) -> None:
-        """Does nothing: the simulated port test script does not need to know that its input has ended."""
+        """Does nothing; the fake agent ignores the end of its input."""
 
     async def resize(self, columns: int, rows: int) -> None:
         """Does nothing; the session has no terminal."""

@@ -142,7 +142,7 @@ class _LogFlood:
         return b"".join(pieces)
 
     def _line(self, number: int) -> tuple[int, bytes]:
-        """Returns (stream, text) for a log line: 1 is stdout, 2 is stderr, and 0 means do not send it."""
+        """Returns (stream number, text) for a log line. The stream number is 0 if the client did not request it."""
         source, log = self._logs[number % len(self._logs)]
         line = log.line(number)
         text = f"{source.details} {line.text}" if self._format.details else line.text
@@ -153,11 +153,7 @@ class _LogFlood:
 def open_log(
     api: Api, request: HttpRequest, find: FindSources, *, tty: bool, swarm: bool = False, final_message: str = ""
 ) -> Stream:
-    """Returns a streaming response with the logs of the containers that ``find`` returns.
-
-    Set ``swarm`` for a service log, which can still be followed after its containers exit. Raises ``HttpError`` if
-    neither stdout nor stderr is requested.
-    """
+    """Returns the simulated response to ``docker logs`` or, with ``swarm``, to ``docker service logs``."""
     log_format = _LogFormat(
         request.flag("stdout"), request.flag("stderr"), request.flag("timestamps"), request.flag("details"), tty
     )

@@ -43,11 +43,7 @@ def arrives(world: World, source: FakeHost, target: FakeHost, port: str, size: i
 
 
 def overlay_stages(world: World, source: FakeHost, target: FakeHost, network: Obj, size: int = 84) -> tuple[str, ...]:
-    """Simulates sending a container's packet between two hosts, and returns the stages that it completes.
-
-    The result is ``()`` if the packet is lost, ``("arrived",)`` if the firewall of ``target`` drops it, and
-    ``("arrived", "passed")`` if it is delivered. Packets are always delivered unless ``network`` is an overlay.
-    """
+    """Returns how far a simulated packet gets between containers on two hosts, in ``delivery_stages`` format."""
     port = "ESP" if "encrypted" in network["Options"] else "4789 udp"
     return DELIVERED if network["Driver"] != "overlay" else delivery_stages(world, source, target, port, size)
 

@@ -50,8 +50,7 @@ _STATES = {1: "open", _CONNECTING: "connecting", _CLOSED: "closed"}
 class Sniffer:
     """A simulated packet capture on one node.
 
-    ``marks`` is the number of dnet-tui test packets to wait for. If it is 0, ordinary overlay traffic is counted
-    instead.
+    It waits for ``marks`` test packets, or captures ordinary overlay traffic if ``marks`` is 0.
     """
 
     marks: int = 0
@@ -79,7 +78,7 @@ class FakeInside:
         return await self._responses.get()
 
     async def write(self, data: bytes) -> None:
-        """Acts as the stdin of a simulated diagnostic script: starts answering each JSON request in ``data``."""
+        """Takes JSON requests, one per line, and answers them in the background. ``read`` returns the answers."""
         for line in data.split(b"\n"):
             if line.startswith(b"{"):
                 task = asyncio.create_task(self._respond(json.loads(line)))
@@ -510,10 +509,7 @@ def _resolve(namespace: _Namespace, request: Obj) -> Obj:
 
 
 def _dials(namespace: _Namespace, request: Obj) -> Obj:
-    """Simulates counting a container's outgoing connection attempts for ``request["limit"]`` seconds.
-
-    Returns counts per destination address and port. They are extrapolated from the last minute's simulated connections.
-    """
+    """Simulates watching which addresses and ports a container tries to connect to."""
     container, listens = (
         namespace.container,
         {one["port"] for one in listeners(namespace.world, namespace.host, namespace.container)},

@@ -95,10 +95,7 @@ class FakeConnection(NamedTuple):
 
 
 def sockets(world: World, node_id: str, now: float) -> dict[str, SocketChanges]:
-    """Returns the listening sockets and connections of each running container on a simulated node.
-
-    The keys are short container IDs, and ``""`` for the node itself. Every call reports all connections as new.
-    """
+    """Returns the sockets on a simulated node, by short container ID. The key ``""`` is the node itself."""
     host = world.host_of(node_id)
     if host is None:
         return {}
@@ -222,7 +219,7 @@ def _reachable(world: World, network: str, caller: str, target: _TaskEndpoint) -
 
 
 def _replaced(world: World, name: str, network: str) -> list[_TaskEndpoint]:
-    """Returns the endpoints that a rolling update has shut down, to simulate clients with stale DNS results."""
+    """Returns the old task addresses of a service in mid-update, to simulate clients that cached them from DNS."""
     service = next((one for one in world.services.values() if one["Spec"]["Name"] == name), {})
     update, taken = service.get("UpdateStatus") or {}, world.taken(network) if service else set()
     by_slot = {}

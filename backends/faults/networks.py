@@ -72,11 +72,7 @@ def _routes(view: NetworkState) -> list[SubnetRoute]:
 
 
 def _without_subnet(view: NetworkState, network: Network) -> NetworkFault:
-    """Returns the problem to report when Swarm has given an overlay network no subnet.
-
-    Docker does not say why. If the swarm's address pools still have a free subnet, the requested subnet is assumed to
-    overlap another network. Otherwise, the pools are reported as exhausted.
-    """
+    """Reports an overlay network that got no subnet. Docker gives no reason, so the cause is a guess."""
     available = free_subnets(used_subnets(view.snapshot), pools(view.snapshot, True))
     if available:
         return NetworkFault(

@@ -81,9 +81,9 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
 
 
 def _bridge(node: responses.NodeNetState, detached: responses.NetInterface) -> tuple[str, str]:
-    """Returns the bridge that the veth ``detached`` belongs on, and the IP address of the veth's container.
+    """Returns the bridge to reattach a detached veth to, and its container's IP address.
 
-    The address is punctuated for use mid-sentence: ``", 172.18.0.3,"``.
+    The address comes with commas, ready to insert into a message: ``", 172.18.0.3,"``.
     """
     for _, address, peer in node.held:
         for link in node.interfaces:
@@ -131,11 +131,9 @@ def delete_rule(table: str, chain: str, rule: str) -> str:
 
 
 def unblock_commands(texts: Iterable[str], port: str, source: str = "") -> list[str]:
-    """Returns the commands that delete the iptables rules that block ``port``.
+    """Returns commands that delete the iptables rules blocking ``port``, such as ``7946 tcp`` or ``ESP``.
 
-    ``texts`` are a node's firewall rules. ``port`` is a value such as ``7946 tcp`` or ``ESP``. ``source``, if given, is
-    the address of the blocked sender; rules that apply only to other senders are then left alone. Rules that have never
-    matched a packet are always left alone.
+    ``texts`` are a node's rules. Pass an IP address as ``source`` to skip rules that do not apply to that sender.
     """
     number, _, protocol = port.partition(" ")
     commands = []
@@ -154,10 +152,9 @@ def unblock_commands(texts: Iterable[str], port: str, source: str = "") -> list[
 
 
 def allow_command(texts: Iterable[str], source: str, *ports: str, arrived: bool = False) -> str:
-    """Returns a shell command that opens a node's firewall to ``source`` on ``ports``, such as ``7946 tcp``.
+    """Returns a shell command that lets ``source`` through a node's firewall, or ``""`` if it seems open.
 
-    It is empty if the firewall does not seem to be at fault. ``texts`` are the node's iptables rules. ``arrived`` means
-    that the lost packets did reach the node.
+    ``texts`` are the node's iptables rules. Set ``arrived`` if packets reached the node but were dropped there.
     """
     texts = tuple(texts)
     deletions = dict.fromkeys(line for port in ports for line in unblock_commands(texts, port, source))

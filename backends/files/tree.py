@@ -61,10 +61,7 @@ def kind_of(mode: int) -> str:
 
 
 def not_replaced(path: object, old: str, new: str) -> Conflict:
-    """Returns the error for a copy that may not overwrite ``path``.
-
-    ``old`` and ``new`` are file types, such as ``a directory``.
-    """
+    """Returns the "already exists" error for a file copy, such as when a file would replace a directory."""
     hint = "Use another name, or remove it first."
     if old == new == FOLDER:
         hint = "Use SOURCE/. as the source to copy its contents into that directory."

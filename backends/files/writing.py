@@ -1,7 +1,6 @@
 """Writes files into a container so that a failed upload does not damage existing files.
 
-Files are uploaded to a temporary directory, then moved into place with ``mv``. Where ``mv`` cannot be used, as in a
-stopped container, Docker hard-links them into place by extracting a tar archive of links.
+Files are uploaded to a temporary directory first, then moved into place.
 """
 
 from __future__ import annotations
@@ -279,10 +278,9 @@ class _Upload:
         return posixpath.join(self._stage_of(path), "new", posixpath.relpath(path, self._base))
 
     def _header(self, path: str, name: str, link_to: str = "") -> tarfile.TarInfo:
-        """Returns the tar header that uploads one file into a container.
+        """Returns the tar header for uploading a file that belongs at ``path`` in a container.
 
-        ``path`` is the file's final path in the container. ``name`` is the path to extract it to, which may be a
-        temporary one. If ``link_to`` is given, the header describes a hard link to that path.
+        The file is extracted to ``name``, which may be a temporary path.
         """
         header = copy.copy(self._items[path].header)
         header.name = posixpath.relpath(name, self._base)
@@ -325,10 +323,9 @@ class _Upload:
     # Moving the staged files into place
 
     async def _commit(self) -> bool:
-        """Finishes an upload by moving the files from a temporary directory in the container to their final paths.
+        """Moves the uploaded files from their temporary directory in the container to their final paths.
 
-        Runs ``mv`` in the container if possible. Otherwise, has the engine create hard links at the final paths.
-        Returns ``False`` if the file system does not support hard links. The final paths are then untouched.
+        Returns ``False``, with nothing moved, if that needs hard links and the file system has none.
         """
         if not self._stages or (not self._merge and await self._rename()):
             return True

@@ -285,11 +285,7 @@ def _port(ports: PortResults, port: int, protocol: str, role: str) -> Check:
 
 
 def _untested(probes: Sequence[Probe]) -> str:
-    """Describes the port tests that could not be run between a joining machine and the swarm's nodes.
-
-    Nodes are grouped by reason, as in ``with worker-4: its host key has changed``. The caller puts "Not tested" in
-    front.
-    """
+    """Returns the rest of a "Not tested" message, such as ``with worker-4: its host key has changed``."""
     by_reason: dict[str, dict[str, None]] = {}
     for probe in probes:
         by_reason.setdefault(probe.note, {})[probe.node] = None

@@ -47,11 +47,7 @@ class HostConnector(Protocol):
         """Returns a ``Machine`` for running shell commands on a swarm node, or a message saying why there is none."""
 
     def remember(self, hostname: str, text: str) -> None:
-        """Remembers that the machine ``hostname`` is reached at the SSH destination ``text``.
-
-        This is used to connect to the machine after it has joined the swarm, until dnet-tui exits. A destination in the
-        user's configuration takes priority.
-        """
+        """Remembers how to reach the node ``hostname`` over SSH. ``text`` is a destination such as ``user@host``."""
 
     def known_hosts(self) -> tuple[str, ...]:
         """Returns the hosts in ssh_config, for use as suggestions."""

@@ -162,10 +162,9 @@ class JoinQueue:
         self._start_task(id, self._run_preflight(id, again))
 
     def join(self, id: int) -> None:
-        """Starts joining a queued machine to the swarm.
+        """Starts joining a machine to the swarm, even if it failed its checks, so ask the user first in that case.
 
-        If the machine failed its pre-join checks, callers must first ask the user to confirm. If the checks are still
-        running, this only toggles whether the machine joins as soon as they pass.
+        While the checks are still running, it only turns "join when ready" on or off.
         """
         row = self._rows.get(id)
         if row is None or row.status in ("joining", "joined", "pending", "gave up"):

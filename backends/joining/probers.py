@@ -1,7 +1,6 @@
-"""Tests whether the ports that Swarm needs are open between a joining machine and the swarm's nodes.
+"""Tests whether Swarm's ports are open, in both directions, between a joining machine and existing nodes.
 
-The tests run on both sides. They use the script ``agent.py`` on a machine that has Python, and bash otherwise. With
-neither, they are skipped.
+A machine needs Python or bash to run the tests.
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ _ListenResults = dict[str, dict[int, str]]
 class Prober:
     """Base class for testing Swarm's ports from one machine.
 
-    Used directly, it stands for a machine that cannot run the tests, and ``reason`` says why.
+    A plain ``Prober`` tests nothing. It is the fallback for a machine that cannot run the tests.
     """
 
     def __init__(self, reason: str) -> None:

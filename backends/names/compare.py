@@ -97,10 +97,7 @@ class Comparer:
         return NameComparison(entry, state, results, fault, expected)
 
     def _balancer_fault(self, entry: NameEntry, addresses: ExpectedAddresses) -> NetworkFault | None:
-        """Returns a known load balancer (IPVS) fault that breaks a service's virtual IP, or ``None``.
-
-        ``entry`` is the service whose name a container looked up in DNS. Only faults on that container's node count.
-        """
+        """Returns a known load balancer fault that keeps the container from reaching a service's virtual IP."""
         node = self.view.name(self.endpoint.node_id)
         for fault in self.rules:
             applies = fault.where.node == node and fault.where.target in ("", entry.name)
@@ -156,7 +153,7 @@ class Comparer:
     def _idle(self, entry: NameEntry) -> tuple[NameState, NetworkFault | None]:
         """Checks the DNS name of a service that has no running tasks.
 
-        A failed lookup is a problem only if the querying container needs that service, as in ``DB_HOST=db``.
+        This is an error only if the container doing the lookup is configured to use that name, as in ``DB_HOST=db``.
         """
         if any(place.changing for place in entry.networks):
             return NameState.CHANGING, None

@@ -46,10 +46,7 @@ class NameEntry:
 
     @property
     def query_names(self) -> tuple[str, ...]:
-        """The DNS names to look up to check this service or host, such as ``web`` and ``tasks.web``.
-
-        A name from the querying container's configuration, such as ``db`` in ``DB_HOST=db``, comes first.
-        """
+        """The names to look up in a DNS check, such as ``web`` and ``tasks.web`` for the service ``web``."""
         used = (self.host.name,) if self.host is not None else ()
         tasks = (f"tasks.{self.name}",) if any(place.virtual_ip for place in self.networks) else ()
         return tuple(dict.fromkeys((*used, self.name, *self.aliases, *tasks)))
@@ -82,9 +79,9 @@ def expected_names(
 
 
 def _caller(endpoint: TraceEndpoint, own: Service | None, environment: Mapping[str, str]) -> Service:
-    """Wraps a container's settings in a ``Service``, so that ``mentions.hosts`` can find host names in them.
+    """Describes a container as a ``Service``, the type that ``mentions.hosts`` searches for host names.
 
-    Labels are not searched: host names there are meant for tools such as a reverse proxy.
+    Labels are left out: host names in them are meant for tools such as a reverse proxy.
     """
     env = tuple(f"{name}={value}" for name, value in environment.items())
     if own is None:

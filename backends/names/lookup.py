@@ -51,7 +51,7 @@ class DnsReport:
 
 
 def replicas_of(snapshot: Snapshot, key: Key) -> tuple[TraceEnd, tuple[TraceEndpoint, ...]]:
-    """Finds the containers in which to test DNS for ``key``: for the task ``web.2``, the replicas of ``web``."""
+    """Returns the service or standalone container that ``key`` belongs to, and its containers for a DNS check."""
     among = {Kind.SERVICE: snapshot.services, Kind.TASK: snapshot.tasks}.get(key.kind, snapshot.containers)
     if key.id not in among:
         return TraceEnd("it"), ()  # it no longer exists

@@ -49,7 +49,7 @@ class BackendSet:
 
 
 def backend_sets(row: NameComparison, view: NetworkState) -> Iterator[BackendSet]:
-    """Yields the task addresses behind the DNS name in ``row``, then those behind each of its ingress ports."""
+    """Yields a service's load balancer backends: one set for its DNS name, and one per ingress port."""
     addresses, key = row.addresses, row.entry.key
     if addresses is not None and (addresses.tasks or addresses.changing):
         yield BackendSet(

@@ -60,11 +60,9 @@ class NodeProgram:
     async def request(
         self, kind: type[_Response], do: str, *, at: str = "", limit: float = 2.0, **values: object
     ) -> _Response:
-        """Sends a request to the script on the node, and returns the response decoded as the type ``kind``.
+        """Has dnet-tui's script on the node run an operation, such as ``do="ping"``, and returns the response.
 
-        ``do`` names the operation, such as ``ping``. ``at`` is the network namespace to run it in. ``limit`` is the
-        timeout in seconds for each single test, such as one ping. Raises ``RequestFailed``, ``TimedOut`` or
-        ``Disconnected``.
+        ``at`` is the network namespace to run in. ``limit`` is the timeout in seconds per test, not per request.
         """
         async with contextlib.aclosing(self.stream_request(do, at=at, limit=limit, **values)) as parts:
             async for line in parts:

@@ -108,9 +108,9 @@ async def run_in_network(engine: Engine, image: str, network: str, request: Exec
 async def _run(
     engine: Engine, image: str, command: tuple[str, ...], host: dict[str, Json]
 ) -> tuple[str, EngineSession]:
-    """Starts a temporary container. Returns its ID and an attached session; closing the session removes it.
+    """Starts a temporary container and attaches to it. Returns (container ID, session).
 
-    dnet-tui's helper image (``IMAGE``) has no programs, so it runs the node's own from a read-only mount.
+    ``IMAGE`` contains no programs, so the node's file system is mounted read-only to supply them.
     """
     if image == IMAGE:
         mount: dict[str, Json] = {"Type": "bind", "ReadOnly": True}

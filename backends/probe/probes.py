@@ -148,9 +148,9 @@ class NodeProbePool:
         await asyncio.gather(*(program.close() for program in done), return_exceptions=True)
 
     async def _connect_and_ping(self, node_id: str) -> PrivilegeMethod:
-        """Checks that the diagnostic script responds on a node, starting it if needed. Returns how it got root.
+        """Starts the diagnostic script on a node, or pings it if running. Returns how it became root, e.g. by sudo.
 
-        An open connection proves nothing: it can look open for a while after the node becomes unreachable.
+        The ping is needed because a dead connection can still look open.
         """
         was_running = node_id in self._programs
         program, method = await self._get_or_connect(node_id)

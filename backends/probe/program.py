@@ -1,6 +1,6 @@
-"""Packs the modules in ``on_node`` into one script that diagnoses a node's networking.
+"""Builds the probe: a Python script that dnet-tui runs on a node to diagnose its networking.
 
-The script is sent to the node's shell and run there. Other modules call it the "probe".
+The script's source is the ``on_node`` package.
 """
 
 from __future__ import annotations

@@ -44,7 +44,7 @@ class KernelRoute(Value, frozen=True, kw_only=True):
 
 
 class Socket(Value, frozen=True, kw_only=True):
-    """A listening socket, or ``count`` connections that differ only in their local port."""
+    """A listening socket, or a group of connections that differ only in their local port."""
 
     protocol: str
     local: str

@@ -42,8 +42,7 @@ async def has_image(cluster: Cluster, node_id: str, image: str) -> bool:
 async def start(cluster: Cluster, key: Key, request: ExecRequest) -> ExecSession:
     """Runs a command in the network namespace of a container, task or node.
 
-    It uses the node's own programs if it can get root there, unless ``request.tools`` names an image to use. Raises
-    ``NeedsHelper`` if the user must first allow a privileged container.
+    Raises ``NeedsHelper`` if this takes a privileged container that the user has not allowed yet.
     """
     node_id, container = locate(cluster.snapshot, key)
     if not request.tools:

@@ -1,4 +1,4 @@
-"""Finds recently created or updated services, and the time at which a service's last rollback began."""
+"""Finds services that were recently created, updated or rolled back."""
 
 from __future__ import annotations
 

@@ -247,7 +247,7 @@ def _replica(slot: SlotHealth, parts: TaskClassifier, phase: Phase, config: Roll
 
 
 def _first(tasks: Sequence[Task], parts: TaskClassifier) -> float:
-    """Returns the time up to which a replica's failed tasks are ignored as leftovers of earlier updates.
+    """Returns a cutoff time: tasks created up to then do not count as failures of this rolling update.
 
     After a manual rollback from image v2 to v1, this hides failures from older attempts to deploy v2.
     """

@@ -39,7 +39,7 @@ class TaskClassifier:
     def is_new(self, task: Task) -> bool:
         """Returns whether ``task`` was created by the service's latest update.
 
-        After a rollback, that means the update that was undone, if its tasks can be identified.
+        After a rollback from image v2 to v1, the v2 tasks are the new ones.
         """
         if not self.is_rollback:
             return (task.created or 0.0) >= self.started

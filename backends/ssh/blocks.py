@@ -45,10 +45,9 @@ class HostBlocks:
             self._read(path, base, 0)
 
     def signature(self, host: str) -> tuple[bool, ...] | None:
-        """Returns a cache key for the SSH settings of ``host``: for each ``Host`` line, whether it matches.
+        """Returns a cache key that is equal for hosts that match the same ``Host`` lines of the SSH config.
 
-        Hosts with equal keys can share cached settings. Returns ``None`` if sharing is unsafe, for example because the
-        SSH config has a ``Match`` block.
+        Returns ``None`` if such hosts could still have different settings, for example because of a ``Match`` block.
         """
         if not self._reliable or host.lower() in self._hostnames:
             return None

@@ -1,8 +1,6 @@
 """Looks up the OpenSSH settings for a host.
 
-If ``ssh`` is installed, they come from ``ssh -G``, which supports every option and reads the system-wide file.
-Otherwise ``config_reader`` reads them with asyncssh's parser. That parser rejects an entire file if it contains certain
-options; the user is then shown the error. Both ways produce the same ``SshSettings``.
+Uses ``ssh -G`` if ``ssh`` is installed. The fallback is asyncssh's parser, which rejects some valid config files.
 """
 
 from __future__ import annotations
@@ -77,9 +75,9 @@ class SshConfig:
     """Looks up a host's settings in the SSH config. Results are cached until ``forget()`` is called."""
 
     def __init__(self, *, home: Path | None = None, file: Path | None = None, program: str | None = None) -> None:
-        """Reads settings by running ``ssh``, or parses the config in Python if ``program`` is ``""``.
+        """``program`` is the path of ``ssh``; pass ``""`` to parse the SSH config in Python instead.
 
-        ``file`` replaces the default config files, as with ``ssh -F``.
+        ``file`` is a config file to use, as with ``ssh -F``.
         """
         self._home = home or Path(folders.home())
         self._file = file
@@ -213,10 +211,9 @@ def _ssh_home(home: Path) -> Path:
 
 
 def _is_host_independent(settings: SshSettings, host: str) -> bool:
-    """Returns whether ``settings``, the output of ``ssh -G`` for ``host``, can be reused for other hosts.
+    """Returns whether ``settings``, the output of ``ssh -G host``, can be reused for other hosts.
 
-    Returns false if ``HostName`` differs from ``host``. Also returns false if an option such as ``ControlPath``
-    contains the host's name, or the per-host hash that ssh substitutes for ``%C``.
+    It cannot if it holds a host-specific value, such as a ``ControlPath`` that contains the host's name.
     """
     name = host.lower()
     own = settings.get("hostname") == name

@@ -128,10 +128,10 @@ def has_user_timeout() -> bool:
 
 
 def seconds_since_received(connection: socket.socket) -> float:
-    """Returns the seconds since the peer's last packet, including ACKs; 0 if the OS does not report it.
+    """Returns the seconds since any packet arrived on ``connection``, or 0 if the OS cannot tell.
 
-    Used to detect a dead connection: thanks to TCP keepalives, even an idle peer responds every 3 s. Waiting for the
-    kernel's own timeout could take twice as long, because writing to the dead connection restarts that timer.
+    Keepalives are answered every 3 s, so a long silence means a dead connection. The kernel can take twice as long to
+    notice.
     """
     if not hasattr(socket, "TCP_INFO"):
         return 0.0

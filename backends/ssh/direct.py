@@ -89,9 +89,9 @@ class _ChannelHttpConnection(ChannelSession):
     async def read_body(
         self, headers: dict[str, str], on_data: Callable[[bytes], object], counter: Counter | None
     ) -> None:
-        """Reads the response body and passes it to ``on_data`` piece by piece.
+        """Passes the response body to ``on_data`` as it arrives.
 
-        A connection that cannot be reused afterwards stays marked ``busy``.
+        Leaves ``self.busy`` true if the connection must not be reused.
         """
         chunks = Chunked() if headers.get("transfer-encoding", "").lower() == "chunked" else None
         left = int(headers["content-length"]) if chunks is None and "content-length" in headers else None
@@ -209,9 +209,9 @@ class DirectClient:
 
 
 def _abandon(opening: asyncio.Task[_ChannelHttpConnection]) -> None:
-    """Closes an SSH channel that finished opening after its HTTP request was cancelled.
+    """Closes a newly opened SSH channel that is no longer needed because its request was cancelled.
 
-    Cancelling ``opening`` instead would leak the channel.
+    Cancelling the ``opening`` task instead would leak the channel.
     """
     if not opening.cancelled() and opening.exception() is None:
         opening.result().close()

@@ -66,12 +66,7 @@ def facts_command(socket: str) -> str:
 
 
 class EngineAccessFinder:
-    """Finds a way to reach the Docker engine on an SSH host.
-
-    Tries ``/var/run/docker.sock`` first. If that fails, tries the engine that the host's own docker CLI is configured
-    to use. ``use_remote_context`` goes straight to that engine, as ``docker -H ssh://`` does. If ``sudo`` is set,
-    passwordless sudo is tried last.
-    """
+    """Finds a way to reach the Docker engine on an SSH host, such as forwarding its socket."""
 
     def __init__(
         self, link: SshLink, *, socket: str = "", sudo: bool = False, use_remote_context: bool = False

@@ -30,9 +30,9 @@ _LONG_LIVED = (
 
 
 def classify_request(data: bytes) -> SessionUse | None:
-    """Returns how an HTTP request will use its SSH session: ``docker logs -f`` gives ``LONG``, for example.
+    """Classifies an HTTP request as short-lived, long-lived (``docker logs -f``) or an optional stream.
 
-    Returns ``None`` until ``data`` holds the request's whole first line.
+    Returns ``None`` if more bytes are needed to tell.
     """
     line, end, _ = data.partition(b"\r\n")
     if not end:

@@ -1,8 +1,6 @@
 """Verifies SSH host keys against OpenSSH's known_hosts files, and saves new keys there.
 
-It is as strict as ``StrictHostKeyChecking yes``. A corrupt key on a host's ``@revoked`` line rejects that host.
-
-asyncssh's own matching is not used: errors must name the file and line, and one bad line must not spoil the file.
+asyncssh's matching is not used, because errors must name the file and line, and one bad line must not spoil the file.
 """
 
 from __future__ import annotations
@@ -58,7 +56,7 @@ class HostKeyEntry:
 class Trust:
     """What the known_hosts files say about one host.
 
-    A "host key changed" error is based only on ``own``: the lines that match both host and port.
+    ``own`` holds the lines that match its port as well as its name. Only these can cause a "host key changed" error.
     """
 
     keys: tuple[SSHKey, ...]

@@ -42,11 +42,7 @@ class Login:
     def __init__(
         self, target: SshTarget, answers: Answers, keyring: KeyRing, pause: Pause, on_start: Callable[[], None]
     ) -> None:
-        """Prepares one SSH login to ``target``.
-
-        ``pause()`` must return an async context manager that suspends the connection timeout. It is entered while
-        waiting for the user to answer a prompt. ``on_start`` is called when authentication begins.
-        """
+        """``pause()`` is a context manager that stops the connection timeout while the user answers a prompt."""
         self._target, self._answers = target, answers
         self._pause, self._on_start = pause, on_start
         self._connection: SSHClientConnection | None = None
@@ -181,10 +177,7 @@ class Login:
     # -- afterwards -------------------------------------------------------------------------------------
 
     def close(self) -> None:
-        """Closes the ssh-agent connection and cancels any unanswered prompt, such as for a one-time code.
-
-        To keep the prompt open for the next login attempt, set ``self.pending`` to ``None`` first.
-        """
+        """Closes the ssh-agent connection and cancels the unanswered login prompt in ``self.pending``, if any."""
         self._connection = None
         if self._prompt_future is not None and self.pending is not None:
             self._prompt_future.cancel()

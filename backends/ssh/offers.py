@@ -111,9 +111,9 @@ class KeyOffers:
         return pairs
 
     def _record_on_sign(self, pair: SSHKeyPair, label: str) -> SSHKeyPair:
-        """Patches an SSH key to record ``label``, such as ``agent key``, as the login method when it signs.
+        """Patches an SSH key so that logging in with it records ``label`` as the login method.
 
-        A key is asked to sign only after the server has accepted it.
+        It hooks into signing, which happens only after the server has accepted the key.
         """
         sign = pair.sign_async  # type: ignore[attr-defined]
 

@@ -23,10 +23,7 @@ class Refusal:
 
     @property
     def can_prompt(self) -> bool:
-        """True if the connection failed on an unknown host key that the user can be asked to trust.
-
-        False for the key of a jump host: the user is asked about that key when connecting to the jump host itself.
-        """
+        """True if the user can be asked to trust the destination's unknown host key (not a jump host's)."""
         return isinstance(self.error, HostKeyUnknown) and not self.of_hop
 
 

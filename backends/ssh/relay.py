@@ -60,7 +60,7 @@ class Client(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Accepts a connection from a local client.
 
-        Early data is buffered in ``data_received``, because ``pause_reading`` has no effect here up to Python 3.11.2.
+        Do not call ``pause_reading`` here: Python 3.11.2 and older ignore it. ``data_received`` calls it instead.
         """
         assert isinstance(transport, asyncio.Transport)
         self.transport = transport
@@ -108,18 +108,18 @@ class Client(asyncio.Protocol):
             self.transport.pause_reading()
 
     def _mark_short(self) -> None:
-        """Stops counting this connection towards the limit on long-lived SSH sessions.
+        """Marks this connection's SSH session as short-lived, so that a new log stream need not wait for it.
 
-        Closing a session takes a moment, and a new log stream should not have to wait for that.
+        Only a limited number of sessions may be long-lived, and sshd takes a moment to close one.
         """
         if self.slot is not None:
             self.use = SessionUse.SHORT
             self.slot.set_use(self.use)
 
     def _track_request(self, data: bytes) -> bool:
-        """Gets an SSH session for the HTTP request in ``data``. Returns whether ``data`` can be forwarded now.
+        """Returns whether ``data``, part of an HTTP request, has an SSH session and can be sent now.
 
-        sshd allows only a few sessions, so this may drop the connection if too many streams, such as logs, are open.
+        Requests a session if needed. May drop the connection if too many streams, such as logs, are open.
         """
         assert self.exchange is not None
         if self.channel is not None:
@@ -173,7 +173,7 @@ class Client(asyncio.Protocol):
         self._relay.unregister(self)
 
     def on_response_complete(self) -> None:
-        """Closes this connection if it is now idle and another connection is waiting for an SSH session."""
+        """Closes this connection if it is idle and another one is waiting for a free SSH session."""
         self._mark_short()
         if self._relay.has_waiters():
             self.close_if_idle()
@@ -195,10 +195,7 @@ class Client(asyncio.Protocol):
         return True
 
     def drop_if_optional(self) -> bool:
-        """Frees an SSH session by closing this connection, but only if it streams Docker events or stats.
-
-        Returns whether it was closed.
-        """
+        """Closes this connection if dnet-tui can do without it, as with a stats stream. Returns whether it did."""
         if self.use is not SessionUse.SPARE or self.channel is None or self.transport is None:
             return False
         self.drop()
@@ -271,8 +268,8 @@ class Relay:
     ) -> None:
         """Creates a relay that is not listening yet.
 
-        SSH servers limit the number of sessions, so idle connections are closed while ``has_waiters()`` reports that
-        someone is waiting for one. ``needs_session()`` tells whether the relay's connections count towards that limit.
+        ``has_waiters()`` tells whether anyone is waiting for a free SSH session, in which case idle connections are
+        closed. ``needs_session()`` tells whether each connection uses up a session.
         """
         self._opener, self.has_waiters, self._needs_session = opener, has_waiters, needs_session
         self._server: asyncio.AbstractServer | None = None

@@ -75,19 +75,9 @@ class TargetResolver:
         via: SshTarget | None = None,
         duplicate_name: bool = False,
     ) -> Resolution:
-        """Returns the SSH destinations to try for a swarm node, best first.
+        """Returns the SSH destinations to try for a swarm node, best first. Raises ``Unreachable`` on failure.
 
-        ``address`` is the node's ``Status.Addr``, and ``manager_address`` is its ``ManagerStatus.Addr``. For a manager,
-        either may be 0.0.0.0 or 127.0.0.1.
-
-        Set ``is_local`` if the node is this machine; the result is then empty. Set ``duplicate_name`` if another node
-        has the same host name; the address is then tried before the name.
-
-        ``via`` is the SSH host that dnet-tui already uses for the Docker API. As a last resort, it serves as a jump
-        host to the node.
-
-        A destination with an unusable SSH setting is skipped. Raises ``Unreachable`` if all are skipped, or if the SSH
-        config for the host name cannot be read.
+        ``via`` is a jump host to use as a last resort.
         """
         if is_local:
             return Resolution(())

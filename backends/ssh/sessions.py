@@ -33,10 +33,7 @@ class SessionUse(StrEnum):
 
 
 class SessionSlot:
-    """A reservation for one session on an SSH connection, where the server limits the number of sessions.
-
-    ``free`` releases the reservation, and is safe to call more than once.
-    """
+    """A reservation for one of the sessions that sshd allows per connection (``MaxSessions``)."""
 
     def __init__(self, sessions: Sessions, use: SessionUse) -> None:
         self._sessions: Sessions | None = sessions
@@ -105,7 +102,7 @@ class Sessions:
 
     @property
     def is_saturated(self) -> bool:
-        """True if SSH sessions are too scarce right now to spare one for an events or stats stream."""
+        """True if no SSH session is available for a long-lived stream, such as ``docker events``."""
         just_dropped = asyncio.get_running_loop().time() - self._dropped_at < _DROP_GRACE
         return just_dropped or self._uses[SessionUse.LONG] >= self._long_lived_slots
 
@@ -129,10 +126,9 @@ class Sessions:
         return use is SessionUse.SHORT or long_lived < self._long_lived_slots
 
     async def take(self, use: SessionUse = SessionUse.SHORT) -> SessionSlot:
-        """Reserves a session on this SSH connection, waiting for a free one if necessary.
+        """Reserves a session on this SSH connection, waiting until one is free.
 
-        An optional stream (``SessionUse.SPARE``) raises ``Unreachable`` if too many streams and shells are already
-        open.
+        A low-priority caller (``SessionUse.SPARE``) may get ``Unreachable`` instead.
         """
         while self.used >= self.limit or not self.has_room_for(use):
             if use is SessionUse.SPARE and not self.has_room_for(use):
@@ -188,17 +184,14 @@ class Sessions:
         self._wake_next()
 
     def _drop_excess(self, max_sessions: int) -> None:
-        """Closes one optional stream, such as Docker stats, if over ``max_sessions`` SSH sessions are long-lived."""
+        """Closes an events or stats stream if needed to keep an SSH session free for short requests."""
         spare = self._uses[SessionUse.SPARE]
         too_many = spare > 0 and self._uses[SessionUse.LONG] + spare > max_sessions
         if too_many and any(drop() for drop in tuple(self.drop_optional)):
             self._dropped_at = asyncio.get_running_loop().time()
 
     def _wake_next(self) -> None:
-        """Wakes the next caller that is waiting for an SSH session, if it can have one now.
-
-        A caller waiting to stream events or stats may instead be woken to fail, so that it does not wait forever.
-        """
+        """Wakes the first caller of ``take`` that can stop waiting, either to get an SSH session or to give up."""
         for use, waiter in tuple(self._waiters):
             has_room = self.has_room_for(use)
             if (self.used < self.limit and has_room) or (use is SessionUse.SPARE and not has_room):

@@ -83,8 +83,7 @@ def leader_of(nodes: Mapping[str, Node]) -> str:
 def stamped_by(event: Event, leader: str) -> str:
     """Returns the ID of the node whose clock produced an event's timestamp.
 
-    Swarm events mostly use the leader's clock, but ``remove`` events do not (see ``eventTimestamp`` in Docker's
-    source).
+    The rules follow ``eventTimestamp`` in Docker's source.
     """
     of_leader = event.action in _BY_MANAGER if event.type == "task" else base_action(event) != "remove"
     return leader if event.scope == "swarm" and of_leader else event.node_id

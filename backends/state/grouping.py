@@ -15,8 +15,7 @@ R = TypeVar("R")
 class Grouping(Generic[V]):
     """Index for looking up objects by group, such as all tasks of one service.
 
-    Each lookup takes a mapping such as ``snapshot.tasks``, and the index updates itself to match. Never modify a
-    mapping after passing it in.
+    It caches the mapping that it searches, such as ``snapshot.tasks``, so never modify that mapping in place.
     """
 
     def __init__(self, names: Callable[[V], Iterable[str]], order: Callable[[V], Any]) -> None:
@@ -97,10 +96,7 @@ class Grouping(Generic[V]):
             self._ids.setdefault(name, {})[key] = None
 
     def note(self, old: Mapping[str, V], new: Mapping[str, V], ids: Collection[str]) -> None:
-        """Records that the objects ``ids`` changed from ``old`` to ``new``, so that only they need regrouping.
-
-        If too many changes pile up, it drops all groups, to free the outdated objects.
-        """
+        """Remembers which objects have changed, so that the next lookup regroups only those."""
         if old is self._newest:
             self._newest = new
             self._written.update(ids)

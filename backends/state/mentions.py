@@ -98,9 +98,9 @@ def resolve_host(host: str, caller: Service, snapshot: Snapshot) -> tuple[Servic
 
 
 def _names(services: Iterable[Service]) -> dict[tuple[str, str], list[Service]]:
-    """Indexes services by the host names that refer to them, such as ``db`` for ``shop_db``.
+    """Returns services by (scope, host name). For example, ``("stack shop", "db")`` finds ``shop_db``.
 
-    Keys are (scope, lowercase name). A scope is a network ID, ``"stack NAME"``, or ``""`` for the whole swarm.
+    The scope can also be a network ID, or ``""`` for the whole swarm.
     """
     index: dict[tuple[str, str], list[Service]] = {}
     for service in services:

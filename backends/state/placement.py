@@ -77,7 +77,10 @@ class Placement(Struct, frozen=True):
 
     @property
     def unknown(self) -> str:
-        """What the task needs that dnet-tui cannot check, such as ``cluster volume data``; empty if nothing."""
+        """A scheduling requirement that only Swarm can check, such as ``cluster volume data``.
+
+        Empty if some node is known to meet every requirement.
+        """
         open_ = [tuple(t.text for t in v.tests if t.passed is None and t.text) for v in self.nodes if v.fits]
         return "" if () in open_ else listing(sorted({text for texts in open_ for text in texts}))
 
@@ -321,7 +324,7 @@ def _unmet(tests: Sequence[Test], singular: bool, constraints: Sequence[Constrai
 
 
 def _constraint_phrase(constraints: Sequence[Constraint]) -> str:
-    """Returns the ``has it`` in a message like ``6 nodes lack label disk=ssd; worker-5 has it and is down``."""
+    """Returns words saying that a node meets placement constraints, such as ``has it`` for a required label."""
     if not constraints:
         return ""
     if len(constraints) == 1:

@@ -114,10 +114,7 @@ def _failed_at(task: Task) -> float:
 
 
 def slots_of(tasks: Sequence[Task], nodes: Mapping[str, Node], now: float) -> tuple[SlotHealth, ...]:
-    """Returns the health of each replica of a service, given the service's tasks.
-
-    A replica removed by scaling down is included only if it failed recently or the service has no replicas left.
-    """
+    """Returns the health of each replica of a service."""
     groups: dict[tuple[int, str], list[Task]] = {}
     for t in tasks:
         groups.setdefault((t.slot, "") if t.slot else (0, t.node_id), []).append(t)
@@ -274,9 +271,7 @@ def exit_loop(
 def rollback_left_open(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node]) -> bool:
     """Returns whether a service is stuck in ``rollback_started`` although no tasks are left to replace.
 
-    Swarm marks a rollback as completed only when its rolling updater runs. The updater never runs for a job. For a
-    global service, it runs only if the service has a task on an active node when the rollback starts. Activating a node
-    later does not help.
+    This happens to jobs, and to global services that had no task on an active node when the rollback began.
     """
     update = service.update
     if update is None or update.state != "rollback_started" or service.mode is Mode.REPLICATED:
@@ -301,7 +296,7 @@ def _superseded(service: Service, slots: Sequence[SlotHealth]) -> set[str]:
 
 
 def completed_tasks(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node]) -> list[Task]:
-    """Returns each replica's newest task if it exited with code 0 and Swarm will not restart it right away.
+    """Returns the tasks of replicas that have finished: they exited with 0 and are not about to restart.
 
     Not meant for job services.
     """
@@ -333,9 +328,9 @@ def _one_shot(base: ServiceHealth, service: Service, done: int) -> ServiceHealth
 
 
 def _recovery_time(slots: Sequence[SlotHealth], failed: Sequence[Task], now: float) -> float | None:
-    """Returns when a service's crash-looping replicas will all have stayed up for ``SETTLING`` seconds.
+    """Returns the time when a crash-looping service will count as healthy, if it does not crash again.
 
-    Returns ``None`` if none has restarted recently.
+    Returns ``None`` if no replica restarted in the last ``SETTLING`` seconds.
     """
     # Includes tasks that were not running yet when read: newer counts show that they are.
     ids = {t.id for t in failed}

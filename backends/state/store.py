@@ -37,9 +37,9 @@ class EventRing:
     """In-memory history of the newest ``capacity`` Docker events, without duplicates. Implements ``api.EventLog``."""
 
     def __init__(self, capacity: int = 5000, memory: int = 2048) -> None:
-        """Keeps the last ``capacity`` events, and checks at least the last ``memory`` events for duplicates.
+        """``memory`` is the minimum number of recent events to remember for spotting duplicates.
 
-        ``memory`` must exceed 256, because Docker resends up to 256 events after a reconnect.
+        It must exceed 256, because Docker resends up to 256 events after a reconnect.
         """
         self._capacity = capacity
         self._total = 0
@@ -98,9 +98,9 @@ class EventRing:
         return self._ordered[-count:] if count > 0 else []
 
     def after(self, total: int) -> Sequence[Event]:
-        """Returns the buffered events that were added since ``self.total`` was ``total``, oldest first.
+        """Returns the events added since the caller last looked, oldest first.
 
-        An event that arrived late may be older than those from a previous call.
+        Pass the value that ``self.total`` had then.
         """
         count = min(self._total - total, len(self._arrived))
         if count <= 0:

@@ -25,7 +25,7 @@ _NO_HTTP |= frozenset({6380, 8883, 9042, 9092, 11211, 27017, 61616})
 
 
 def check(pair: Pair) -> HopOutcome:
-    """Checks whether a connection problem lies with the client, such as dialling the server's old IP address."""
+    """Looks for problems in the client application, such as a cached IP address that is out of date."""
     inside = pair.evidence.view.containers.get(pair.a.id)
     if inside is None:
         return unknown(CLIENT, "could not inspect its container") if pair.a.id else passed(CLIENT, "the node itself")

@@ -100,10 +100,9 @@ def end_of(snapshot: Snapshot, key: Key) -> TraceEnd:
 
 
 def published(snapshot: Snapshot, node_id: str, port: int, protocol: str) -> TraceEnd:
-    """Returns the destination for a connectivity test to a published port on the node ``node_id``.
+    """Returns a published port as the destination of a connectivity test.
 
-    If ``node_id`` is empty, the test covers all ready nodes that publish the port. Raises ``LookupError`` if there are
-    none, or if the engine is not in a swarm.
+    An empty ``node_id`` means every ready node that publishes the port.
     """
     ports = [item for item in relations(snapshot).ports if (item.port, item.protocol) == (port, protocol)]
     nodes = [node_id]
@@ -171,10 +170,7 @@ def _of_task(snapshot: Snapshot, task: Task) -> TraceEndpoint:
 
 
 def _of_node(snapshot: Snapshot, name: str, node_id: str) -> TraceEndpoint:
-    """Returns a node as the source or destination of a connectivity test.
-
-    Also used for containers with ``--network host``.
-    """
+    """Returns the ``TraceEndpoint`` for a node, or for a container that runs on it with ``--network host``."""
     bridges = [one for one in snapshot.networks.values() if one.driver == "bridge" and one.node_id == node_id]
     addresses = {one.id: one.ipam.configs[0].gateway or one.subnets[0] for one in bridges if one.subnets}
     return TraceEndpoint(name, node_id, "", addresses)

@@ -131,7 +131,7 @@ def _impact(draft: TraceReport, evidence: Evidence) -> str:
 
 
 def _between(evidence: Evidence, first: TracedPath) -> list[str]:
-    """Returns other likely victims of a failed connection between two nodes, such as ``web to db``."""
+    """Returns service pairs, such as ``web to db``, that a broken link between two nodes probably also affects."""
     index, snapshot = relations(evidence.view.snapshot), evidence.view.snapshot
     source_node = next(
         (endpoint.node_id for endpoint in evidence.source.endpoints if endpoint.name == first.source), ""

@@ -322,10 +322,7 @@ class Tester:
             )
 
     def _sources_with_failures(self, *, each_minute: bool = False) -> list[TraceEndpoint]:
-        """Returns up to eight of the connectivity test's source containers that have had failed TCP connects.
-
-        With ``each_minute``, a container must average at least one failure per minute.
-        """
+        """Returns up to eight client containers in this test whose kernel counters show failed TCP connects."""
         sources = []
         for endpoint in self._from:
             inside = self._view.containers.get(endpoint.id, responses.ContainerNetState())
@@ -368,10 +365,7 @@ class Tester:
         self._port_checks = await ports_between(self._cluster, self._view, retry=False)
 
     async def _try_elsewhere(self) -> None:
-        """Connects to the destination from containers other than the client, to see whether they fail too.
-
-        This tells a fault on one node from a fault in the destination itself.
-        """
+        """Tries the connection from other containers, to tell a faulty node from a faulty destination."""
         target = next((endpoint for endpoint in self._to if endpoint.id and endpoint.addresses), None)
         tested_ids = {endpoint.id for endpoint in (*self._from, *self._to)}
         if target is None or not self._ports:
@@ -396,9 +390,9 @@ class Tester:
         await asyncio.gather(*(connect_from(*args) for args in list(chosen.values())[:_MAX_OTHER_NODES]))
 
     async def _read_again(self, endpoint: TraceEndpoint) -> None:
-        """Records the destination container's sockets after a connectivity test.
+        """Records the state of the destination container's sockets after a connectivity test.
 
-        Retries while connections are waiting to be accepted, so that a briefly busy server does not look stuck.
+        Retries while the server has unaccepted connections, so that a briefly busy server is not reported as stuck.
         """
         for _ in range(3):
             state = self._after[endpoint.id] = await self._request(endpoint, responses.ContainerNetState, "container")

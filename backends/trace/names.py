@@ -32,10 +32,7 @@ def check(pair: Pair) -> HopOutcome:
 
 
 def check_answer(pair: Pair, name: str) -> HopOutcome:
-    """Checks that the trace's source container resolves ``name`` to the destination's IP addresses.
-
-    Uses the DNS answer already stored in ``pair.evidence``.
-    """
+    """Checks that a container's earlier DNS lookup of ``name`` returned the right IP addresses."""
     answer = pair.evidence.lookups.get((pair.a.name, name))
     if answer is None:
         return unknown(NAME, "could not be queried from its namespace")

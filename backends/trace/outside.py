@@ -27,11 +27,7 @@ PUBLISHED, FILTER, BALANCER = "published", "filter", "balancer"
 
 
 def checks_for(evidence: Evidence) -> tuple[Callable[[Pair], HopOutcome], ...]:
-    """Returns the checks to run, in order, when testing a connection to a node or to a host outside the swarm.
-
-    Each check covers one stage of the connection, such as DNS, routing or the firewall. The result is empty for other
-    destinations, such as a service.
-    """
+    """Returns the checks (DNS, route, firewall, ...) for a connection to a node or an external host."""
     if evidence.target.host:
         return (_name, _route, _firewall, _port, client.check)
     if evidence.target.is_node:

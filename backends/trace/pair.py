@@ -64,7 +64,7 @@ class Pair:
         return tuple(one for one in self.target.networks if one.id in self.a.addresses)
 
     def _name_resolves_elsewhere(self, network: Network) -> bool:
-        """Returns ``True`` unless a recorded DNS lookup of the target gave one of its addresses on ``network``."""
+        """Sort key that puts a network first if DNS resolved the destination's name to an address on it."""
         own = {
             *virtual(self.target.service, [network.id]),
             *(one.addresses.get(network.id) for one in self.target.endpoints),
@@ -74,9 +74,9 @@ class Pair:
 
     @property
     def address(self) -> str:
-        """The target container's IP address on the first network that it shares with the source container.
+        """The IP address to test: the target's own (not a virtual IP) on a network shared with the source.
 
-        This is never a virtual IP. If the target is a node, it is the node's address.
+        For a node, this is the node's address.
         """
         if self.target.is_node and self.b is not None:
             return self.evidence.view.address(self.b.node_id)
@@ -96,10 +96,7 @@ class Pair:
 
     @property
     def connection(self) -> responses.ConnectResult | None:
-        """Result of the test connection to the destination container's own IP address.
-
-        A connection to the service's virtual IP is not included.
-        """
+        """Result of the test connection made directly to the destination container, bypassing any virtual IP."""
         return self.evidence.connected.get((self.a.name, self.address, self.port))
 
     @property
@@ -132,19 +129,16 @@ class Pair:
         return NetworkFault(cause, message, self.where(node), fix, on, tuple(filter(None, evidence)))
 
     def allow_command(self, node_id: str, source: str, *ports: str, arrived: bool = False) -> str:
-        """Returns a shell command that opens a node's firewall, or ``""`` if the firewall does not seem to block.
+        """Returns a shell command that lets ``source`` through a node's firewall to ``ports``.
 
-        Pass ``arrived=True`` if packets were lost after reaching the node. The firewall is then assumed to block them.
+        Returns ``""`` if the firewall does not seem to be the problem.
         """
         node, after = self.evidence.view.nodes.get(node_id), self.evidence.rules.get(node_id)
         texts = (after.rules if after is not None else ()) or (node.rules if node is not None else ())
         return allow_command(texts, source, *ports, arrived=arrived)
 
     def overlay_interface_fault(self, address: str) -> NetworkFault | None:
-        """Returns a known fault in an overlay network interface that blocks traffic to ``address``, or ``None``.
-
-        Such an interface is either down or detached from its bridge.
-        """
+        """Returns a known fault that cuts off ``address``: an overlay interface is down or detached from a bridge."""
         causes = (FaultCause.INTERFACE_DOWN, FaultCause.INTERFACE_TAKEN_OVER)
         return next((one for one in self.known_faults(*causes) if one.networks and one.address in ("", address)), None)
 

@@ -60,9 +60,9 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
 
 
 def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
-    """Returns why the client's node cannot reach the node ``id`` (default: the destination's), or ``None``.
+    """Returns why the node that a connectivity test starts from cannot reach node ``id``, or ``None``.
 
-    Swarm takes half a minute to mark a node as down, so this also looks at pings and test connections.
+    Uses ping and connection results too, because Swarm takes half a minute to mark a node as down.
     """
     id = id or (pair.b.node_id if pair.b is not None else "")
     if id in ("", pair.a.node_id):
@@ -112,10 +112,7 @@ def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
 
 
 def _misaddressed(pair: Pair, id: str) -> NetworkFault | None:
-    """Returns a fault if node ``id`` seems to advertise the wrong IP address.
-
-    An address that answers pings but refuses Swarm's gossip port probably belongs to an unrelated host.
-    """
+    """Returns a fault if node ``id`` seems to advertise the wrong IP address to the swarm."""
     view, address = pair.evidence.view, pair.evidence.view.address(id)
     calls = {
         caller: one.result

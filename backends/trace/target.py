@@ -174,10 +174,7 @@ def _timeout_fault(pair: Pair) -> NetworkFault:
 
 
 def _counts(sniffed: responses.SniffResult | None, kind: str, pair: Pair) -> dict[str, int]:
-    """Counts how far a connectivity test's packets got on one node, such as ``{"arrived": 3, "passed": 1}``.
-
-    Here, three packets reached the node and one got through its firewall.
-    """
+    """Counts the test packets that reached a node and passed its firewall: ``{"arrived": 3, "passed": 1}``."""
     ends = f"{kind} {pair.a.addresses.get(pair.networks[0].id) if pair.networks else ''} {pair.address}"
     return {
         stage: count for stage, _, _, inner, count in (sniffed.packets if sniffed is not None else ()) if inner == ends

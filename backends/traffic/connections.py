@@ -111,10 +111,9 @@ class ConnectionTable:
         self._revision += 1
 
     def resume(self, now: float) -> None:
-        """Records that traffic monitoring has resumed after a pause.
+        """Resets each node's "monitored since" time if traffic monitoring was paused for over 60 seconds.
 
-        After a long pause, the nodes count as newly monitored, because the kernel remembers closed connections for only
-        60 seconds.
+        The kernel forgets closed connections after that long, so some may have been missed.
         """
         if now - self._latest > _TIME_WAIT_SECONDS:
             self._since.clear()

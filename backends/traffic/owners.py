@@ -185,10 +185,7 @@ class Owners:
         return self.member(holder.node_id, id[:ID_LENGTH]) if id else None
 
     def called(self, service_id: str, node_id: str = "") -> FlowEndpoint:
-        """Returns a service's only active task as the destination of a connection, or else the service itself.
-
-        With several tasks, there is no telling which one got the connection.
-        """
+        """Returns where a connection to a service went: its task if it has only one, otherwise just the service."""
         tasks = [t for t in self._relations.tasks_of(service_id) if not t.is_over and node_id in ("", t.node_id)]
         member = self._member_of(tasks[0]) if len(tasks) == 1 else None
         return member.flow_endpoint if member else self.service(service_id)
@@ -219,10 +216,9 @@ class Owners:
         return network is None or network.is_swarm
 
     def callers(self, balancer: Owner, address: str) -> set[Member]:
-        """Returns the containers that may have opened a connection whose source address is a load balancer's.
+        """Returns the containers that could be the real client of a connection from a Swarm load balancer.
 
-        Swarm's load balancer replaces the client's IP address with its own, ``address``. The real client can be any
-        container on the same network and node.
+        The load balancer hides the client's IP address behind its own, ``address``.
         """
         if balancer.network is None:
             return set()

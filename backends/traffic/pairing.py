@@ -175,7 +175,7 @@ class _PairingBuilder:
             self._result.unattributed += 1
 
     def _count_loopback(self, table: ContainerSockets, end: SocketPair, life: Lifetime) -> None:
-        """Counts a container's new TCP connection to localhost once, even if ``table`` lists both of its ends."""
+        """Counts a container's new TCP connection to localhost. Only one of its two sockets is counted."""
         other = SocketPair(end.protocol, end.remote, end.remote_port, end.local, end.local_port)
         if life.since >= self._after and end.protocol == "tcp" and (end < other or other not in table.ends):
             self._result.opened += 1
@@ -190,7 +190,7 @@ class _PairingBuilder:
     # -- callers ----------------------------------------------------------------------------------------
 
     def _target(self, member: Member, end: SocketPair) -> FlowTarget | None:
-        """Returns the destination of an outgoing connection, or ``None`` if the connection is not worth showing."""
+        """Returns an outgoing connection's destination, or ``None`` to hide it, as when a container calls itself."""
         key = (member, end.protocol, end.local, end.remote, end.remote_port)
         if key not in self._targets:
             self._targets[key] = self._find_target(member, end)
@@ -233,9 +233,9 @@ class _PairingBuilder:
         self._count(_FlowKey(member.flow_endpoint, called, target.port, end.protocol, target.via, target.network), life)
 
     def _is_forwarded(self, node: Member, group: str, port: int) -> bool:
-        """Returns whether ``node`` publishes a container's ``port``, such as 80 in ``-p 8080:80``.
+        """Returns whether ``node`` publishes the container port ``port``, such as 80 in ``-p 8080:80``.
 
-        ``group`` is the container's service ID or, for a standalone container, its short ID.
+        ``group`` is a service ID, or a standalone container's short ID.
         """
         return (node.node_id, group, port) in self._owners.forwarded
 
@@ -287,7 +287,7 @@ class _PairingBuilder:
                 self._count(flow_key, arrival.lifetime)
 
     def _find_caller(self, arrival: _ServerSocket) -> _FlowKey | None:
-        """Works out who opened a connection from the server's socket alone; ``None`` if it is not worth showing."""
+        """Identifies a connection's client from the server's socket alone. Returns ``None`` to hide the connection."""
         member, end, _, target = arrival
         owner = self._owners.owner(member.node_id, end.remote)
         network = self._owners.owner(member.node_id, end.local).network

@@ -53,12 +53,7 @@ class SshTransport:
         sudo: bool = False,
         on_reconnect: Callable[[], None] | None = None,
     ) -> None:
-        """Sets up the transport without connecting.
-
-        ``resolve`` returns the SSH destinations to try. It is called on the first ``open``, and again after the user
-        asks to retry (``allow``). ``sudo`` permits trying ``sudo -n docker``, unless the node's SSH settings override
-        it. ``on_reconnect`` is called when a lost connection is restored automatically.
-        """
+        """``resolve`` returns the SSH destinations to try; ``sudo`` allows ``sudo -n docker``."""
         self._resolve, self._pool, self._endpoint, self._sudo = resolve, pool, endpoint, sudo
         self.on_reconnect = on_reconnect
         self._resolution: Resolution | None = None
@@ -270,9 +265,9 @@ class SshTransport:
 
     @property
     def _single_session(self) -> bool:
-        """True if the SSH server allows only one session, but each Docker API connection needs its own.
+        """True if sshd allows only one session and the Docker socket is not forwarded.
 
-        Such a server is unusable, because the Docker events stream would block all other requests.
+        dnet-tui cannot use such a host: the Docker events stream would occupy that session and block every request.
         """
         link, access = self._link, self._access
         return link is not None and access is not None and bool(access.command) and link.sessions.limit < 2
@@ -307,9 +302,9 @@ class SshTransport:
 
     @property
     def _limited_sessions(self) -> Sessions | None:
-        """The counter of open SSH sessions; ``None`` if the connection is down or needs no sessions.
+        """The SSH sessions that count against sshd's ``MaxSessions``.
 
-        A forwarded Docker socket needs none.
+        ``None`` if SSH is down, or if the Docker socket is forwarded, which uses no sessions.
         """
         link, access = self._link, self._access
         if link is None or access is None or access.socket or link.report.phase is not LinkPhase.UP:

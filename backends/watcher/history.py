@@ -106,7 +106,7 @@ class LoadHistory:
 
 
 def _in_order(step: _Step, names: Collection[str]) -> array[int]:
-    """Returns one sample's metrics, reordered to match the containers in ``names``. Missing ones get zeros."""
+    """Returns the metrics in ``step`` in the order of the container IDs in ``names``, with zeros if missing."""
     at = {name: number * _WIDTH for number, name in enumerate(step[0])}
     values = array("H")
     for name in names:

@@ -136,9 +136,9 @@ class WatchedContainer:
             return b""
 
     def sample_cpu(self) -> int:
-        """Updates ``self.cpu`` and returns it: the container's total CPU time in nanoseconds.
+        """Reads and returns the container's total CPU time in nanoseconds.
 
-        Returns 0 if the kernel's count is too coarse to show whether the container is idle.
+        Returns 0 if the time is in whole milliseconds, which is too coarse to tell whether the container is idle.
         """
         usage = self.read("cpu")
         if not usage and self.group:
@@ -193,12 +193,10 @@ class WatchedContainer:
         return rows
 
     def read_counters(self, now: float) -> "list[float]":
-        """Returns the container's CPU, memory and I/O counters, ordered as in ``reports.ContainerCounters``.
+        """Returns the container's CPU, memory and I/O counters, in the order of ``reports.ContainerCounters``.
 
-        If the container has used no CPU since the last call, the previous values may be reused.
-
-        Returns an empty list if the container has no process on this node. That happens while it is starting. It also
-        happens with Docker-in-Docker, where a node can see the cgroups of containers on other nodes.
+        The list is empty if the container has no process on this node. With Docker-in-Docker, a node also sees other
+        nodes' containers.
         """
         cpu = self.sample_cpu()
         if cpu and cpu == self.seen and now < self.complete:
@@ -409,9 +407,9 @@ class Pace:
             self.due, self.first = 0.0 if seconds else float("inf"), True
 
     def start(self, part: bool = False) -> float:
-        """Starts timing a measurement, and returns ``time.monotonic()``.
+        """Call this before collecting metrics, to track their CPU cost. Returns ``time.monotonic()``.
 
-        Pass ``part=True`` to continue an unfinished measurement.
+        A pass over all containers may be split into batches. Set ``part`` for every batch after the first.
         """
         now, self.began = time.monotonic(), time.process_time()
         if not part:
@@ -419,9 +417,9 @@ class Pace:
         return now
 
     def end(self, kind: str, part: bool = False, **fields: object) -> None:
-        """Prints a measurement's results, ``fields``, as a JSON line and schedules the next measurement.
+        """Prints ``fields`` as a JSON line, then schedules the next measurement within the CPU budget.
 
-        ``part=True`` means that more containers remain to be read.
+        Pass ``part=True`` if this measurement still has containers to read.
         """
         text = "".join(',"%s":%s' % (name, compact(fields[name])) for name in fields if fields[name])
         now, cpu = time.monotonic(), time.process_time()
@@ -508,10 +506,9 @@ class Program:
         self.load.end("load", node=self.node.read_counters(self.folders), changed=changed, gone=gone)
 
     def read_traffic(self, now: float) -> None:
-        """Reads the containers' sockets and reports to stdout which ones have changed since the last read.
+        """Reports changes in the containers' sockets to stdout.
 
-        Each call uses only a small amount of CPU time, and leaves any remaining containers for the next call. Otherwise
-        it would delay this script's other job, reporting CPU and memory usage.
+        A call may cover only some of the containers, so that the CPU and memory reports are not delayed.
         """
         gone = []  # type: list[str]
         if not self.turn:

@@ -24,9 +24,10 @@ _CHOOSE = (
 
 
 def command() -> str:
-    """Returns the shell command that runs dnet-tui's metrics collector on a node. The code is sent on stdin.
+    """Returns the shell command that starts dnet-tui's metrics collector on a node, reading its code on stdin.
 
-    It must work in any login shell. ``cd /`` keeps a relative ``PATH`` entry from running another user's program.
+    The syntax must suit any login shell. ``cd /`` is for safety: with ``.`` in ``PATH``, a program that another user
+    left in the working directory could run.
     """
     return f"""cd /; exec sh -c 'read -r line; eval "$line"' '{TITLE}'"""
 

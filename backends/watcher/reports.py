@@ -58,7 +58,7 @@ class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
 
     @property
     def fullest_disk(self) -> tuple[int, int]:
-        """(size, free) in bytes of Docker's or containerd's file system, whichever is fuller; (0, 0) if unknown."""
+        """(size, free) in bytes of the fuller of two disks: Docker's and containerd's. (0, 0) if unknown."""
         disks = [(self.disk, self.disk_free)]
         disks += [(self.image_disk, self.image_disk_free)] if self.image_disk is not None else []
         size, free = min(disks, key=lambda disk: disk[1] / disk[0] if disk[0] else 1.0)

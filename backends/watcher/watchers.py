@@ -70,10 +70,7 @@ _MAX_LINE = 32 << 20
 class Watchers:
     """Runs a small metrics collector, called a watcher, on each node, and saves the metrics in ``store``.
 
-    ``start(node_id)`` launches a node's watcher. If it raises ``Unreachable``, Docker's stats API is used instead.
-
-    ``name_of(address)`` does a reverse DNS lookup of an IP address outside the swarm. It may block for seconds, so it
-    is called on a thread.
+    Falls back to Docker's stats API for a node where the watcher cannot be started.
     """
 
     def __init__(

@@ -143,10 +143,7 @@ def _restart(context: ActionContext) -> ChangeLines:
 
 
 def rollback(context: ActionContext) -> ChangeLines:
-    """Builds ``docker service rollback`` for the service named in ``:rollback web``.
-
-    If no name is typed, builds one command for each selected service.
-    """
+    """Builds ``docker service rollback`` commands for the services that the user named or selected."""
     return _service_lines(context, "rollback", context.arguments, "rollback")
 
 
@@ -204,10 +201,9 @@ def removal_lines(keys: Sequence[Key], snapshot: Snapshot) -> tuple[str, ...]:
 
 
 def lines_of(snapshot: Snapshot, keys: Iterable[Key], *args: str) -> tuple[str, ...]:
-    """Builds the docker commands that run the subcommand ``args``, such as ``stop``, on the objects ``keys``.
+    """Builds docker commands for the objects ``keys``, one per node: ``docker -H ssh://worker-1 stop web``.
 
-    There is one command per node, such as ``docker -H ssh://worker-1 stop web``. ``-H`` is left out for the node that
-    dnet-tui connected to at startup, unless another node has an object of the same name.
+    ``args`` is the subcommand, here ``stop``.
     """
     groups: dict[str, list[str]] = {}
     for key in keys:
@@ -226,7 +222,7 @@ def lines_of(snapshot: Snapshot, keys: Iterable[Key], *args: str) -> tuple[str, 
 
 
 def _tags_to_remove(snapshot: Snapshot, key: Key) -> Sequence[str]:
-    """Returns an image's tags to pass to ``docker rmi``: those that no container uses, or all if all are used."""
+    """Returns the tags to remove when the user deletes an image, preferring those that no container uses."""
     from backends.change.cli.image_reference import with_tag
     from backends.change.image.removal import NO_SUCH_IMAGE, image_removal
     from backends.change.network.users import seen_from

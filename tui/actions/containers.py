@@ -78,9 +78,9 @@ def _top_preview(context: ActionContext) -> str:
 
 
 def _line_builder(verb: str, other: str = "", states: frozenset[str] = frozenset()) -> LineBuilder:
-    """Returns a function that builds the command ``docker VERB`` for the selected containers.
+    """Returns a function that builds a command such as ``docker stop`` for the selected containers.
 
-    For a toggle, pass ``("stop", "start", RUNNING)``: stop if any of them is running, otherwise start.
+    ``other`` makes it a toggle: that verb replaces ``verb`` if none of the containers is in one of ``states``.
     """
 
     def lines(context: ActionContext) -> ChangeLines:

@@ -47,7 +47,7 @@ def exec_targets(
 ) -> tuple[ExecTarget, ...] | str:
     """Returns the containers to offer for ``docker exec`` on a service, task or container, best first.
 
-    If there are none, returns an error message, such as ``web is exited; {needs} a running container``.
+    If there are none, returns a message that says why.
     """
     name = name_of(snapshot, key)
     match key.kind:

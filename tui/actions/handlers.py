@@ -81,10 +81,9 @@ def page_action(
     low_priority: bool = False,
     changes: bool = False,
 ) -> ActionSpec:
-    """Builds an action that is handled by a method of the current page.
+    """Builds an action that the current page handles.
 
-    By default, the action with the ID ``files.up`` is available in the view ``files``, and calls the page's handler
-    named ``files-up``. Pass ``views`` or ``call`` to choose other views or another handler.
+    By default, the ID ``files.up`` means: on the ``files`` page, call the handler ``files-up``.
     """
     return ActionSpec(
         id=id,

@@ -99,9 +99,9 @@ def _remove(context: ActionContext) -> None:
 
 
 def _endpoint(context: ActionContext) -> tuple[Key | None, str]:
-    """Returns (key of the network on screen, ID of the selected container), or ``None`` and ``""`` if unknown.
+    """Returns (key of the network on screen, ID of the selected container).
 
-    An endpoint with no known container, such as a load balancer, has an ID like ``endpoint/...``.
+    A row with no known container, such as a load balancer, gives an ID that starts with ``endpoint/``.
     """
     network = next((key for key in reversed(context.location.scope) if key.kind is Kind.NETWORK), None)
     key = context.target

@@ -20,11 +20,7 @@ from tui.locations import Location
 
 
 def scope_with(location: Location, key: Key) -> tuple[Key, ...]:
-    """Returns the breadcrumb path to show after the user opens the object ``key``.
-
-    This is the current path plus ``key``, unless the path already ends with ``key``. From the events, ports, overview
-    and topology views, the new path is just ``key``.
-    """
+    """Returns the breadcrumbs to show after the user opens the object ``key`` from ``location``."""
     base = location.scope if location.view in _DRILLS else ()
     return base if base and base[-1] == key else (*base, key)
 

@@ -16,8 +16,7 @@ def _exists(context: ActionContext) -> Applies:
 def _line_builder(verb: str) -> LineBuilder:
     """Returns a function that builds the commands to stop, restart or remove a Compose project's containers.
 
-    ``verb`` is ``stop``, ``restart`` or ``remove``. ``stop`` acts as a toggle: if no container is running, the commands
-    start the containers instead. Containers start after their dependencies and stop before them.
+    ``stop`` is a toggle: it starts a project that is already stopped.
     """
 
     def lines(context: ActionContext) -> ChangeLines:

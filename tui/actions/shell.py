@@ -26,9 +26,9 @@ def connects_on_demand(ui: Ui) -> bool:
 
 
 def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Container | str:
-    """Returns a running container for ``key`` (a service, task or container), or an error message.
+    """Returns a running container of the service, task or container ``key``, or else an error message.
 
-    ``needs`` is part of that message, such as "a shell needs" in "a shell needs a running container".
+    With ``needs="a shell needs"``, that message can end in "a shell needs a running container".
     """
     targets = exec_targets(snapshot, key, can_connect=False, needs=needs)
     if isinstance(targets, str):
@@ -38,10 +38,7 @@ def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Co
 
 
 def node_shell_error(snapshot: Snapshot, key: Key, *, can_connect: bool, local_error: str) -> str:
-    """Returns why a login shell cannot be opened on a node; empty if it can.
-
-    For the node that dnet-tui connected to at startup, the caller supplies the answer as ``local_error``.
-    """
+    """Returns why a login shell cannot be opened on the node ``key``, or ``""`` if it can."""
     node = snapshot.nodes.get(key.id)
     if node is None:
         return "the node no longer exists"
@@ -56,7 +53,7 @@ def node_shell_error(snapshot: Snapshot, key: Key, *, can_connect: bool, local_e
 
 
 def _local_shell_error(context: ActionContext) -> str:
-    """Returns why no shell can be opened on the node that dnet-tui connected to at startup; empty if one can."""
+    """Returns why a shell cannot be opened on the node that dnet-tui first connected to, or ``""`` if it can."""
     cluster, snapshot = context.ui.cluster, context.snapshot
     if cluster.nodes is not None and (cluster.nodes.over_ssh or cluster.nodes.local):
         return ""
@@ -67,10 +64,7 @@ def _local_shell_error(context: ActionContext) -> str:
 
 
 def can_exec(context: ActionContext, needs: str = "a shell needs") -> Applies:
-    """Returns ``True`` if a shell can be opened on the selected container or node; otherwise, why not.
-
-    ``needs`` is the wording for a reason such as "a shell needs a running container".
-    """
+    """Returns ``True`` if a shell can be opened on the selected object, or else a message saying why not."""
     key = context.target
     if key is None:
         return ""
@@ -120,10 +114,7 @@ def _shell(context: ActionContext) -> None:
 
 
 def _can_reach(context: ActionContext) -> Applies:
-    """Returns ``True`` if a debug shell can be opened for the selected table row, or else the reason why not.
-
-    If the row is a node, only its Docker engine must be reachable. No SSH login shell is needed.
-    """
+    """Returns ``True`` if a debug shell can be opened on the selected object, or else the reason why not."""
     key = context.target
     if key is None or key.kind is not Kind.NODE:
         return can_exec(context)

@@ -64,13 +64,10 @@ class Ui(Protocol):
         """Opens the ``:`` command prompt, prefilled with ``text``."""
 
     def change(self, *lines: str, targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
-        """Runs docker commands: predicts their effects, asks for confirmation if needed, and reports the result.
+        """Runs the docker commands in ``lines``, asking for confirmation if needed. ``dry`` only previews them.
 
-        ``targets`` are the selected objects that the commands were built for. Nothing is sent if one of their names now
-        refers to a different object. Leave ``targets`` empty if the user typed the names.
-
-        ``typed`` is the text that the user entered at the ``:`` prompt. If the commands are rejected, the prompt
-        reopens with that text and the reason. With ``dry``, the predicted effects are shown and nothing is run.
+        Pass the objects that the user selected as ``targets``, so that a new object with the same name is not changed
+        by mistake. ``typed`` is put back in the ``:`` prompt if a command is rejected.
         """
 
     def prompt(self, what: str, *keys: Key, label: str = "") -> None:

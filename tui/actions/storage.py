@@ -79,14 +79,7 @@ _PRUNE_COMMANDS = (("container", "prune"), ("image", "prune", "--all"), ("builde
 
 
 def _clean(context: ActionContext) -> None:
-    """Runs the "clean up" action of the Images, Volumes and Disk views.
-
-    In Images and Volumes, it removes the unused objects among the marked rows. If no rows are marked, it considers all
-    visible rows that are on the same node as the row under the cursor.
-
-    In Disk, each row is a node. The action prunes containers, images and build cache on the marked nodes, or else on
-    the node under the cursor.
-    """
+    """Removes unused images or volumes. In the Disk view, prunes containers, images and build cache."""
     from backends.change.cli.flag_error import BadCommand
 
     snapshot = context.snapshot

@@ -32,10 +32,9 @@ def parse_endpoint(text: str) -> tuple[str, int, str] | str:
 
 
 def target(snapshot: Snapshot, name: str, port: int, protocol: str) -> Key | str:
-    """Resolves ``name`` to the destination of a connectivity trace, or raises ``LookupError``.
+    """Looks up the destination that the user named for a connectivity test, or raises ``LookupError``.
 
-    An outside address such as ``example.com`` is returned unchanged. So is ``""``, which means the published ``port``
-    on every node.
+    An external host such as ``example.com`` is returned as is. An empty name means "``port`` on every node".
     """
     if not name:
         if not any((one.port, one.protocol) == (port, protocol) for one in relations(snapshot).ports):

@@ -39,11 +39,7 @@ def is_past(container: Container, snapshot: Snapshot) -> bool:
 
 
 def container_status(container: Container, snapshot: Snapshot) -> tuple[str, str]:
-    """Returns a container's state name and its display text, such as ``("failed", "exited 1")``.
-
-    The text is empty unless the container has exited. An exited container counts as failed whenever its task failed.
-    For example, ``docker kill`` on a task's container makes the task fail.
-    """
+    """Returns a container's state and exit text, such as ``("failed", "exited 1")`` or ``("running", "")``."""
     h = container_health(container)
     if container.state == "exited":
         code = container.exit_code

@@ -51,10 +51,9 @@ def state_time(task: Task) -> float:
 
 
 def error_block(sheet: Sheet, tasks: Sequence[Task], title: str = "Last errors", *, on_node: bool = False) -> None:
-    """Adds the tasks' errors to a detail pane, newest first, with identical errors grouped and counted.
+    """Adds the tasks' errors to a detail pane, newest first, with identical errors grouped.
 
-    Each error is labelled with its task's slot and node. With ``on_node``, it is labelled with the task's name instead.
-    Use that when all the tasks are on one node.
+    Set ``on_node`` if all the tasks are on one node, to leave out the node's name.
     """
     errored = sorted((t for t in tasks if error_text(t)), key=state_time, reverse=True)
     if not errored:
@@ -95,11 +94,7 @@ def _head(sheet: Sheet, task: Task, on_node: bool) -> tuple[tuple[str, str], ...
 
 
 def described_failure(key: Key, snapshot: Snapshot) -> Task | None:
-    """Returns the failed task whose last log lines appear on the detail page of a service or task.
-
-    For a service, this is its most recently failed task. For a task, it is the task itself, if it failed. Tasks that
-    never had a container are ignored.
-    """
+    """Returns the latest failed task of the service or task ``key``, so that its last log lines can be shown."""
     own = snapshot.tasks.get(key.id)
     tasks = relations(snapshot).tasks_of(key.id) if key.kind is Kind.SERVICE else (own,) if own is not None else ()
     return max((t for t in tasks if t.failed and t.container_id), key=state_time, default=None)
@@ -125,6 +120,6 @@ def last_log_block(sheet: Sheet, tasks: Iterable[Task], *, whole: bool = False) 
 
 
 def last_log_rows(task: Task, ctx: RenderContext, cells: int) -> list[Line]:
-    """Renders a task's last two log lines for its short summary. Returns an empty list if none are loaded."""
+    """Renders a task's last two log lines, if they have been fetched."""
     lines = ctx.last_logs[task.id].lines[-2:] if task.id in ctx.last_logs else ()
     return [one_row("" if at else "log", text, cells=cells) for at, text in enumerate(lines)]

@@ -74,11 +74,7 @@ def _under(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
 
 
 def _expanded(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Returns the lines shown below a detected problem when the user expands its row in a narrow pane.
-
-    They contain the problem's error text. If a rollback is suggested, a line with its keyboard shortcut follows,
-    because the footer does not show that shortcut.
-    """
+    """Renders the expanded row of a problem: its error message, and the key for a rollback if one is suggested."""
     f = row.finding
     rows: list[Line] = [((part, ""),) for part in wrap(f.error, max(cells, 20))]
     return [*rows, suggestion_line(f, ctx)] if "rollback" in f.suggestions else rows

@@ -47,7 +47,7 @@ def resolved_text(row: NameComparison) -> str:
 
 
 def expected_text(row: NameComparison, ctx: RenderContext) -> str:
-    """Returns the "expected" cell of the DNS check table: ``matches``, or what Swarm knows about the name."""
+    """Returns the text for the "expected" column of a DNS check, such as ``matches`` or the correct IP address."""
     key, expected = row.entry.key, row.addresses
     if key is None:
         if ctx.snapshot.in_swarm and not ctx.snapshot.is_manager:

@@ -93,10 +93,9 @@ def executed_results(results: Sequence[ExecResult]) -> list[ExecResult]:
 
 
 def output_rows(results: Sequence[ExecResult], cells: int, *, differing: bool) -> list[Line]:
-    """Renders the results of a command that ran in several containers or on several nodes.
+    """Renders a side-by-side comparison of one command's output from several containers or nodes.
 
-    The distinct outputs are shown side by side, followed by a table of exit codes. Each output is compared with the
-    most common one, labelled ``A``. With ``differing``, lines that are the same in all outputs are hidden.
+    With ``differing``, lines that all outputs share are hidden.
     """
     groups = grouped(executed_results(results))
     if not groups:

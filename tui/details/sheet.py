@@ -77,10 +77,10 @@ class Sheet:
     def grid(
         self, heads: Sequence[str], rows: Iterable[Sequence[Line | str]], aligns: str = "", cuts: str = ""
     ) -> None:
-        """Adds a table as a new section. The first column heading serves as the section's title.
+        """Adds a table as a new section.
 
-        ``aligns`` and ``cuts`` have one letter per column: ``l`` (left) or ``r`` (right). ``aligns`` sets the
-        alignment. ``cuts`` sets where long text is truncated, and also accepts ``m`` (middle).
+        ``aligns`` and ``cuts`` (where to truncate) take one letter per column: ``"lr"`` means left, then right.
+        ``cuts`` also accepts ``m`` for middle.
         """
         self.gap()
         self.rows += grid(heads, rows, self.cells, aligns, cuts)
@@ -141,10 +141,9 @@ class Sheet:
         self.head("Equivalent command", () if self.full else key)
 
     def creation_command(self, key: Key, start: str) -> str:
-        """Adds a section with the docker command that would recreate the object ``key``. Returns that command.
+        """Shows the docker command that would recreate an object, and returns it (empty until it has loaded).
 
-        The command is loaded in the background. If it has not loaded, an empty string is returned, and the section
-        shows a placeholder. ``start`` is the placeholder's text, such as ``docker run``.
+        Meanwhile, ``start`` is shown as a placeholder, such as ``docker run``.
         """
         command, note = self.ctx.commands.get(key, ("", ""))
         hint = self.ctx.hint
@@ -162,13 +161,10 @@ class Sheet:
 def grid(
     heads: Sequence[str], rows: Iterable[Sequence[Line | str]], cells: int, aligns: str = "", cuts: str = ""
 ) -> list[Line]:
-    """Renders a table in ``cells`` terminal cells. If it does not fit, the widest column shrinks first.
+    """Renders a table at most ``cells`` characters wide, if its columns can shrink that far.
 
-    ``aligns`` has one letter per column: ``l`` (left) or ``r`` (right). A right-aligned last column is moved to the
-    right edge.
-
-    ``cuts`` has one letter per column that says where long text is truncated: ``l`` (left), ``m`` (middle) or ``r``
-    (right).
+    ``aligns`` and ``cuts`` have one letter per column. ``aligns="lr"`` aligns the first column left and the second
+    right. ``cuts="lmr"`` truncates the first on the left, the second in the middle and the third on the right.
     """
     body = [[((cell, ""),) if isinstance(cell, str) else cell for cell in row] for row in rows]
     title: list[Line] = [((head, "strong bold" if index == 0 else "faint"),) for index, head in enumerate(heads)]

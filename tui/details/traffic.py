@@ -210,10 +210,7 @@ def row_detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
-    """Adds the connection counts between a client and a server to the detail pane ``sheet``.
-
-    Returns the counts per task as labelled lines, for the compact version of the pane.
-    """
+    """Adds a client's connections to a server to the detail pane. Returns a summary for small panes."""
     sign = (f"{sym('ok')} ", "ok") if flow.now else (f"{sym('ended')} ", "muted")
     sheet.fact("state", sign, f"{plural(flow.now, 'connection')} to {flow.port}/{flow.protocol}")
     sheet.fact("last 5 min", plural(flow.recent, "connection"))
@@ -253,11 +250,7 @@ def _connections_per_task(flow: Flow, ctx: RenderContext) -> tuple[Counter[str],
 
 
 class _PeerPair(NamedTuple):
-    """Identifies a row of the traffic list. Connections that match in all these fields share a row.
-
-    ``caller`` is the client and ``called`` is the server; a task counts as its service. ``via`` is how the client
-    reached the server, such as through a virtual IP.
-    """
+    """Key that groups connections into one row of the traffic list, such as ``web`` to ``db`` on port 5432."""
 
     caller: Key | None
     called: Key | None

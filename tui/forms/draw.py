@@ -38,9 +38,9 @@ _SEVERITY_STYLES = {Severity.ERROR: ("fail", "err"), Severity.WARNING: ("look", 
 
 @dataclass(frozen=True, slots=True)
 class FieldPosition:
-    """Where a form field is drawn, so that a mouse click can select it.
+    """The line on which a form field is drawn, so that a mouse click can select the field.
 
-    In a field with several values, such as ports, each value has its own position, numbered by ``row``.
+    ``row`` picks one value of a multi-value field, such as one of several ports.
     """
 
     line: int
@@ -67,10 +67,7 @@ class _Size:
 
     @property
     def cells(self) -> int:
-        """The total width of a form field's row, in terminal cells.
-
-        Counts the one-cell "edited" marker, the label, the value, the hint (``verdict``) and the gaps.
-        """
+        """The total width of a form field's row, in terminal cells."""
         return 1 + self.label + 1 + self.value + 2 + self.verdict
 
 

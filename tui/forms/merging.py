@@ -34,10 +34,9 @@ class Side(Enum):
 
 @dataclass(frozen=True, slots=True)
 class MergeRow:
-    """One setting in the three-way merge needed when someone else changes an object that the user is editing.
+    """One setting in a three-way merge, for when someone else changes the object that the user is editing.
 
-    ``base`` is the original value, ``theirs`` is the other party's, and ``yours`` is the user's. A value is empty if
-    that version lacks the setting.
+    ``base``, ``theirs`` and ``yours`` are its three values; empty means not set.
     """
 
     field: str
@@ -59,7 +58,7 @@ class MergeRow:
 
     @property
     def default(self) -> Side | None:
-        """Whose value to keep by default: that of whoever changed the setting. ``None`` if two edits conflict."""
+        """The version to preselect: the one that was changed. ``None`` if the two versions conflict."""
         if self.conflict:
             return None
         return Side.YOURS if self.base == self.theirs else Side.THEIRS
@@ -84,11 +83,7 @@ class EditMerge:
         return merged(self.now.values, self.rows, choices)
 
     def line(self, choices: Mapping[int, Side]) -> str:
-        """Returns the docker command that applies the user's edits on top of someone else's changes.
-
-        ``choices`` maps an index in ``self.rows`` to the version of that setting to keep, such as ``Side.YOURS``.
-        Returns an empty string if there is nothing to change.
-        """
+        """Returns the docker command that applies the merged edits, or ``""`` if nothing would change."""
         values, view = self.values(choices), self.form.view
         if values == dict(self.now.values):
             return ""
@@ -112,11 +107,9 @@ def merge(form: Form, outcome: Outcome) -> EditMerge | None:
 
 
 def merge_rows(base: Values, theirs: Values, yours: Values, lists: Sequence[str]) -> tuple[MergeRow, ...]:
-    """Compares the user's edits in a form with concurrent changes to the same object.
+    """Returns a three-way diff for a form whose object someone else changed while the user was editing it.
 
-    ``base`` has the values from before editing, ``theirs`` the object's current values, and ``yours`` the form's
-    values. Returns one row per setting that differs, conflicts first. ``lists`` names the multi-value fields, which are
-    compared item by item.
+    There is one row per differing setting, conflicts first.
     """
     rows: list[MergeRow] = []
     published = _published(theirs)
@@ -148,7 +141,7 @@ def merge_rows(base: Values, theirs: Values, yours: Values, lists: Sequence[str]
 def merged(theirs: Values, rows: Sequence[MergeRow], choices: Mapping[int, Side]) -> dict[str, tuple[str, ...]]:
     """Merges the user's form edits into ``theirs``, the values that someone else saved in the meantime.
 
-    ``choices`` says whose value to keep, by index into ``rows``. In an unresolved conflict, ``theirs`` wins.
+    ``choices`` holds the user's picks: ``{2: Side.THEIRS}`` drops the edit in ``rows[2]``.
     """
     values = {name: tuple(texts) for name, texts in theirs.items()}
     for number, row in enumerate(rows):

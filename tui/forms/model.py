@@ -161,7 +161,7 @@ class Form:
 
     @property
     def values_before_fill(self) -> Values:
-        """The field values that Ctrl+Z would restore; empty if there are none or they are just the defaults."""
+        """What the user had entered before the form was last filled in automatically or reset."""
         return cleaned(self._undo[-1]) if self._undo and self._undo[-1] != self._defaults else {}
 
     def fill(self, values: Mapping[str, Sequence[str]], *, undo: bool = True) -> None:
@@ -211,7 +211,7 @@ class Form:
             self._enter(-1)
 
     def reset_field(self) -> None:
-        """Handles ctrl-z: resets the focused field, or undoes a bigger edit such as pasting a docker command."""
+        """Handles ctrl-z: resets the focused field, or undoes the last auto-fill, such as from a pasted command."""
         field = self.field
         old = (self.saved or self._defaults).get(field.name, ()) if field is not None else ()
         if field is not None and self.values.get(field.name, ()) != tuple(old) and (self.spec.edits or not self._undo):
@@ -299,15 +299,11 @@ class Form:
 
     @property
     def by_rows(self) -> bool:
-        """Whether multi-value fields show one value per row."""
+        """Whether list fields, such as ``--env``, show each value on its own line."""
         return self.page > 0 or self.only_changed
 
     def rows_of(self, field: Field) -> tuple[str, ...]:
-        """Returns the text of a form field, one string per screen row.
-
-        If ``self.by_rows`` is true, a multi-value field has one row per value. A focused field of that kind also ends
-        with an empty row for typing the next value.
-        """
+        """Returns the text of a form field, one string per screen row."""
         raw = self._raw.get(field.name, ())
         if field.input_type is not InputType.LIST:
             return (raw[0] if raw else "",)
@@ -554,11 +550,7 @@ class Form:
         return field.spec.offer(self.view) if field is not None else None
 
     def accept_offer(self) -> bool:
-        """Accepts the value that the form suggests for the current field. Returns whether anything happened.
-
-        If the completion list is open, accepts its selected entry, or else its first. Otherwise accepts the field's
-        proposed value (``offer``), such as a free port. If there is no proposal, opens the completion list.
-        """
+        """Fills the focused field with a suggestion, such as a free port. Returns whether anything happened."""
         if self.suggestions is not None:
             if self.suggestions.chosen is None:
                 self.select(1)

@@ -132,7 +132,7 @@ Verdict = Callable[[FormView], Line | None]
 
 
 def no_line(_: FormView) -> None:
-    """Returns ``None``. Default for a form's optional callbacks, such as the one that gives a field's hint."""
+    """Default for a form's optional text callbacks, such as a field's hint: shows nothing."""
     return
 
 

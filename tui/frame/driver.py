@@ -111,10 +111,9 @@ class FrameDriver(HandoverDriver):
             paint_row(self._app.screen, 0)
 
     def reveal(self, over_first_paint: bool) -> None:
-        """Starts sending the app's screen output to the terminal. Until this call, the output is discarded.
+        """Starts drawing the app on the terminal. Until this call, its frames are discarded.
 
-        Set ``over_first_paint`` if the terminal still shows the placeholder screen that is drawn while the app loads.
-        The app then draws over that screen without erasing it first.
+        Set ``over_first_paint`` to draw over the loading screen without erasing it first.
         """
         self.held, self._revealing = False, over_first_paint
 

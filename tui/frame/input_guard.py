@@ -31,9 +31,9 @@ _EOF_KEYS = ("ctrl+d", "ctrl+@")
 
 @dataclass(frozen=True, slots=True)
 class KeyOrigin:
-    """The key press that started a background operation.
+    """Identifies the key press that started a background operation.
 
-    Used to keep the operation's prompts from interrupting a user who has since left the page or started typing.
+    Used to tell whether the user has moved on by the time the operation wants to ask a question.
     """
 
     number: int

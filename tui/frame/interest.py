@@ -30,10 +30,9 @@ MANY_TASKS = 200
 def interest_of(
     spec: TableSpec[Any], location: Location, visible: Collection[Key], cursor: Key | None, snapshot: Snapshot | None
 ) -> Interest:
-    """Returns which cluster data must be kept up to date while a table is shown.
+    """Returns which cluster data to keep refreshing while a table is shown.
 
-    For example, the services table needs the list of services, and the tasks of the services on screen. If the user
-    opens a network or moves the cursor to it, that network's endpoints are needed too.
+    For example, the services table needs all services, plus the tasks of those on screen.
     """
     services = {key.id for key in location.scope if key.kind is Kind.SERVICE}
     networks = {key.id for key in location.scope if key.kind is Kind.NETWORK}

@@ -143,7 +143,7 @@ def junctions(areas: Mapping[str, Area]) -> dict[int, str]:
 def overview_areas(width: int, height: int, findings: int, shape: Layout, summary: int = 0) -> dict[str, Area]:
     """Lays out the three panes of the Overview page: problems, swarm summary and events.
 
-    ``findings`` and ``summary`` are the heights that the first two panes would like.
+    ``findings`` is the preferred height of the problems pane, and ``summary`` that of the summary pane.
     """
     if height < 3:
         return {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, height)}

@@ -145,10 +145,7 @@ def ssh_line(draft: MappingDraft, target: SshTarget | None, hostname: str) -> st
 
 
 def entries_for(hostname: str, known: Mapping[str, NodeMapping], used: str) -> Sequence[str]:
-    """Returns config entry names to offer for a node's SSH settings, such as ``worker-1`` and ``worker-*``.
-
-    ``used`` is the entry that applies to the node now, if any.
-    """
+    """Suggests names under which to save a node's SSH settings, such as ``worker-1`` and ``worker-*``."""
     stem = hostname.rstrip("0123456789")
     pattern = f"{stem}*" if stem and stem != hostname else ""
     return tuple(dict.fromkeys(name for name in (used, hostname, pattern) if name))

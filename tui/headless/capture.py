@@ -72,7 +72,7 @@ async def run(connection: ConnectedCluster, args: Arguments, style: plain.Style)
 
 
 class _PacketPrinter:
-    """Prints captured packets in order, waiting to learn whether each one was delivered or lost."""
+    """Prints captured packets in order, holding each one back until it is known to be delivered or lost."""
 
     def __init__(self, capture: Capture, args: Arguments, style: plain.Style) -> None:
         self._buffer, self._args, self._style, self._next = capture.packet_log, args, style, 0

@@ -72,9 +72,9 @@ def write(records: Iterable[Record], printed: str, args: Arguments, style: plain
 
 
 def columns(printed: str, wide: bool) -> tuple[list[str], str]:
-    """Parses a column list such as ``"name size id+"`` into names and alignments (``l`` or ``r`` for each).
+    """Returns the names and alignments of the columns to print, such as ``(["name", "size"], "lr")``.
 
-    A ``+`` marks a column that appears only in wide output.
+    In ``printed="name size id+"``, the ``+`` means that ``id`` appears only in wide output.
     """
     names = [name.rstrip("+") for name in printed.split() if wide or not name.endswith("+")]
     return names, "".join("r" if name in _RIGHT else "l" for name in names)

@@ -88,13 +88,9 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 
 
 async def _confirm(overwrite: Overwrite, name: str, args: Arguments, production: bool) -> None:
-    """Asks the user to confirm overwriting files, if that is risky. Raises ``Declined`` unless confirmed.
+    """Asks before overwriting files in production, or in place. Raises ``Declined`` unless the user agrees.
 
-    It is risky if the docker context is marked as production. The user must then type ``name``, or pass it with
-    ``--confirm``.
-
-    It is also risky if a file must be written in place, such as a bind-mounted file. A failed copy would destroy that
-    file. Outside production, ``--yes`` skips this question.
+    Overwriting in place, as a bind-mounted file requires, destroys the file if the copy fails.
     """
     loss = " ".join(overwrite.messages(name))
     if production and args.confirm:

@@ -52,10 +52,9 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
 
 
 async def gather_results(tasks: Sequence[asyncio.Task[_T]], fallbacks: Sequence[_T]) -> tuple[list[_T], bool]:
-    """Awaits ``tasks`` and returns (their results, whether the wait was cancelled).
+    """Awaits ``tasks`` and returns (results, whether the wait was cancelled, as by ctrl+c).
 
-    If the wait is cancelled, as by ctrl+c, the unfinished tasks are cancelled too. Each of them gets the item at the
-    same index in ``fallbacks`` as its result.
+    If ``tasks[n]`` is cancelled, its result is ``fallbacks[n]``.
     """
     try:
         return [*await asyncio.gather(*tasks)], False
@@ -91,7 +90,10 @@ def print_results(results: Sequence[ExecResult], args: Arguments, style: plain.S
 async def run_one(
     cluster: Cluster, key: Key, blank: ExecResult, exec_request: ExecRequest, gate: asyncio.Semaphore
 ) -> ExecResult:
-    """Runs a command in one container or task, and returns a copy of ``blank`` with the result filled in."""
+    """Runs a command in one container and returns its output and exit code.
+
+    ``blank`` is a result with only the container and node filled in.
+    """
     async with gate:
         try:
             session = await cluster.exec(key, exec_request)
@@ -148,9 +150,9 @@ def _record(result: ExecResult, differs: bool) -> dict[str, Json]:
 
 
 def _show(group: ResultGroup, reference: ExecResult, style: plain.Style) -> None:
-    """Prints the names of replicas that gave the same result for a command, and then their output once.
+    """Prints a command's output once for a group of replicas that all gave the same result.
 
-    ``reference`` is the most common result among all replicas. Output lines that it lacks are marked with ``!``.
+    A ``!`` marks each line that is not in ``reference``, the most common result.
     """
     result = group.result
     status = result.problem if result.code is None else f"exit {result.code}"

@@ -43,10 +43,9 @@ class Finder:
         self._cluster, self._watch, self._timeout = cluster, watch, timeout
 
     async def find_one(self, name: str, node: str, *, stopped: bool = False, needs: str = "this needs") -> Container:
-        """Returns a running container for a container, task or service name. Raises ``UsageError`` if ambiguous.
+        """Returns the running container that the user means by ``name``: a container, task or service name.
 
-        ``needs`` goes into error messages: "forwarding needs" gives "web.1 is exited; forwarding needs a running
-        container".
+        With ``stopped``, the name of a stopped container is accepted too.
         """
         key, snapshot = await self._key(name, node)
         if stopped and key.id in snapshot.containers:
@@ -127,9 +126,9 @@ def _lookup(snapshot: Snapshot, name: str, node: str, kinds: tuple[Kind, ...]) -
 
 
 def _unique(snapshot: Snapshot, keys: list[Key]) -> bool:
-    """Returns whether ``keys``, the matches for a name, hold exactly one object with a swarm-wide unique name.
+    """Returns whether a name search found exactly one object, and no other node could have another match.
 
-    A standalone container never qualifies, because its name is unique only on its own node.
+    Standalone containers on different nodes can share a name.
     """
     if len(keys) != 1:
         return False

@@ -71,10 +71,9 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
 async def wait_for_metrics(
     cluster: Cluster, watch: ClusterWatch, limit: float, seen: float = 0.0, named: Collection[Key] | None = None
 ) -> tuple[SkippedNode, ...]:
-    """Waits up to ``limit`` seconds for node metrics newer than the timestamp ``seen``.
+    """Waits up to ``limit`` seconds for fresh node metrics. Returns the nodes that failed or timed out.
 
-    Returns the nodes that failed or timed out. Nodes that denied access are left out: the user already knows about
-    them.
+    Nodes that denied access are omitted, because the user already knows about them.
     """
     deadline = time.monotonic() + limit
     while True:

@@ -112,12 +112,9 @@ def _flush_stdout() -> None:
 
 
 async def _with_signal_handlers(work: Coroutine[None, None, int], caught: list[int]) -> int:
-    """Runs ``work`` and cancels it on SIGINT, SIGTERM or SIGHUP. Appends each signal received to ``caught``.
+    """Runs ``work``, and cancels it on SIGINT, SIGTERM or SIGHUP so that it can clean up.
 
-    Cancelling lets ``work`` restore the terminal and clean up on the engine.
-
-    A command such as ``stack deploy`` takes several API calls. If one is in progress, SIGTERM and SIGHUP first wait up
-    to ``shutdown.LIMIT`` seconds for its remaining calls. SIGINT does not wait, since the user asked to stop.
+    SIGTERM and SIGHUP first give a half-sent change, such as a ``stack deploy``, some time to finish.
     """
     task = asyncio.ensure_future(work)
     finishing: list[asyncio.Task[None]] = []

@@ -133,10 +133,9 @@ def _pending(snapshot: Snapshot, node: Node, need: RequiredData) -> bool:
 def skipped_nodes(
     snapshot: Snapshot, need: RequiredData, late: frozenset[str] = frozenset(), limit: float = 0.0, *, ssh: bool = True
 ) -> list[SkippedNode]:
-    """Returns the nodes whose data is missing or may be outdated, each with the reason, sorted by name.
+    """Returns the nodes whose data is missing or may be outdated, each with the reason.
 
-    ``need`` says which data is required. ``late`` has the IDs of the nodes that did not respond within ``limit``
-    seconds. ``ssh`` is false if SSH is disabled.
+    ``late`` holds the IDs of the nodes that timed out after ``limit`` seconds.
     """
     skipped: list[SkippedNode] = []
     for node in sorted(_others(snapshot), key=lambda node: (node.name, node.id)):

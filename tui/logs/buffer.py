@@ -123,7 +123,8 @@ class LogBuffer:
     def append(self, batch: LogBatch, *, past: bool = False) -> None:
         """Appends a batch of log lines.
 
-        Set ``past`` for lines written before the user opened the log, so that even very old ones are sorted by time.
+        Lines that arrive very late are shown last. Set ``past`` when loading history, to place them by timestamp
+        instead.
         """
         if batch.skipped:
             self.skipped += batch.skipped
@@ -141,10 +142,9 @@ class LogBuffer:
         self._trim()
 
     def _record_times(self, lines: Iterable[LogLine], past: bool) -> None:
-        """Stores the time by which each new log line will be sorted.
+        """Stores the timestamp by which each new log line will be sorted.
 
-        A live line that is over ``LATE`` seconds late is sorted as the newest, so that a user following the log still
-        sees it.
+        A badly delayed line goes at the bottom, so that a user following the log does not miss it.
         """
         times, newest, before = self._times, self._newest, self._newest
         in_order = self._arranged == len(times)

@@ -347,7 +347,8 @@ class LogFeed:
     async def _newest(self) -> list[LogLine] | None:
         """Fetches each task's latest log lines, to check whether the live stream missed any.
 
-        Uses ``--follow`` with a timeout, because after a network partition a manager may refuse a request without it.
+        It follows the log until a timeout: after a network partition, a manager may refuse requests without
+        ``--follow``.
         """
         first: dict[str, LogLine] = {}
         last: dict[str, LogLine] = {}
@@ -422,9 +423,9 @@ class LogFeed:
         return {node.id for node in nodes if node.state == "down" and self._tasks_on(node.id)}
 
     def _note_missing(self, missing: set[str]) -> list[float]:
-        """Reads logs directly from the nodes in ``missing``, because the manager is not relaying them.
+        """Starts reading logs directly from the ``missing`` nodes, whose logs are not arriving via the manager.
 
-        Returns the start time of each such outage that has now ended, so that the caller can refetch from then.
+        For each node that is no longer missing, stops doing so and returns the time at which its outage began.
         """
         since: list[float] = []
         for node_id in self._unrelayed.keys() - missing:
@@ -480,11 +481,7 @@ class LogFeed:
         )
 
     async def _late(self, lines: list[LogLine]) -> list[LogLine]:
-        """Returns the log lines in ``lines`` that the live stream failed to deliver.
-
-        ``lines`` come from a separate log request. The stream may only be slow, so this waits at least ``GRACE``
-        seconds before it counts a line as missed.
-        """
+        """Returns those of ``lines`` that the live log stream missed, after giving it time to catch up."""
         while True:
             newest = self._seen.newest
             lines = [line for line in lines if line.time and line.time > newest.get(line.source, 0.0)]

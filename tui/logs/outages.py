@@ -44,7 +44,7 @@ class Outages:
         self._lost.add(feed)
 
     def connected(self, feed: object) -> None:
-        """Notes that the log stream ``feed`` has reconnected or ended, so it no longer counts as an outage."""
+        """Records that a log stream is no longer waiting to reconnect."""
         if feed in self._lost:
             self._lost.discard(feed)
             if not self._lost:

@@ -142,11 +142,7 @@ def _short_name(service: Service) -> str:
 
 
 def label(snapshot: Snapshot, source: str, service_id: str = "") -> tuple[str, str]:
-    """Returns (label, node name) for the task or container ID ``source``, such as ``("api.3", "worker-1")``.
-
-    ``service_id`` is the service whose log is being shown. It is used to label tasks that the swarm has already
-    removed. Any other unknown source is labelled with its short ID.
-    """
+    """Returns the task or container name and the node name for a log line, such as ``("api.3", "worker-1")``."""
     task = snapshot.tasks.get(source)
     if task is not None:
         service = snapshot.services.get(task.service_id)

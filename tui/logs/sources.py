@@ -50,13 +50,7 @@ def replica(snapshot: Snapshot, source: str) -> str:
 
 
 def replicas(snapshot: Snapshot, logs: Iterable[Key], seen: Iterable[str]) -> dict[str, str]:
-    """Returns the replicas whose logs a log view shows, sorted by name.
-
-    Maps each name, such as ``shop_api.3``, to the ID of that replica's newest task or container.
-
-    ``logs`` identifies the services, tasks or containers that the view follows. ``seen`` has the IDs of the tasks and
-    containers that have already written log lines. These are included even if they have ended.
-    """
+    """Maps each replica in a log view, such as ``shop_api.3``, to the ID of its newest task or container."""
     sources = {source for source in seen if source}
     for key in logs:
         tasks = relations(snapshot).tasks_of(key.id)

@@ -98,12 +98,9 @@ ANSI: Final[Mapping[str, int]] = {
 
 
 def rgb_of_index(index: int) -> tuple[int, int, int]:
-    """Returns an RGB colour that Rich converts back to exactly this 256-colour index (16 to 255).
+    """Returns an RGB colour that Rich maps back to this 256-colour index (16 to 255).
 
-    This is needed because Textual converts all colours to RGB, and Rich then picks an index again.
-
-    For most colours, the terminal's own RGB value works. For greys it can give the wrong index, because Rich divides
-    them into 25 steps of its own. So for a grey, this returns the middle of the matching Rich step.
+    Textual turns every colour into RGB, and Rich would map a grey's standard RGB value to the wrong index.
     """
     if 232 <= index <= 255 or index == 231:
         level = 255 if index == 231 else round((index - 231) * 255 / 25)

@@ -74,10 +74,9 @@ ASCII: Final[Mapping[str, str]] = {**_OTHER, **dict(SYMBOLS.values())}
 
 
 def sym(name: str, ascii: bool = False) -> str:
-    """Returns a symbol by name, such as ``✓`` for ``check``; raises ``KeyError`` for an unknown name.
+    """Returns a symbol by name, such as ``✓`` for ``check``.
 
-    ``ascii`` selects the symbol's ASCII replacement. This is needed only for layout calculations: in ASCII mode,
-    symbols are replaced automatically when drawn.
+    Pass ``ascii`` only to measure text. Drawing switches to ASCII by itself when needed.
     """
     return SYMBOLS[name][ascii]
 

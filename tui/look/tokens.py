@@ -196,7 +196,7 @@ class Palette:
         return Style.parse(" ".join(sorted(attributes))) + Style(color=foreground, bgcolor=background)
 
     def _over(self, fore: str, back: str) -> Color:
-        """Returns the text colour for a PRODUCTION or STAGING badge. Plain text there ignores the theme."""
+        """Returns the text colour for a PRODUCTION or STAGING badge. Ordinary text is white or black in any theme."""
         if fore not in ("text", "strong", "onaccent"):
             return self.color(fore)
         match self.choice.depth:

@@ -32,10 +32,9 @@ _MAX_SKIPPED = 4
 async def prepare_node_access(
     main: ScreenUi, node_ids: Iterable[str], *, optional: bool = True, on_ask: Callable[[], object] = lambda: None
 ) -> bool:
-    """Gets root access to nodes, asking the user first if that takes a privileged container.
+    """Gets root access to nodes, asking the user first if a privileged container is needed.
 
-    Returns whether to go ahead, even if some nodes remain inaccessible. With ``optional=False``, a user who declined
-    earlier is asked again.
+    ``True`` means "go ahead". It does not promise that every node is accessible.
     """
     # The question belongs to the page that is open now, not to the one on which the key that opened it was pressed.
     KEY_ORIGIN.set(KeyOrigin(main.input_guard.count, main.nav.location))

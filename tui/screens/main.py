@@ -405,7 +405,7 @@ class MainScreen(Screen[None]):
         return page.tick(now) or moved if page.ready else moved
 
     def watch_soon(self) -> None:
-        """Tells the background polling what data the current page needs, debounced by ``WATCH_DELAY`` seconds."""
+        """Starts fetching the data that the current page needs, after a short debounce delay."""
         if self._watch_timer is not None:
             self._watch_timer.stop()
         self._watch_timer = self.set_timer(WATCH_DELAY, self._watch_now)
@@ -870,9 +870,9 @@ class MainScreen(Screen[None]):
             self._drop_shell_input()
 
     def defer_until_confirmed(self, retry: Callable[[], object]) -> bool:
-        """Asks before changing the cluster if the user's config file, which may forbid changes, is missing.
+        """Asks "Make changes without safeguards?" if dnet-tui's container lacks the user's config file.
 
-        Returns ``True`` if it asked. The caller must then stop; ``retry`` is called if the user agrees.
+        Returns ``True`` if it asked, and the caller must then stop. Answering yes calls ``retry``.
         """
         if not self.config_missing or self.session.demo or self.readonly:
             return False

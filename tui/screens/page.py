@@ -120,10 +120,9 @@ class Page(Widget):
 
     @property
     def modes(self) -> tuple[str, ...]:
-        """Names of the groups of page-specific key bindings that are active now, most specific first.
+        """The page's current states that have their own key bindings, most specific first.
 
-        For example, a form with an open suggestion list has ``("form.list", "form")``. These bindings take precedence
-        over the normal keymap. See ``tui.actions.keys.modes``.
+        For example, a form with an open dropdown has ``("form.list", "form")``.
         """
         return ()
 
@@ -144,7 +143,7 @@ class Page(Widget):
 
     @property
     def candidates(self) -> Sequence[Key]:
-        """The objects whose rows the user has selected for a bulk action, or else all visible objects."""
+        """The objects that a prune may remove: the rows that the user marked, or all rows if none are marked."""
         return ()
 
     @property
@@ -159,10 +158,7 @@ class Page(Widget):
 
     @property
     def skipped_note(self) -> str:
-        """A warning such as "2 marked rows are hidden and will not be changed."; empty if none applies.
-
-        An action on several marked rows skips those that the filter hides.
-        """
+        """A warning that an action will skip rows that the user selected but the filter hides, or ``""``."""
         return ""
 
     def unmark(self, keys: Collection[Key]) -> None:

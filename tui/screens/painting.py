@@ -12,13 +12,10 @@ from textual.widget import Widget
 
 
 class SteadyCompositor(Compositor):
-    """Textual compositor that ignores updates of hidden widgets, to work around a repainting bug.
+    """Textual compositor that ignores updates of hidden widgets.
 
-    When a hidden widget changes, Textual discards its map of widget positions and rebuilds it later. Widgets that moved
-    or disappeared in between are then never repainted.
-
-    Scrolling a widget's children would trigger the same bug. This app avoids that: its widgets scroll only their own
-    lines.
+    Such an update triggers a Textual bug that leaves stale content on screen. So does scrolling child widgets: avoid
+    it.
     """
 
     def update_widgets(self, widgets: set[Widget]) -> None:

@@ -27,10 +27,7 @@ class PlannedLayout(Layout):
         self._plan = plan
 
     def arrange(self, parent: Widget, children: list[Widget], size: Size, greedy: bool = True) -> list[WidgetPlacement]:
-        """Positions each child widget in the region that the constructor's ``plan`` callback returns for it.
-
-        Children without a region are hidden.
-        """
+        """Places each child widget where the layout's ``plan`` function says, and hides those it leaves out."""
         regions = self._plan(size.width, size.height)
         return [
             # Title rules are drawn on top, so that they cover the first row of a list without column titles.

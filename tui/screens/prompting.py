@@ -85,7 +85,7 @@ class PromptScheduler:
             self._open_login(question)
 
     def done(self, node_id: str) -> None:
-        """Records that the user has stopped waiting for a node, so its SSH login prompts no longer pop up at once."""
+        """Cancels ``expect_login``: the node's SSH password prompts may no longer interrupt the user."""
         self._requested_nodes.pop(node_id, None)
 
     def open_next(self) -> None:
@@ -132,13 +132,9 @@ class PromptScheduler:
             self.screen.show_message(refused, bad=True)
 
     async def confirmed(self, question: Callable[[Callable[[bool], None]], Prompt | Dialog]) -> bool:
-        """Asks the user a yes/no question, and returns ``True`` for yes.
+        """Asks the user a yes/no question, waiting until it would not interrupt them. Returns ``True`` for yes.
 
-        ``question`` is a function that builds the prompt: ``lambda on_answer: SomeDialog(on_answer)``. The prompt must
-        call ``on_answer`` with ``True`` or ``False``.
-
-        The prompt is queued if it would interrupt the user. Switching to another cluster while it is queued counts as
-        no. Cancelling this coroutine removes the prompt.
+        ``question`` builds the dialog, as in ``lambda on_answer: SomeDialog(on_answer)``.
         """
         answer: asyncio.Future[tuple[bool, KeyOrigin | None]] = asyncio.get_running_loop().create_future()
 
@@ -197,10 +193,7 @@ class PromptScheduler:
         return not screen.page.typing or screen.input_guard.count == origin.number
 
     def on_questions_changed(self) -> None:
-        """Opens the dialog for a new SSH prompt, such as a password request, if the user is expecting it.
-
-        For example, the user may have just asked to connect to that node.
-        """
+        """Opens the dialog for a new SSH prompt if the user expects one, such as after asking to connect to a node."""
         new = [question for question in self.waiting if question not in self._seen]
         self._seen = set(self.waiting)
         self.screen.dialog.redraw()
@@ -211,10 +204,7 @@ class PromptScheduler:
                     return
 
     def on_nodes_changed(self) -> None:
-        """Opens the SSH login prompt if a node that the user just asked to connect to is waiting for input.
-
-        Call this whenever a node's SSH status changes.
-        """
+        """Shows a node's SSH login prompt, such as for a password, if the user just asked to connect to it."""
         if self.screen.dialog.content is None and self._requested_nodes and not self.screen.input_has_focus:
             now = asyncio.get_running_loop().time()
             self._requested_nodes = {node: end for node, end in self._requested_nodes.items() if end > now}

@@ -105,7 +105,7 @@ class UnknownHostKeyDialog(QuestionDialog):
     confirm_act, confirm_label = "trust", "trust"
 
     def note(self) -> str:
-        """Returns the title bar's status text: the number of further SSH prompts waiting, or ``not connected``."""
+        """Returns the status shown in the dialog's title bar."""
         return super().note() or "not connected"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:

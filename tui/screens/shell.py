@@ -199,10 +199,9 @@ async def _run_in_terminal(
     *,
     show_output: bool = False,
 ) -> tuple[HandoverEnd, int | None]:
-    """Hands the terminal to ``session`` until it ends. Returns (how it ended, exit code).
+    """Hands the terminal to a shell or command in a container. Returns (how it ended, exit code).
 
-    If the session dies, shows the message from ``lost`` and waits for Enter. Otherwise a user who is still typing would
-    trigger dnet-tui's shortcuts.
+    If the session dies, waits for Enter, so that keys meant for the shell do not trigger dnet-tui's shortcuts.
     """
     app.pause()
     failure: Exception | None = None

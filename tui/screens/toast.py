@@ -42,7 +42,7 @@ class Toast(Widget):
 
     @property
     def takes_escape(self) -> bool:
-        """True if ``esc`` should only close this toast, and not also discard what the user has typed."""
+        """True if ``esc`` should just close this toast, because its usual action would discard typed text."""
         if not self._text:
             return False
         screen = cast(ScreenUi, self.screen)

@@ -89,11 +89,7 @@ def _service_of(snapshot: Snapshot, key: Key) -> Service | None:
 
 
 class TracePrompt(Prompt):
-    """Prompt for the source or target of a network trace, which tests whether the source reaches the target.
-
-    If the user selected an object such as a service, that is the source, and the prompt asks for the target. If the
-    user selected a published port, that is the target, and the prompt asks for the source.
-    """
+    """Asks the user for the missing end of a connectivity test: where to connect to, or from."""
 
     has_input = True
 

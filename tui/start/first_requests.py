@@ -38,11 +38,7 @@ def first_kinds(view: str) -> set[str]:
 
 
 def send_first_requests(options: StartOptions, kinds: set[str] | None = None) -> FirstRequests | None:
-    """Sends the Engine API requests for the screen shown at startup, without waiting for the responses.
-
-    ``kinds`` are the kinds of object to list, such as services. The default is those that the screen shows. Returns
-    ``None`` unless the engine is on a Unix socket.
-    """
+    """Starts fetching the first screen's data without waiting for it. Works only over a Unix socket."""
     if options.demo or options.scene:
         return None
     try:

@@ -1,7 +1,4 @@
-"""Switches from the preliminary start-up screen to the Textual app, without flicker.
-
-Keys that were typed while the app was loading are replayed.
-"""
+"""Replaces the start-up screen with the Textual app without flicker, and replays keys typed while loading."""
 
 from __future__ import annotations
 
@@ -28,10 +25,7 @@ _FEED_POLLS = 5000
 
 
 class Takeover:
-    """Hands the terminal over to the app from the start-up screen, which is shown while Textual loads.
-
-    Keys typed in the meantime are replayed against the rows that the user saw.
-    """
+    """Switches from the start-up screen, shown while Textual loads, to the real app without losing keystrokes."""
 
     def __init__(self, startup: Startup) -> None:
         self._startup = startup
@@ -40,10 +34,7 @@ class Takeover:
         """Queued keys and pastes."""
 
     async def catch_up(self, cluster: Cluster) -> None:
-        """Starts ``cluster`` and waits briefly until it has the data that the start-up screen already shows.
-
-        Otherwise the screen would go blank when the app takes over.
-        """
+        """Connects to the cluster and briefly waits for data, so that the app does not start with empty tables."""
         if self.snapshot is not None:
             await cluster.start()
             await _until(lambda: self._caught_up(cluster))
@@ -53,10 +44,7 @@ class Takeover:
         return self.snapshot is None or bool(live.link.problem) or self.snapshot.listed.keys() <= live.listed.keys()
 
     def prepare(self, driver: FrameDriver) -> None:
-        """Passes the start-up screen's contents and the keys typed so far to Textual's terminal ``driver``.
-
-        The start-up screen is what the user sees while Textual loads. Call this before the driver starts.
-        """
+        """Lets Textual's ``driver`` continue from the start-up screen. Call this before the driver starts."""
         self._driver = driver
         driver.memory, driver.keyboard = self._startup.memory, self._startup.keyboard
         driver.held = True

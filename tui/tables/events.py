@@ -202,10 +202,7 @@ def _footer(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line
 
 
 def _record(row: EventRow, ctx: RenderContext) -> Record:
-    """Returns an event as a JSON object.
-
-    ``time`` is by this machine's clock; ``time_nano`` is by the node's clock.
-    """
+    """Returns an event as a JSON object. ``time`` is corrected for clock skew, but ``time_nano`` is not."""
     event, snapshot = row.event, ctx.snapshot
     return {
         "time": stamp(event.at),

@@ -40,7 +40,10 @@ _TIME = 12
 
 
 def journal_key(entry: JournalEntry) -> Key:
-    """Returns the row key for ``entry`` in the table of past changes. ``Kind.ENGINE`` is only a placeholder."""
+    """Returns the row key for ``entry`` in the table of past changes.
+
+    Every key needs a ``Kind``. None fits here, so ``ENGINE`` is an arbitrary choice.
+    """
     return Key(Kind.ENGINE, f"journal/{entry.id}")
 
 

@@ -259,7 +259,7 @@ class TableModel(Generic[R]):
     def filter_by(self, predicate: Predicate | None, within: Predicate | None = None) -> bool:
         """Shows only rows that match ``predicate``. Returns whether the visible rows changed.
 
-        If ``predicate`` only narrows the current filter, pass that filter as ``within`` to skip retesting hidden rows.
+        For speed, pass the current filter as ``within`` if ``predicate`` cannot match any row that is now hidden.
         """
         narrower = predicate is not None and within is not None and within is self.predicate
         self.predicate = predicate
@@ -290,9 +290,9 @@ class TableModel(Generic[R]):
     # Cursor
 
     def _keep_cursor(self, before: list[Key], by_user: bool) -> None:
-        """Keeps the cursor on the same row after the table's rows have changed.
+        """Keeps the cursor on the same object after the table's rows change.
 
-        If that row is gone, a neighbor is selected only if the user caused the change, for example by filtering.
+        If that object disappears without the user's doing, nothing is selected.
         """
         if self.pending_cursor is not None and self.pending_cursor in self._rank_of:
             self._select(self.pending_cursor)
@@ -332,7 +332,7 @@ class TableModel(Generic[R]):
 
     @property
     def cursor_to_restore(self) -> Key | None:
-        """Key of the row to select when the user returns to this table. The row may not be in the table right now."""
+        """Key of the row to select when the user returns to this table, even if that row is currently missing."""
         return self.cursor or (self.lost[0] if self.lost is not None else self.pending_cursor)
 
     def move(self, by: int) -> bool:
@@ -390,10 +390,9 @@ class TableModel(Generic[R]):
         return sum(key not in self._rank_of for key in self.marks)
 
     def targets(self) -> tuple[Key, ...]:
-        """Returns the keys of the rows that an action, such as remove, applies to.
+        """Returns the keys of the rows to act on: the visible marked rows, or else the row under the cursor.
 
-        These are the visible rows that the user has marked for a bulk action. If no rows are marked, it is the row
-        under the cursor. The result is empty if the marked rows are all hidden or have disappeared.
+        Never falls back to the cursor just because the marked rows are hidden or gone.
         """
         if not self.marks:
             return () if self.cursor is None or self.marks_lost else (self.cursor,)

@@ -1,4 +1,4 @@
-"""Table that compares the addresses that a container gets from DNS with those that the swarm assigned."""
+"""Table of DNS names, showing what each resolves to inside a container and what it should resolve to."""
 
 from __future__ import annotations
 

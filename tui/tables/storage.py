@@ -108,9 +108,9 @@ def _swarm_record(item: Config | Secret, ctx: RenderContext) -> Record:
 
 
 def _affected(kind: Kind, users: frozenset[Kind]) -> Callable[[Snapshot, Location, Changes], Iterable[Key] | None]:
-    """Returns a callback that lists the table rows to rebuild after a change (``None`` means all rows).
+    """Returns a callback that picks the table rows to redraw when Docker objects change.
 
-    For the volumes table, ``kind`` is volume and ``users`` includes container, because containers use volumes.
+    It returns ``None`` (all rows) if one of the ``users`` kinds changed, such as a container for the volumes table.
     """
 
     def affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:

@@ -53,10 +53,7 @@ _CACHE: dict[str, tuple[Sequence[Task], _TaskStatuses]] = {}
 
 
 def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
-    """Returns, by task ID, what the tasks table shows about each of a service's tasks.
-
-    Each value is (whether the task is only history, its error, a row with the same error such as ``slot 3``).
-    """
+    """Returns ``TaskRow``'s ``(past, error, same_error_as)`` for each of a service's tasks, by task ID."""
     tasks = relations(snapshot).tasks_of(service_id)
     cached = _CACHE.get(service_id)
     if cached is not None and cached[0] is tasks:

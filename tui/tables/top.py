@@ -28,7 +28,7 @@ _GRAPH = 10
 
 
 class TaskLoadRow(ContainerRow, frozen=True, kw_only=True):
-    """A container's metrics row, built from its Swarm task because its node's containers cannot be listed."""
+    """A metrics row for a Swarm task. Used on nodes whose containers dnet-tui cannot list."""
 
     task: Task
 

@@ -62,7 +62,7 @@ class Backlog:
     """
 
     def __init__(self, progress: Callable[[], tuple[int, int]]) -> None:
-        """``progress`` returns the SSH connection's (bytes delivered, bytes still queued)."""
+        """``progress`` is a function that returns (bytes delivered, bytes queued) for the SSH connection."""
         self._progress = progress
         self._undelivered = 0
         """Bytes that may still be in flight."""

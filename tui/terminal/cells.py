@@ -47,7 +47,7 @@ class Cells(NamedTuple):
 
 
 class Styles:
-    """Splits ANSI-styled text into terminal cells, giving each distinct style a one-character ID (a "mark")."""
+    """Splits ANSI-styled text into terminal cells. Each style gets a one-character ID, called a mark."""
 
     def __init__(self) -> None:
         self.of: dict[str, str] = {}
@@ -101,10 +101,9 @@ def width(text: str) -> int:
 
 
 def differing(old: Cells, new: Cells) -> Iterator[tuple[int, Cells]]:
-    """Yields ``(start, cells)`` for each stretch of a terminal line in which ``new`` differs from ``old``.
+    """Yields ``(start, cells)`` for each part of a terminal line that changed from ``old`` to ``new``.
 
-    Cells of ``new`` whose content is unknown (``UNKNOWN``) are skipped. Stretches that are close together are merged.
-    Each is extended to whole words, so that terminal recordings and screen readers get readable text.
+    Parts are widened to whole words, so that screen readers and terminal recordings get readable text.
     """
     if old == new:
         return

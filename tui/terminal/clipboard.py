@@ -37,10 +37,9 @@ def passthrough(code: str, environ: Mapping[str, str]) -> str:
 
 
 async def copy_and_report(text: str, what: str, environ: Mapping[str, str]) -> str:
-    """Returns the status message for a clipboard copy, such as ``copied the fingerprint``.
+    """Copies ``text`` to the tmux buffer, if in tmux, and returns a "copied ..." message for the user.
 
-    The caller does the copy, with an OSC 52 escape sequence. tmux may block that, so this also passes ``text`` to
-    ``tmux load-buffer``.
+    The caller must still copy it to the terminal's clipboard (OSC 52).
     """
     name = what or "text"
     if environ.get("TMUX"):

@@ -1,10 +1,7 @@
-"""Textual terminal driver that keeps the app from hanging or crashing on terminal problems.
+"""Textual terminal driver that survives invalid UTF-8 input and restores the terminal on exit by signal.
 
-It drops output while the app is suspended for a shell, or after the terminal has closed. In both cases Textual's writer
-thread is no longer running. Redraws would fill that thread's queue of 30 writes and block the event loop forever.
-
-It also fixes two other problems of Textual's driver: input that is not UTF-8 crashes the app, and a signal exits
-without restoring the terminal.
+It also discards output while the app is suspended or the terminal is closed. Otherwise Textual's write queue would fill
+up and freeze the app.
 """
 
 from __future__ import annotations
@@ -162,8 +159,8 @@ class HandoverDriver(LinuxDriver):
     def _wait_for_foreground(self) -> None:
         """Blocks until this process is in the terminal's foreground.
 
-        ``tcdrain`` does this by triggering SIGTTOU. Do not use ``tcsetattr``: on resuming, it could undo the raw mode
-        that our SIGCONT handler sets.
+        In the background, ``tcdrain`` stops the process with SIGTTOU. So would ``tcsetattr``, but it could undo the raw
+        mode that our SIGCONT handler sets.
         """
         while True:
             try:

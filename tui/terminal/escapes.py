@@ -47,9 +47,9 @@ class Escapes:
         self._last_input = 0.0
 
     def feed(self, text: str, now: float) -> list[str | Escape]:
-        """Splits terminal input into presses of the Escape key and the text between them.
+        """Splits terminal input into Escape key presses and ordinary input.
 
-        A trailing ``ESC`` could start an escape sequence, so it waits for the next ``feed`` or ``tick``.
+        A trailing ``ESC`` is held back, because it may be the start of a sequence such as an arrow key.
         """
         self._last_input = now
         if not self._held and not self._pasting:

@@ -249,13 +249,10 @@ def discard_input(source: int = 0) -> None:
 async def wait_for_enter(
     message: str = "", *, source: int = 0, sink: int = 1, any_key: bool = False, typed: bool = False
 ) -> None:
-    """Prints ``message`` after a shell has ended, then waits until the user asks to return to the app.
+    """Prints ``message`` after a shell has ended, and waits for Enter on an empty line.
 
-    Other input is discarded, so that text meant for the shell does not trigger actions in the app.
-
-    The wait ends on ``ctrl+]``, ``ctrl+c``, ``ctrl+d``, or ``enter`` on an empty line. It also ends if the terminal
-    closes. With ``any_key``, every key ends it. Set ``typed`` if the user was in the middle of a line; the first
-    ``enter`` is then ignored.
+    This keeps text that was meant for the shell from triggering actions in the app. Set ``typed`` if the user has
+    already started a line.
     """
     loop = asyncio.get_running_loop()
     back = asyncio.Event()

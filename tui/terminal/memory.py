@@ -1,13 +1,7 @@
 """Remembers what the terminal shows, so that only changed cells are sent to it.
 
-Textual resends every line of a changed region in full. A typical update is about 4 kB, of which only 1 kB is new. Over
-SSH, the extra bytes cause a noticeable delay.
-
-This module filters Textual's output (``textual._compositor``, ``render_segments``). That output consists of cursor
-moves, each followed by styled text.
-
-Terminals disagree on the width of some characters. Text with such characters is sent unfiltered, and the remembered
-content of its row is discarded.
+Textual on its own resends whole lines, which is slow over SSH. Text is still sent in full if terminals disagree on its
+width.
 """
 
 from __future__ import annotations
@@ -61,10 +55,7 @@ class ScreenMemory:
         self._rows.pop(y, None)
 
     def add_frame(self, frame: str, height: int = 0) -> None:
-        """Queues one frame of Textual's terminal output for the next call to ``changes``.
-
-        ``height`` is the screen height, used to recognize a full redraw.
-        """
+        """Queues one screen update from Textual, given as text and escape codes."""
         fields = _MOVE.split(frame)
         moves = zip(fields[1::3], fields[2::3], fields[3::3], strict=True)
         pieces = [(int(y), int(x), text) for y, x, rest in moves if (text := rest.rstrip("\n"))]

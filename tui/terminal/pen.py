@@ -112,9 +112,9 @@ class Pen:
             self._at = None
 
     def _stretches(self, cells: Cells, ground: str) -> list[tuple[str, int, int]]:
-        """Returns the (style ID, start, end) ranges of a screen row that must be drawn after erasing it.
+        """Returns the parts of a row to draw, as (style ID, start, end).
 
-        Erasing already filled the row with spaces in the style ``ground``.
+        ``ground`` is the row's background style, which is already painted.
         """
         runs: list[tuple[str, int, int]] = []
         for run in _RUN.finditer(cells.marks):

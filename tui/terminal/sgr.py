@@ -76,8 +76,8 @@ def blank_style(style: str) -> str:
 
 
 def with_foreground_of(pen: str, background: str) -> str:
-    """Returns an ANSI style that combines ``background`` with the text colour of the style ``pen``.
+    """Returns the ANSI style for drawing spaces on ``background`` without changing the text colour of ``pen``.
 
-    Keeping the text colour while drawing spaces usually saves an escape sequence at the next word.
+    The next word probably needs that colour again, so this saves an escape sequence.
     """
     return ";".join(filter(None, (parts(pen)[1], background)))

@@ -1,4 +1,4 @@
-"""Converts between table rows and line numbers, which differ due to multi-line rows and group headings."""
+"""Tracks which screen lines each table row occupies."""
 
 from __future__ import annotations
 

@@ -125,10 +125,7 @@ def place_columns(
 
 
 def _stretch(columns: Sequence[Column[Any]], sizes: list[int], spare: int) -> list[int]:
-    """Adjusts the column widths in ``sizes`` to make a table up to ``spare`` characters wider.
-
-    A negative ``spare`` makes it narrower.
-    """
+    """Widens a table by up to ``spare`` characters, or narrows it if negative. ``sizes`` are its column widths."""
     rest = [index for index, column in enumerate(columns) if column.width == 0]
     soft = [index for index, column in enumerate(columns) if column.truncate != "r" and column.width]
     if spare > 0 and rest:
@@ -216,7 +213,7 @@ class RenderedRow(Struct, frozen=True, dict=True):
 
 
 def expands_on_cursor(spec: TableSpec[Any], cells: int) -> bool:
-    """Returns whether a table is so narrow that only the selected row shows its details, such as an error."""
+    """Returns whether to show extra lines, such as errors, only below the selected row. Narrow tables do this."""
     return spec.expanded is not None and cells < NARROW
 
 
@@ -261,9 +258,9 @@ def _overflow(cell: Line, size: int) -> Line:
 
 
 def lines_needed(spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext, cells: int) -> int:
-    """Returns how many screen lines a table needs to show ``rows`` when it is ``cells`` characters wide.
+    """Returns how many screen lines a table needs to show ``rows`` at a width of ``cells`` characters.
 
-    If the selected row expands, this allows for the tallest row, so that moving the cursor never resizes the table.
+    Leaves room for the selected row to expand, so that moving the cursor never resizes the table.
     """
     rows = list(rows)
     slots = place_columns(
@@ -337,10 +334,7 @@ def changed_cells(old: RenderedRow, new: RenderedRow) -> frozenset[int]:
 
 
 def first_line(block: RenderedRow, bar: Span, mark: Span, name: str, highlight: str, changed: frozenset[int]) -> Line:
-    """Returns the first screen line of a table row: the cursor bar, the selection mark, then the cells.
-
-    ``name`` is the style for the first cell. ``highlight`` is the style for cells that have changed.
-    """
+    """Renders the first line of a table row. ``name`` and ``highlight`` are styles, not text."""
     out: list[Span] = [bar, mark]
     for index, cell in enumerate(block.cells):
         if index:

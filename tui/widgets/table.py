@@ -105,11 +105,7 @@ class ResourceTable(Scrolled, can_focus=True):
     # Rows
 
     def show(self, spec: TableSpec[Any], location: Location, ctx: RenderContext) -> None:
-        """Switches to the table defined by ``spec``, clearing the filter text and any rows marked by the user.
-
-        ``location`` holds the view state to restore: the sort order, the cursor, and whether to show only rows with
-        problems.
-        """
+        """Switches to another table, restoring the sort order and cursor from ``location``."""
         old = self._table
         self._set_layout(TableLayout(spec, location))
         self._table.rendered = old.rendered
@@ -157,8 +153,7 @@ class ResourceTable(Scrolled, can_focus=True):
     ) -> None:
         """Shows only the rows that match ``predicate``.
 
-        If none match, shows the typed filter ``text`` and a hint from ``explain``. For speed, pass the previous
-        predicate as ``within`` when the user narrows the filter, as from ``we`` to ``web``.
+        For speed, pass the previous predicate as ``within`` if the new one only narrows it.
         """
         self._explain = explain
         self._look = replace(self._look, filter_text=text if predicate is not None else "")
@@ -276,11 +271,7 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def targets(self) -> tuple[Key, ...]:
-        """Keys of the rows that an action applies to: the visible marked rows, or else the row under the cursor.
-
-        A cursor that just moved by itself is ignored for ``JUMP_GUARD`` seconds, so that a key press does not hit the
-        wrong row.
-        """
+        """Keys of the rows to act on: the visible rows that the user marked, or else the row under the cursor."""
         if not self.marks and self._clock() - self._jumped < JUMP_GUARD:
             return ()
         return self._table.model.targets()
@@ -410,10 +401,7 @@ class ResourceTable(Scrolled, can_focus=True):
     # Changing
 
     def _apply(self, change: Callable[[], Delta], *, by_user: bool = False) -> None:
-        """Updates the rows by calling ``change``, and keeps the same object selected.
-
-        While the table loads, or in a list such as events, a cursor that the user has not moved stays on the top row.
-        """
+        """Updates the rows by calling ``change``, and decides which row the cursor is on afterwards."""
         table = self._table
         anchor, model = table.anchor(), table.model
         cursor, first = model.cursor, model.order[0] if model.order else None

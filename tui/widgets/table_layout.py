@@ -105,13 +105,9 @@ class TableLayout:
         self.reveal()
 
     def anchor(self) -> tuple[Key | None, int]:
-        """Returns the key and screen line of the row that should stay in place when the table is updated.
+        """Returns the key and screen line of the row to hold still, so that an update does not make the table jump.
 
-        This is the selected row, or the row above it if the selected row was removed. If that row is off screen, the
-        first visible row is used.
-
-        Returns ``(None, 0)`` if the table should stay scrolled to the top. For example, a table sorted by CPU usage
-        stays at the top, so that the busiest rows remain in view.
+        The key is ``None`` if the table should stay scrolled to the top.
         """
         model, scroll = self.model, self.scroll
         if scroll.top == 0 and (self.first or not self.moved_by_user or (model.lost is not None and not model.lost[1])):

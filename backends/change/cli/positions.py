@@ -73,7 +73,7 @@ def _mentions(message: str, text: str) -> bool:
 
 
 def _flag(name: str, parsed: Parsed) -> Sequence[Word]:
-    """Returns the values typed for ``--NAME`` or else ``--NAME-add``, with their positions in the command line."""
+    """Returns the values typed for a flag. For ``env``, it tries ``--env`` and then ``--env-add``."""
     return parsed.value_words.get(name) or parsed.value_words.get(f"{name}-add") or ()
 
 

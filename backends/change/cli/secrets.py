@@ -28,9 +28,9 @@ def has_no_redactions(line: str) -> bool:
 
 
 def without_secret(value: str, flag: Flag | None, entrypoint: str = "") -> str:
-    """Returns a docker flag's value, or a container's command arguments, with secrets replaced by ``***``.
+    """Returns ``value``, part of a docker command line, with secrets replaced by ``***``.
 
-    ``entrypoint`` helps to spot passwords: ``-pabc`` is one if the program is ``mysql``.
+    ``entrypoint`` matters because ``-pabc`` is a password for ``mysql``, but not for every program.
     """
     if flag is None or flag.name == "args":
         program = f"{redacted_text(entrypoint)} " if entrypoint else ""

@@ -90,11 +90,7 @@ class Word:
     """The token as typed, including quotes."""
 
     def tail(self, value: str) -> Word:
-        """Returns a ``Word`` for ``value``, a suffix of this word, such as ``web`` in ``--name=web``.
-
-        The result's ``start`` and ``end`` locate ``value`` in the command line. If quotes split the value, as in
-        ``--name=w"e"b``, they cover the whole word instead.
-        """
+        """Returns the end of this word as a ``Word`` with its own position, such as ``web`` in ``--name=web``."""
         for quotes in (0, 1):
             end = len(self.raw) - quotes
             if value and self.raw[:end].endswith(value):

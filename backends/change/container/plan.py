@@ -63,9 +63,9 @@ def _task_notes(targets: Sequence[Container], effect: str, snapshot: Snapshot) -
 def action_planner(
     verb: str, effect: str, task_effect: str = "", needs_running: bool | None = None
 ) -> Callable[[MultiTargetRequest, Snapshot, Compiled | None], PlanSummary]:
-    """Returns a function that builds the preview text for a container command such as ``docker stop``.
+    """Returns a function that tells the user what a container command such as ``docker stop`` will do.
 
-    ``effect`` completes a sentence about the container: "web ``stays stopped until you start it``".
+    ``effect`` is the text after the container's name, such as "stays stopped until you start it".
     """
 
     def plan(request: MultiTargetRequest, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:

@@ -56,13 +56,9 @@ def as_run(
     info: Spec | None = None,
     mac_address: bool = False,
 ) -> ContainerRun:
-    """Returns the ``docker run`` request that recreates a container, reusing its volumes.
+    """Returns the ``docker run`` request that recreates a container from its ``docker inspect`` data.
 
-    ``inspected`` is the container's ``docker inspect`` data, ``image`` is its image's ``Config``, and ``info`` is
-    ``docker info``. Settings that equal the image's or the engine's defaults are omitted.
-
-    The container's IP addresses are kept only on the networks in ``addressed``. With ``mac_address``, the MAC address
-    that it was created with is also kept.
+    The new container reuses the volumes. It keeps its IP addresses only on the networks listed in ``addressed``.
     """
     full_config, host = as_object(inspected.get("Config") or {}), as_object(inspected.get("HostConfig") or {})
     config = {key: value for key, value in full_config.items() if value != image.get(key)}

@@ -53,9 +53,9 @@ def service_images(snapshot: Snapshot) -> ServiceImages:
 
 
 def _keys(reference: str) -> set[str]:
-    """Returns lookup keys for an image reference: its ``name:tag`` and its shortened digest, if present.
+    """Returns the tag and short hash of an image reference, for matching images to the services that use them.
 
-    The digest can also match an image ID, because containerd uses digests as IDs.
+    Digests and image IDs are treated alike, because containerd uses digests as IDs.
     """
     name, _, digest = with_tag(reference).partition("@")
     hexadecimal = _ID.fullmatch(digest or reference)
@@ -120,10 +120,9 @@ def _mounted(snapshot: Snapshot, store: ImageStore) -> set[str]:
 
 
 def _prunes_parents(request: ImagePrune, snapshot: Snapshot) -> bool:
-    """Returns whether ``image prune`` can be expected to also remove the untagged parents of removed images.
+    """Returns whether ``image prune`` should also remove an image's untagged parents.
 
-    This is false if the command has filters and the engine uses the containerd image store. Each parent must then match
-    the filters too. dnet-tui cannot check that, because the engine does not list parent images.
+    With the containerd image store, parents must match ``--filter`` too, which dnet-tui cannot check.
     """
     return not (request.filters and uses_containerd(snapshot))
 
@@ -151,10 +150,9 @@ def needs_engine(request: ImagePrune, snapshot: Snapshot) -> bool:
 async def fetch_inputs(
     request: ImagePrune, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment
 ) -> tuple[ImagePrune, Snapshot]:
-    """Gathers what is needed to plan ``docker image prune``. Returns the updated request and snapshot.
+    """Fetches the data needed to work out which images ``docker image prune`` will delete.
 
-    With the containerd image store, only the engine knows which images are too new for ``--filter until=…``. Those get
-    ``created=None``, which keeps them from being pruned.
+    To protect an image that Docker reports as too new for ``--filter until=…``, it clears the image's ``created`` time.
     """
     request, snapshot = await pruning.fetch_inputs(request, snapshot, lookup, env)
     if not needs_engine(request, snapshot):

@@ -69,7 +69,7 @@ def pull_reference(image: Image, snapshot: Snapshot) -> str:
 
 
 def own_images(snapshot: Snapshot) -> list[Image]:
-    """Returns the images stored on the node ``snapshot.node_id``, leaving out those on the swarm's other nodes."""
+    """Returns the images stored on the node that dnet-tui is talking to, rather than in the whole swarm."""
     return [image for image in snapshot.images.values() if image.node_id in ("", snapshot.node_id)]
 
 

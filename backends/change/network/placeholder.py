@@ -21,10 +21,10 @@ _OPTIONS = OptionSet.of(NetworkCreate.flags, {"config-only": ["true"], "opt": [f
 
 
 def with_placeholder(change: AtomicSequence, manager: EngineInfo | None) -> AtomicSequence:
-    """Adds a step to ``change`` that creates a dummy config-only network on the manager, if needed.
+    """Adds a step that creates a dummy config-only network on the manager, if Docker requires one.
 
-    Since Docker 28.1, a manager rejects ``network create --config-from NAME`` unless it has NAME itself. That command
-    must be the last step of ``change``.
+    ``change`` must end with ``network create --config-from NAME``. Since Docker 28.1, that fails on a manager without
+    NAME.
     """
     *configurations, network = change.parts
     if (

@@ -179,7 +179,7 @@ def pruned(request: NetworkPrune, snapshot: Snapshot) -> tuple[Network, ...]:
 
 
 def _own(snapshot: Snapshot) -> tuple[str, ...]:
-    """Returns the values of ``Network.node_id`` that refer to the engine dnet-tui is connected to."""
+    """Returns the two ways that ``Network.node_id`` can say "on this engine": empty, or the engine's node ID."""
     return ("", snapshot.node_id)
 
 

@@ -69,13 +69,9 @@ def plan_pruning(
     label: str = "",
     allowed: Callable[[Network], bool] = lambda _: True,
 ) -> NetworkPruning:
-    """Determines which networks a prune of the given nodes removes and which it keeps.
+    """Works out which networks ``docker network prune`` would remove on the given nodes, and which it keeps.
 
-    An unused network is removed only if it passes three filters. It must be at least ``older`` seconds old. It must
-    have ``label`` (``KEY`` or ``KEY=VALUE``), if given. And it must pass ``allowed``, which applies ``pruneFilters``
-    from docker's ``config.json``.
-
-    ``missing`` lists the nodes that could not be checked, as (node name, reason) pairs.
+    ``older`` is a minimum age in seconds. ``missing`` holds (name, reason) for each node that could not be checked.
     """
     unused: list[UnusedNetwork] = []
     swarm: list[Network] = []

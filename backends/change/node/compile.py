@@ -48,10 +48,7 @@ def set_role(role: str) -> Callable[[MultiTargetRequest, Recorder, CommandEnviro
 
 
 async def _edit_nodes(names: Iterable[str], edit: Callable[[Spec, str], bool], recorder: Recorder) -> None:
-    """Queues an update request for each node, with the changes that ``edit`` makes to its spec.
-
-    ``edit`` returns ``False`` to skip a node that already has the requested role.
-    """
+    """Queues a request for each node that saves the changes ``edit`` makes to the node's spec."""
     for name in names:
         node = await recorder.get(f"/nodes/{name_segment('node', name)}")
         spec = copy.deepcopy(node.get("Spec") or {})

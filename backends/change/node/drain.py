@@ -267,7 +267,7 @@ def _displaced_tasks(
 
 
 def _is_failing(tasks: Iterable[Task], live: Sequence[Task], now: float) -> bool:
-    """Returns whether a service has a failed task that is recent, or newer than all of its ``live`` tasks."""
+    """Returns whether a service had a task fail recently, or has a failed task newer than all its running ones."""
     since = min(now - FAILURE_WINDOW, max((task.created or 0.0 for task in live), default=now))
     return any(task.failed and (task.created or 0.0) > since for task in tasks)
 

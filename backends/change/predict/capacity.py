@@ -26,8 +26,7 @@ _RESOURCES = (
 def _without(task_ids: Collection[str], snapshot: Snapshot) -> Snapshot:
     """Returns the snapshot without the given tasks, to simulate scheduling after they have stopped.
 
-    The task list is marked as complete because ``placement`` requires that. This is safe: every task that reserves
-    resources has been fetched.
+    ``listed`` tells ``placement`` that all tasks are loaded. That is true of every task that reserves resources.
     """
     tasks = {id: task for id, task in snapshot.tasks.items() if id not in task_ids}
     return replace(snapshot, tasks=tasks, listed={Kind.TASK: 0.0, **snapshot.listed})
@@ -148,7 +147,7 @@ def contended(
 ) -> Iterator[PredictedEffect]:
     """Yields warnings about new tasks that may stay pending because the nodes lack room for all of them.
 
-    Pass ``services`` (keyed by name) and the snapshot's nodes as they will be after the planned command.
+    ``services`` and the nodes in ``snapshot`` must already include the planned change.
     """
     new: dict[str, list[PredictedEffect]] = {}
     for effect in effects:
@@ -185,9 +184,9 @@ def contended(
 
 
 def _spare(free: Sequence[int], wanted: int, count: int, service: Service) -> float:
-    """Returns how much CPU or memory other services can take and still leave room for ``count`` new tasks.
+    """Returns how much CPU or memory can go to other services before ``count`` new tasks may no longer fit.
 
-    Each task of ``service`` needs ``wanted``, and ``free`` is the amount available on each node.
+    ``free`` is the unreserved amount on each node. ``wanted`` is the reservation of one task.
     """
     if not wanted or not free:
         return float("inf")

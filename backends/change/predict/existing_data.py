@@ -22,7 +22,7 @@ from backends.state.wording import listing
 async def with_missed_data(
     service: Service, effects: list[PredictedEffect], snapshot: Snapshot, inspector: Inspector
 ) -> list[PredictedEffect]:
-    """Returns ``effects`` plus warnings that a task may start on a node that lacks its volume's data."""
+    """Adds a warning to the predicted ``effects`` if a task may start on a node without its volume's data."""
     if not service.mounts:
         return effects
     effects = [*effects, *data_of_pending(service, snapshot)]
@@ -41,9 +41,9 @@ async def with_missed_data(
 async def _missed_data(
     service: Service, in_use: Collection[str], snapshot: Snapshot, inspector: Inspector
 ) -> list[PredictedEffect]:
-    """Warns if a task of ``service`` may start on a node that lacks the data of one of its named volumes.
+    """Warns if a task of ``service`` may start on a node that does not have its volume's data.
 
-    ``in_use`` names the volumes to skip because the service already mounts them.
+    Skips the volumes named in ``in_use``.
     """
     eligible = {node.id for node in eligible_nodes(service, snapshot)}
     # Even if the mount requests a network share: an existing local volume of that name keeps its settings.

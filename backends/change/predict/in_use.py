@@ -20,7 +20,7 @@ from backends.state.wording import listing
 async def unless_in_use(effect: PredictedEffect, stacks: Collection[str], inspector: Inspector) -> PredictedEffect:
     """Changes a prediction from "removed" to "kept" if the network, secret or config is still in use.
 
-    ``stacks`` are the stacks being removed too, so use by their services does not count.
+    Services in ``stacks`` do not count, because they are being removed too.
     """
     if effect.action is not Action.REMOVE or effect.kind not in (Kind.NETWORK, Kind.SECRET, Kind.CONFIG):
         return effect

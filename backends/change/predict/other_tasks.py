@@ -1,10 +1,7 @@
-"""Predicts which tasks a docker command starts or stops as a side effect. Does no I/O.
+"""Predicts which tasks a docker command starts or stops as a side effect.
 
-A pending task may start because the command frees CPU, memory or a host port.
-
-A running task may be rejected, because each node update makes swarmkit's ``constraintenforcer`` recheck that the node's
-tasks fit. It is stricter than the scheduler: pending global tasks use up resources too, as do completed jobs before
-Docker 29.6. Tasks with lower IDs get resources first.
+For example, freeing memory lets a pending task start. Updating a node can stop running tasks, because Swarm then
+rechecks that they fit, more strictly than when it scheduled them (see swarmkit's ``constraintenforcer``).
 """
 
 from __future__ import annotations
@@ -49,22 +46,19 @@ class _Claim:
 
     @property
     def may_run(self) -> bool:
-        """Whether Swarm might start this task even though its node lacks the free CPU or memory.
-
-        Swarm can start a new replica before noticing that it does not fit, and can restart a job's rejected task.
-        """
+        """Whether Swarm might start this task even on a node without enough free CPU or memory."""
         return self.service.is_job or (self.task is None and not self.service.mode.is_global)
 
     @property
     def is_scheduled(self) -> bool:
-        """Whether Swarm's scheduler takes this task's reserved CPU and memory into account when placing tasks."""
+        """Whether Swarm's scheduler counts this task's reserved CPU and memory as taken."""
         return self.runs if self.task is not None else not (self.service.is_job or self.service.mode.is_global)
 
 
 def affected_services(snapshot: Snapshot) -> list[str]:
-    """Returns the IDs of the services that may compete for CPU, memory or host ports on the nodes.
+    """Returns the IDs of the services whose tasks may reserve CPU, memory or host ports.
 
-    Jobs and half-updated services count too, because their tasks may hold reservations from an older spec.
+    Jobs and half-updated services always count, because their older tasks may still hold reservations.
     """
     ids = {
         service.id
@@ -87,10 +81,9 @@ def affected(
     *,
     several_writes: bool,
 ) -> list[PredictedEffect]:
-    """Predicts side effects on tasks, such as a pending task starting because a docker command frees memory.
+    """Predicts a docker command's side effects, such as a pending task starting because memory is freed.
 
-    ``services`` and ``snapshot.nodes`` must show the state after the command. ``written`` has the IDs of the nodes that
-    the command may update.
+    ``services`` and ``snapshot.nodes`` must already include the command's changes.
     """
 
     def effects_on(node_ids: Set[str]) -> list[PredictedEffect]:
@@ -124,10 +117,9 @@ def affected(
 def unsettled(
     effect: PredictedEffect, crowded: Sequence[Node], services: Mapping[str, Service]
 ) -> Iterator[PredictedEffect]:
-    """Yields ``effect``, plus a "may stay pending" warning if its new task could land on a ``crowded`` node.
+    """Adds a "may stay pending" warning to a predicted task that could land on an overbooked node.
 
-    A crowded node has too much CPU or memory reserved. Swarm will reschedule some of its tasks, so nobody can tell
-    whether the new task will fit.
+    ``crowded`` lists the nodes with more CPU or memory reserved than they have.
     """
     service = services.get(effect.owner) if effect.kind == "task" and effect.certain else None
     if service is not None and _reserves(service.resources):

@@ -66,11 +66,7 @@ def when_deleted(volume: PredictedEffect) -> str:
 
 
 def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Iterator[str]:
-    """Yields warnings about what a docker command is predicted to cause, such as lost data or pending tasks.
-
-    ``moves=False`` omits the warnings about tasks that move to other nodes. Use it if those tasks are already shown in
-    a table.
-    """
+    """Yields warnings about a docker command's predicted effects, such as lost data or pending tasks."""
     volumes = lost_volumes(effects)
     for delayed in (False, True):
         if not (group := [volume for volume in volumes if volume.delayed is delayed]):

@@ -37,7 +37,7 @@ def node_updated(before: Node, after: Node) -> Iterator[PredictedEffect]:
 
 
 def quorum_risks(nodes: list[Node], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields a warning if promoting ``nodes`` would lose the quorum or leave it one manager failure from that."""
+    """Warns if promoting ``nodes`` would leave the swarm unable to survive the loss of a manager."""
     change: QuorumChange = promoting(nodes, snapshot)
     if nodes and change.after.fault_tolerance <= 0 and change.after.fault_tolerance < change.before.fault_tolerance:
         yield PredictedEffect(Action.WEAKEN, "quorum", note=str(change.after))

@@ -40,7 +40,7 @@ class SpecUpdate:
 
     @property
     def ports_changed(self) -> bool:
-        """Whether the previous update, not the one being predicted, changed the service's published ports."""
+        """Whether the service's last update changed its published ports. The planned update is not considered."""
         return bool(self.previous) and self.previous.get("EndpointSpec") != self.before.get("EndpointSpec")
 
     def is_dirty(self, task: Task, node_matches: bool) -> bool | None:
@@ -86,11 +86,7 @@ class _ReplicaSlot:
 
 
 def volumes_in_use(service: Service, effects: Sequence[PredictedEffect], snapshot: Snapshot) -> set[str]:
-    """Returns the volume names and host paths that a service will still mount after a docker command.
-
-    ``effects`` are the command's predicted consequences. The result is empty if the service will have no task on any
-    node.
-    """
+    """Returns the volume names and host paths that a service will still mount once ``effects`` have happened."""
     placed = any(task.node_id for task in _remaining(service, _stopped_ids(effects), snapshot))
     return {mount.source for mount in service.mounts if placed}
 
@@ -437,8 +433,8 @@ def node_changed(
 ) -> Iterator[PredictedEffect]:
     """Predicts which tasks stop, move or start when a node is updated. ``node`` is its new state.
 
-    Any node update also makes Swarm replace outdated global tasks on that node. To predict that, pass the specs of the
-    ``possibly_outdated()`` services as ``current``.
+    ``current`` holds the specs of global services, because any node update makes Swarm replace their outdated tasks on
+    that node.
     """
     before, after = snapshot.nodes[node.id], replace(snapshot, nodes={**snapshot.nodes, node.id: node})
     for service in snapshot.services.values():
@@ -471,9 +467,9 @@ def node_changed(
 def _reconciled(
     slot: _ReplicaSlot, spec: SpecUpdate | None, snapshot: Snapshot, *, resumed: bool
 ) -> Iterator[PredictedEffect]:
-    """Predicts whether updating a node replaces a global service's task on it.
+    """Predicts whether ``docker node update`` restarts a global service's task on that node.
 
-    Any node update makes Swarm replace such a task if its spec is outdated, even during a paused rollout.
+    Swarm restarts the task if its spec is out of date, even if the service's rolling update is paused.
     """
     service, task = slot.service, slot.holder
     assert task is not None
@@ -485,7 +481,7 @@ def _reconciled(
 
 
 def update_resumed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts which tasks stop and start when a service update that was stuck on a pending task resumes."""
+    """Predicts which tasks stop and start when a stalled rolling update resumes."""
     if service.update is None or service.update.state not in ("updating", "rollback_started") or service.is_job:
         return
     started = service.update.started or float("inf")
@@ -500,11 +496,7 @@ def update_resumed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEf
 
 
 def job_reconciled(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts the tasks that Swarm may stop or start when it re-evaluates the global job ``service``.
-
-    Swarm does this whenever one of the job's tasks ends. It stops the job's tasks on nodes that are drained or down. It
-    starts a task on each eligible node that has none yet.
-    """
+    """Predicts which tasks of a global job Swarm may stop or start after one of the job's tasks ends."""
     current = [
         task
         for task in relations(snapshot).tasks_of(service.id)
@@ -540,9 +532,9 @@ def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def new_ones_rejected(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts the effects of Swarm rejecting every new task of ``service``, as on an overcommitted node.
+    """Predicts which tasks of ``service`` fail or vanish from ``docker service ps`` if new ones are rejected.
 
-    One effect is that the rejected tasks can push older ones out of the task history.
+    An overcommitted node, for example, rejects new tasks.
     """
     for slot in _slots(service, snapshot):
         if (task := slot.active) is not None and not task.node_id:
@@ -551,10 +543,7 @@ def new_ones_rejected(service: Service, snapshot: Snapshot) -> Iterator[Predicte
 
 
 def _history_lost(slot: _ReplicaSlot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts which old tasks may drop out of ``docker service ps`` if a replica's new tasks keep failing.
-
-    Swarm keeps only a limited task history per replica.
-    """
+    """Predicts which old tasks Swarm may drop from ``docker service ps`` if a replica keeps failing."""
     if not slot.service.is_job and _history_limit(slot.service, snapshot) >= 0:
         yield from _as_uncertain(
             _deleted([task for task in slot.tasks if not _is_active(task)], slot.service, snapshot)

@@ -68,10 +68,7 @@ async def of_new_tasks(service: Service, inspector: Inspector) -> list[Predicted
 
 
 async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector) -> list[list[PredictedEffect]]:
-    """Predicts which anonymous volumes a docker command deletes when it removes containers.
-
-    Returns one list of deletions for each item in ``effects``.
-    """
+    """Returns, for each of ``effects``, the anonymous volumes that would be deleted along with its container."""
     snapshot = inspector.snapshot
     effects = await _with_containers(effects, inspector)
     by_node: dict[str, dict[str, int]] = {}
@@ -171,10 +168,9 @@ async def _is_anonymous(mount: Spec, effect: PredictedEffect, inspector: Inspect
 
 
 async def _was_unnamed(mount: Spec, container: str, inspector: Inspector, heirs: tuple[str, ...]) -> bool | None:
-    """Returns whether the volume in a container's ``mount`` was created as an anonymous volume.
+    """Returns whether ``mount`` is an anonymous volume, following ``--volumes-from``; ``None`` if unknown.
 
-    A volume inherited through ``--volumes-from`` is traced back to the container that created it. Returns ``None`` if
-    that container was removed or renamed. ``heirs`` lists the containers already visited.
+    ``heirs`` lists the containers already visited.
     """
     details = as_object(await inspector.read(f"/containers/{segment(container)}/json"))
     host, target = as_object(details.get("HostConfig")), mount.get("Destination")
@@ -217,9 +213,9 @@ def _deleted(cause: PredictedEffect, name: str, path: str) -> PredictedEffect:
 
 
 async def _has_none(effect: PredictedEffect, inspector: Inspector) -> bool:
-    """Returns whether a task is known to have no anonymous volumes, without asking its node.
+    """Returns whether a task's service spec and image prove that it has no anonymous volumes.
 
-    The image must be pinned by digest, because a tag could mean a different image on that node.
+    The image must be pinned by digest, because a tag can mean a different image on each node.
     """
     return "@" in inspector.snapshot.tasks[effect.id].image and not await _derived(effect, inspector)
 

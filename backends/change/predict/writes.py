@@ -92,7 +92,10 @@ class _Predictor:
         return bool(self._written_nodes) or any(effect.kind == "task" for effects in steps for effect in effects)
 
     def nodes_with_volumes(self, steps: list[list[PredictedEffect]]) -> set[str]:
-        """Returns the IDs of the nodes where a replaced task could leave a named volume's data behind."""
+        """Returns the IDs of the nodes where a task that mounts a named volume is about to be replaced.
+
+        The new task may start on a different node, without the volume's data.
+        """
         owners = {
             name
             for name, service in self._services.items()
@@ -129,21 +132,14 @@ class _Predictor:
         return await self._with_volumes(effects, self._starting(effects))
 
     async def _with_volumes(self, effects: list[PredictedEffect], starting: list[Service]) -> list[PredictedEffect]:
-        """Returns ``effects`` plus the effects on volumes when the services in ``starting`` start new tasks.
-
-        It adds the volumes that will be created. It also adds a warning if a task may start on a node that does not
-        have its volume's data.
-        """
+        """Returns ``effects`` plus the volumes that new tasks will create, and warnings about data on other nodes."""
         for service in starting:
             effects = [*effects, *await volumes.of_new_tasks(service, self._inspector)]
             effects = await with_missed_data(service, effects, self._snapshot, self._inspector)
         return effects
 
     async def with_other_tasks(self, steps: list[list[PredictedEffect]]) -> list[list[PredictedEffect]]:
-        """Adds a docker command's side effects to ``steps``, such as a pending task that can now start.
-
-        ``steps`` has one list of predicted effects per API call.
-        """
+        """Adds a docker command's side effects to its prediction, such as a pending task that can now start."""
         services, snapshot = self._services, self._snapshot
         writes = [index for index, step in enumerate(self._steps) if not step.reads]
         direct = [effect for effects in steps for effect in effects]
@@ -238,9 +234,9 @@ class _Predictor:
         return effects
 
     def _attach(self, networks: Iterable[str]) -> None:
-        """Notes that a container joins or leaves ``networks``, so that side effects on tasks can be predicted.
+        """Flags this node's tasks as possibly affected if a container joins or leaves a swarm network.
 
-        On a swarm network, this can make Swarm re-check the tasks on the container's node and reject some.
+        Swarm may then re-check every task on the node, and reject some.
         """
         resolved = (find_network(self._snapshot, name) for name in networks)
         if any(network is not None and network.is_swarm for network in resolved):

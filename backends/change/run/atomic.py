@@ -41,10 +41,9 @@ class AtomicBatch(Batch):
     """
 
     async def execute(self, on_progress: ProgressCallback, on_accepted: AcceptedCallback) -> ChangeResult:
-        """Applies all docker commands of the batch. If one fails, those already applied are undone.
+        """Runs the docker commands in order. If one fails, tries to undo those that already ran.
 
-        The result names the commands that could not be undone. Until the first request is sent, errors are raised as in
-        ``Changer.apply``. Later errors are reported in the result.
+        Once anything has been sent, failures are returned in the result instead of raised.
         """
         request = self.whole.plan.request
         assert isinstance(request, AtomicSequence)
@@ -140,10 +139,7 @@ class AtomicBatch(Batch):
     async def _restore_ports(
         self, requests: Sequence[tuple[Request, Tracker]], on_progress: ProgressCallback, on_accepted: AcceptedCallback
     ) -> str:
-        """Republishes the service ports that were temporarily unpublished at the start of this batch.
-
-        Runs the service updates in ``requests`` concurrently. Returns an error message, or ``""`` if all succeed.
-        """
+        """Publishes service ports again after a change that had to unpublish them. Returns any error message."""
         planned = [(request, await self._planned(request, tracker)) for request, tracker in requests]
         bad = [(request, why) for request, why in planned if isinstance(why, str)]
         parts = [(request, part) for request, part in planned if not isinstance(part, str)]
@@ -239,9 +235,9 @@ def refused(request: Request, message: str) -> ChangeResult:
 
 
 def _paused(prepared: Prepared, result: ChangeResult, now: Snapshot) -> bool:
-    """Returns whether a temporary service update, such as unpublishing ports, has stopped the old tasks.
+    """Returns whether a service's old tasks have stopped after a temporary update, such as removing its ports.
 
-    The new tasks need not be running, because the service may have been broken before the update.
+    Their replacements need not be running: the service may have been broken already.
     """
     if result.status is ChangeStatus.DONE or result.outcome.state is not OutcomeState.DONE:
         return result.ok

@@ -30,10 +30,7 @@ ORDER = "Applied one by one; after a failure the rest are skipped."
 
 @dataclass(frozen=True, slots=True)
 class Batch:
-    """Several docker commands that the user confirms together and that then run in order.
-
-    ``parts`` has one pair per command: the ``Changer`` that sends it to a node's engine, and the command itself.
-    """
+    """Several docker commands that the user confirms together and that then run in order."""
 
     parts: tuple[tuple[Changer, Prepared], ...]
     whole: Prepared
@@ -53,7 +50,7 @@ class Batch:
             return await self._apply(self.tracked(operation), on_progress, on_accepted)
 
     def tracked(self, operation: Operation) -> list[tuple[Changer, Prepared]]:
-        """Returns the batch's commands, set up to save their progress in ``operation`` for crash recovery."""
+        """Returns ``parts``, with each command set to record its progress in ``operation`` for crash recovery."""
         return [(replace(at, tracker=operation.part(n)), prepared) for n, (at, prepared) in enumerate(self.parts)]
 
     @staticmethod
@@ -82,10 +79,7 @@ class Batch:
             changer.record_unsent(prepared, ending)
 
     def summarize(self, results: Sequence[ChangeResult]) -> str:
-        """Returns one message with the results of all docker commands in the batch.
-
-        If a failure stopped the batch early, the message also names the objects of the skipped commands.
-        """
+        """Returns one message that says how each command ended, and which objects were skipped after a failure."""
         skipped = [name for _, prepared in self.parts[len(results) :] for name in prepared.plan.request.subjects]
         texts = [end.text if not end.ok else end.message for end in results]
         if skipped:
@@ -123,9 +117,9 @@ def with_step_prefix(on_progress: ProgressCallback, number: int, count: int) -> 
 async def prepare_all(
     changer: Changer, requests: Sequence[Request], *, expected: Collection[Key], in_order: bool = False
 ) -> Batch | tuple[FlagError, ...]:
-    """Prepares several docker commands for preview, without running them. Returns errors if one is invalid.
+    """Plans several docker commands for one combined preview. Returns errors if a command is invalid.
 
-    Each preview assumes that the other commands have already run; with ``in_order``, only the earlier ones.
+    With ``in_order``, a command's predicted effects ignore the commands after it.
     """
     parts: list[tuple[Changer, Prepared]] = []
     seen: Snapshot | None = None
@@ -154,9 +148,9 @@ async def prepare_all(
 
 
 async def _with_joint_effects(whole: Prepared, parts: Sequence[Prepared], changer: Changer) -> Prepared:
-    """Adds to the plan ``whole`` the effects that occur only when its docker commands run together.
+    """Adds warnings to the plan ``whole`` about problems that its docker commands cause only in combination.
 
-    For example, two services may each fit on the nodes, but not both at once.
+    For example, the nodes may have enough memory for either of two services, but not for both.
     """
     compiled = whole.compiled
     writes = tuple(step for step in compiled.writes if step.parsed.collection in ("services", "nodes"))

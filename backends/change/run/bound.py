@@ -42,7 +42,7 @@ def named_objects(request: Request) -> tuple[NamedObject, ...]:
 
 
 def bind_one(target: NamedObject, snapshot: Snapshot) -> str:
-    """Returns the current ID of ``target``, a (kind, name) pair. Empty if the name is unknown or ambiguous."""
+    """Returns the ID of an object, given its kind and name; ``""`` if the name is unknown or ambiguous."""
     match = find(snapshot, *target)
     return match.id if match is not None else ""
 
@@ -58,10 +58,7 @@ def keys_of(bound: Bound) -> tuple[Key, ...]:
 
 
 def stale_target_message(request: Request, snapshot: Snapshot, expected: Collection[Key]) -> str:
-    """Returns an error message if a command's target was removed or recreated after the user selected it.
-
-    ``expected`` is what the user selected.
-    """
+    """Returns an error message if an object that the user selected has since been removed or recreated."""
     bound = bind(request, snapshot)
     for target in named_objects(request):
         expected_ids = {key.id for key in expected if key.kind is target[0]}
@@ -88,10 +85,10 @@ class BoundEngine:
     def __init__(
         self, engine: Lookup, bound: Bound, now: Callable[[], Snapshot], planned: Snapshot | None = None
     ) -> None:
-        """``bound`` maps object names to IDs, and ``now`` returns the current cluster snapshot.
+        """``bound`` maps object names to IDs. ``now`` returns the current cluster snapshot.
 
-        Volumes and image tags can be removed only by name. To refuse removing one that was replaced, pass the snapshot
-        from when the command was prepared as ``planned``.
+        Pass ``planned``, the snapshot from when the command was prepared, to avoid deleting a volume or image tag that
+        has been recreated since.
         """
         self._engine, self._bound, self._now = engine, bound, now
         self._identities = Identities(engine, planned) if planned is not None else None

@@ -185,9 +185,9 @@ class Changer:
         return await _with_history_limit(snapshot, self.engine) if changes_tasks else snapshot
 
     async def _relist(self, request: Request) -> Snapshot:
-        """Returns a snapshot with fresh copies of the objects that the docker command ``request`` needs.
+        """Returns a snapshot with fresh copies of the objects that a docker command needs.
 
-        ``GET /info`` is slow, so it is sent only when it is unclear whether the node is currently a manager.
+        Avoids ``GET /info`` where possible, because it is slow.
         """
         snapshot = await self._seen_from_node(self.cluster.snapshot)
         if snapshot.engine is None or not (snapshot.is_manager or verb_of(request).needs_target_node_only):
@@ -217,9 +217,9 @@ class Changer:
         )
 
     async def _seen_from_node(self, snapshot: Snapshot) -> Snapshot:
-        """Returns ``snapshot`` as if dnet-tui were connected to the node that will run the docker command.
+        """Returns ``snapshot`` with the node that will run the docker command as its local node.
 
-        Fetches a manager's ``docker info`` again, in case it has been demoted.
+        If that node was a manager, its role is checked again, since it may have been demoted.
         """
         info = snapshot.engines.get(self.node_id)
         if self.node_engine is not None and (info is None or info.swarm.control_available):
@@ -227,7 +227,7 @@ class Changer:
         return seen_from(snapshot, self.node_id)
 
     async def _with_owners(self, request: Request, snapshot: Snapshot) -> Snapshot:
-        """Returns ``snapshot`` plus the services that own the containers in ``request``, and those services' tasks."""
+        """Returns ``snapshot`` with the service and sibling tasks of each container that a command names."""
         containers = (find_container(snapshot, name) for kind, name in named_objects(request) if kind is Kind.CONTAINER)
         ids = sorted({container.service_id for container in containers if container and container.service_id})
         if not ids or not self.cluster.snapshot.is_manager or self.cluster.snapshot.manager_problem:
@@ -300,10 +300,10 @@ class Changer:
         expected: Collection[Key],
         alongside: Sequence[Request] = (),
     ) -> Prepared | tuple[FlagError, ...]:
-        """Builds the preview and the API calls for a docker command, or returns its errors. Changes nothing.
+        """Builds a docker command's preview and API requests without running it, or returns its errors.
 
-        ``expected`` has the objects that the user selected; it is an error if one has since been recreated. The preview
-        assumes that the commands in ``alongside`` have already run. Raises ``BackendError``.
+        ``expected`` lists the objects that the user selected, to detect one that has since been recreated.
+        ``alongside`` lists commands that will run first.
         """
         env = env or self.environment
         snapshot = await self.fetch_snapshot(request)
@@ -334,9 +334,9 @@ class Changer:
         return prepared if other is None else (FlagError(removed_message(other.name, recreated=True)),)
 
     async def prepare_merged(self, compiled: Compiled) -> Prepared:
-        """Prepares to retry an update on top of someone else's conflicting change.
+        """Prepares to retry an update that failed because someone else changed the same object first.
 
-        ``compiled`` is the failed update's ``Outcome.retry``.
+        ``compiled`` must already combine both changes, as ``Outcome.retry`` does.
         """
         snapshot = await self.fetch_snapshot(compiled.request)
         return self._prepared(await plan_of(compiled, self.inspector(snapshot)), snapshot)

@@ -162,11 +162,7 @@ _TABLE: tuple[tuple[str, str, str, str], ...] = (
 
 
 def explain_error(engine_error: BackendError, known_flags: frozenset[str] = frozenset()) -> Diagnostic:
-    """Converts an engine error to a message that points at the command-line flag that caused it.
-
-    ``known_flags`` are the flags of the docker subcommand. They select the right spelling: a port error points at
-    ``--publish`` for ``service create``, but at ``--publish-add`` for ``service update``.
-    """
+    """Converts an engine error to a message that names the flag to blame, such as ``--publish``."""
     if isinstance(engine_error, Unreachable):
         # Raised by the client; the engine did not reject anything.
         return error(str(engine_error), "", engine_error.hint)

@@ -1,10 +1,4 @@
-"""Computes fingerprints (short hashes or IDs) that show whether a Docker object is the expected one.
-
-Before a removal, they show whether a volume name or image tag still refers to the object that the user agreed to
-remove. A volume has no ID, so its creation time and settings are hashed.
-
-After a create or update request, a hash of the object's spec shows whether the request was applied.
-"""
+"""Fingerprints Docker objects, to check that an update took effect or that a removal hits the right object."""
 
 from __future__ import annotations
 

@@ -30,9 +30,9 @@ if TYPE_CHECKING:
 
 
 def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> ChangeRecord:
-    """Returns a record of the docker commands ``parts``, used to finish or undo them after an interruption.
+    """Returns a record of a multi-command change, so that it can be finished or undone if interrupted.
 
-    If ``parts[n]`` is temporary, such as unpublishing a port, ``restores[n]`` reverts it at the end.
+    ``restores[n]`` runs at the end to revert the temporary command ``parts[n]``.
     """
     steps: list[Step] = []
     for number, prepared in enumerate(parts):
@@ -122,11 +122,7 @@ class WriteRecorder:
         return [at for at in positions if (steps[at].action, steps[at].target) == (new.action, new.target)]
 
     def sending(self, number: int, write: ApiCall, target: SpecChange | None) -> None:
-        """Notes on disk that an API request is about to be sent, so that dnet-tui can recover after a crash.
-
-        Also stores two hashes: of the object's current spec, and of the spec that the request will produce. After a
-        crash, they show whether the request was applied.
-        """
+        """Notes on disk that the API request ``write`` is about to be sent, for recovery after a crash."""
         self._previous = {at: self._operation.record.steps[at] for at in self._positions(number)}
         path = write.parsed
         spec = write.body if target is None else target.result_of(write)
@@ -143,10 +139,7 @@ class WriteRecorder:
         self._operation.update(changed)
 
     def accepted(self, write: ApiCall, response: Json) -> None:
-        """Notes that an API request succeeded, so that dnet-tui can recover after a crash.
-
-        The note reaches the disk only with the next save.
-        """
+        """Marks an API request as successful in the crash recovery record, without writing it to disk yet."""
         path, steps = write.parsed, self._operation.record.steps
         state = StepState.PENDING if self._tracker.undoes else StepState.DONE
         changed = {at: replace(steps[at], state=state) for at in self._previous}
@@ -184,10 +177,7 @@ def _line(*words: str) -> str:
 
 
 def _stored(request: Request | None) -> str:
-    """Returns ``request`` as a command line to save, for finishing or undoing an interrupted operation.
-
-    Returns an empty string if the command contains a secret or reads standard input.
-    """
+    """Returns ``request`` as a command line to save for crash recovery, or ``""`` if it uses secrets or stdin."""
     if request is None:
         return ""
     request = replace(request, node="")

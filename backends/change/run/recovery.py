@@ -63,9 +63,9 @@ _INSPECTED = ("services", "nodes", "networks", "secrets", "configs", "containers
 
 @dataclass(frozen=True, slots=True)
 class RecoveryCommand:
-    """A docker command that helps to finish or undo an interrupted operation, such as a stack deploy.
+    """A docker command that finishes or undoes part of an interrupted operation, such as a stack deploy.
 
-    ``positions`` says which of the operation's steps it finishes or undoes. ``step`` is the first of them.
+    ``positions`` holds the indexes of the steps that it covers.
     """
 
     line: str
@@ -93,7 +93,7 @@ class Unfinished:
     def commands(self, *, undo: bool) -> tuple[list[RecoveryCommand], list[str]]:
         """Returns the docker commands that finish an interrupted change or, with ``undo``, revert it.
 
-        The second list describes the steps for which there is no such command.
+        Also returns descriptions of the steps that no command can finish or revert.
         """
         steps = list(enumerate(self.record.steps))
         if undo:
@@ -106,10 +106,7 @@ class Unfinished:
         return [c for c in commands if c.line], [c.step.what for c in commands if not c.line]
 
     def request(self, *, undo: bool) -> Recovery | str:
-        """Returns the docker commands that finish this interrupted multi-step change or, with ``undo``, revert it.
-
-        If that is impossible, returns the reason as text.
-        """
+        """Returns the commands that finish or undo this interrupted change, or a message saying why it cannot."""
         commands, impossible = self.commands(undo=undo)
         if impossible and not undo:
             return (
@@ -203,10 +200,7 @@ async def _inspect(changer: Changer, step: Step, reference: str) -> Spec | None:
 
 
 async def _probed(changer: Changer, step: Step) -> Step:
-    """Asks the engine whether one API call of an interrupted change took effect, and returns ``step`` updated.
-
-    Sets ``foreign`` on the result if someone else has since changed or replaced the call's target.
-    """
+    """Checks whether an interrupted API call took effect, and returns ``step`` with its state updated."""
     in_flight = step.state in (StepState.SENT, StepState.UNDOING)
     # The response with the ID was lost, or the name may belong to another volume or image by now.
     unidentified = (step.action, step.state) == ("create", StepState.DONE) and not (step.id or step.identity)
@@ -257,10 +251,9 @@ def _is_our_creation(step: Step, current: Spec) -> bool:
 
 
 async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryCommand, prepared: Prepared) -> str:
-    """Returns why it is unsafe to run ``command`` to recover from an interrupted change; empty if it is safe.
+    """Returns why ``command`` cannot safely finish or undo an interrupted change, or ``""`` if it can.
 
-    To recover is to finish or undo the change. For example, a rollback is unsafe if someone has updated the service
-    again since the interruption.
+    For example, a rollback is unsafe if someone has updated the service since.
     """
     step, steps = command.step, recovery.unfinished.record.steps
     ours = {steps[at].target for at in command.positions}

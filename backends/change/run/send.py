@@ -116,20 +116,16 @@ async def send(
 
 
 def with_outcome(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
-    """Returns a copy of a docker command's journal entry, with the command's warnings added.
-
-    The copy is marked ``partial`` if the command failed partway through.
-    """
+    """Returns a copy of a command's log entry that records its warnings and whether it failed partway."""
     warnings = tuple(dict.fromkeys((*entry.warnings, *map(redacted_text, outcome.warnings))))
     stopped = outcome.state in (OutcomeState.REFUSED, OutcomeState.CONFLICT)
     return replace(entry, warnings=warnings, partial=stopped and bool(outcome.done))
 
 
 def _with_new_objects(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
-    """Returns a copy of a change log entry, with the IDs of the objects that the docker command created.
+    """Returns the change log ``entry`` with the IDs of the newly created objects filled in.
 
-    If an object was created without a name, this also adds the undo command ``docker … rm ID``. That command cannot be
-    built earlier, because it needs the ID from the engine.
+    An unnamed object gets its undo command only now, because ``docker … rm`` needs its ID.
     """
     steps = [step for step in outcome.done if step.parsed.action == "create" and step.body]
     created = [(step.parsed.collection.removesuffix("s"), id) for step, id in zip(steps, outcome.ids, strict=False)]
@@ -314,9 +310,9 @@ class _Sender:
         return None if independent else self._refusal(error, independent=False)
 
     def _refusal(self, error: BackendError, *, independent: bool = True) -> Outcome:
-        """Turns an error from the engine into a docker command's result, with progress such as ``2 of 5 done``.
+        """Builds the result of a docker command that failed with ``error``.
 
-        Pass ``independent=False`` if the error cancelled the command's remaining API requests.
+        Pass ``independent=False`` if the rest of the command was skipped because of it.
         """
         flags = frozenset(verb_of(self._request).table)
         finding = explain_error(error, flags)
@@ -327,10 +323,7 @@ class _Sender:
         return self._outcome(OutcomeState.REFUSED, message, error=error, finding=finding, hint=hint)
 
     def _so_far(self, *, names: bool = True) -> str:
-        """Returns how far a failed docker command got, such as ``2 of 5 done (front, web), then stopped:``.
-
-        The numbers count API requests.
-        """
+        """Returns the start of an error message that says how many API requests succeeded, such as ``2 of 5 done``."""
         done = [str(nested(one.body, "Name") or one.path) for one in self._done]
         rest = f" ({listing(done, 8)}), then stopped" if names else "; failed"
         return f"{len(done)} of {len(self._compiled.writes)} done{rest}: " if done else ""
@@ -343,10 +336,9 @@ class _Sender:
     async def _on_version_conflict(
         self, step: ApiCall, target: SpecChange
     ) -> tuple[ApiCall, SpecChange] | Outcome | None:
-        """Handles Docker's "update out of sequence" error.
+        """Handles Docker's "update out of sequence" error. Returns the call to retry, or a failed ``Outcome``.
 
-        Returns the call to retry if the spec is unchanged, or a conflict if someone else edited it. Returns ``None`` if
-        our update was applied after all, which can happen when the Raft leader changes.
+        Returns ``None`` if the update went through anyway, as can happen when the swarm's leader changes.
         """
         try:
             response = await self._engine.call("GET", target.path)

@@ -174,16 +174,13 @@ def _remove(path: Path) -> None:
 
 
 class InUse(Exception):
-    """An interrupted cluster change cannot be resumed, because another dnet-tui process has taken it over.
-
-    Raised if the file that records the change's progress cannot be locked, or has changed since it was read.
-    """
+    """Raised on trying to finish or undo an interrupted change that another dnet-tui process has taken over."""
 
 
 class Operation:
-    """Context manager that saves a multi-step change's progress, so it can be finished or undone after a crash.
+    """Saves a multi-step change's progress to a file, so that it can be finished or undone after a crash.
 
-    Errors in writing the file are ignored, because ``Journal`` uses the same directory and already warns the user.
+    Write errors are ignored: ``Journal`` writes to the same directory and already warns about them.
     """
 
     def __init__(self, record: ChangeRecord, folder: Path | None, *, resumes: ChangeRecord | None = None) -> None:
@@ -236,18 +233,11 @@ class Operation:
             self._descriptor = None
 
     def part(self, number: int, *, undoes: bool = False) -> Tracker:
-        """Returns a ``Tracker`` that saves the progress of one docker command in this multi-step change.
-
-        ``number`` is the command's index within the change. Set ``undoes`` to track undoing the command instead.
-        """
+        """Returns a progress tracker for the docker command at index ``number`` of this multi-step change."""
         return Tracker(self, [at for at, step in enumerate(self.record.steps) if step.part == number], undoes)
 
     def update(self, changed: dict[int, Step], *, store: bool = True) -> None:
-        """Records the progress of this operation's steps, and saves it to the crash recovery file.
-
-        ``changed`` maps an index in ``record.steps`` to the updated step. Once all steps are done, the file is deleted.
-        With ``store=False``, the file is not touched.
-        """
+        """Saves the progress of the steps in ``changed``, so that the operation can be resumed after a crash."""
         steps = tuple(changed.get(at, step) for at, step in enumerate(self.record.steps))
         self.record = replace(self.record, steps=steps)
         if not store:
@@ -262,10 +252,7 @@ class Operation:
 
 @dataclass(frozen=True, slots=True)
 class Tracker:
-    """Records whether one docker command of a multi-step change succeeded, for recovery after a crash.
-
-    ``positions`` are the indexes of the command's API requests in ``operation.record.steps``.
-    """
+    """Saves the progress of one docker command in a multi-step change, for recovery after a crash."""
 
     operation: Operation
     positions: Sequence[int]

@@ -71,7 +71,10 @@ def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goa
 
 
 def _unchanged(service: Service, before: Snapshot) -> Watch:
-    """Lets ``docker stack deploy`` wait for an unchanged service, which may still be in an earlier rollout."""
+    """Returns what to wait for when ``docker stack deploy`` leaves ``service`` unchanged.
+
+    An earlier update of the service may still be rolling out.
+    """
     state, started = (service.update.state, service.update.started) if service.update is not None else ("", None)
     finished = state in ("completed", "rollback_completed")
     # The failures that paused a rollout are its reason; otherwise only new failures count.
@@ -112,10 +115,9 @@ _DISCONNECTED = frozenset({LinkState.STALE, LinkState.UNREACHABLE, LinkState.DEN
 
 
 class _Freshness:
-    """Checks whether a snapshot is recent enough to show the result of a docker command.
+    """Checks whether the cached cluster state has caught up with a docker command.
 
-    Services and tasks are fetched separately, so an updated service may briefly appear with its old tasks. The check
-    never uses the local clock, which may differ from the engine's.
+    Services and tasks are fetched separately, so an updated service may briefly appear with its old tasks.
     """
 
     def __init__(self, goal: Goal) -> None:
@@ -129,9 +131,9 @@ class _Freshness:
         """Timestamps of the service or node listings from which the watched object was missing."""
 
     def awaited(self, snapshot: Snapshot) -> str:
-        """Returns a "Waiting for ..." message if ``snapshot`` is too old to show a command's result, else ``""``.
+        """Returns a "Waiting for ..." message until ``snapshot`` is recent enough to show a command's result.
 
-        Call it for every new snapshot, because it compares each with the earlier ones.
+        Call it with every snapshot, because it tracks changes between them.
         """
         key, goal = self._key, self._goal
         current = snapshot.services.get(key.id) or snapshot.nodes.get(key.id)
@@ -159,11 +161,7 @@ class ChangeWatcher:
     """Watches the cluster after a command such as ``service update``, to see whether it succeeds or fails."""
 
     def __init__(self, target: Goal, clock: Clock, *, wait_forever: bool = False) -> None:
-        """Starts watching for a service or node to reach the state ``target``.
-
-        By default, the watcher gives up if the engine stays disconnected, or if no node can run a task for too long.
-        With ``wait_forever``, it keeps waiting in both cases.
-        """
+        """``wait_forever`` turns off the timeouts for a lost connection and for tasks stuck in ``pending``."""
         self.target, self._clock, self._wait_forever = target, clock, wait_forever
         self._started = clock.monotonic()
         self._since: dict[str, float] = {}
@@ -263,10 +261,9 @@ class ChangeWatcher:
         return replace(status, progress=ConvergenceState.FAILED, message=status.waiting)
 
     def _if_connected(self, status: Convergence, snapshot: Snapshot, now: float) -> Convergence:
-        """Adjusts ``status``, the progress of a docker command, if the engine is unreachable.
+        """Returns ``status``, a command's progress, or a "connection lost" version if the engine is unreachable.
 
-        For the first ``_DISCONNECT_TIMEOUT`` seconds of an outage, the progress is ``WORKING``, so that the caller
-        keeps waiting. After that it is ``LOST``, unless the watcher was created with ``wait_forever``.
+        A short outage still counts as in progress, so that the caller keeps waiting.
         """
         lost = snapshot.link.state in _DISCONNECTED
         left = _DISCONNECT_TIMEOUT - self._duration("disconnected", lost, now)

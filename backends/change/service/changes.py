@@ -56,10 +56,9 @@ _KEYED: Mapping[Path, Callable[[Any], str]] = {
 
 
 def keyed(path: Path, values: Any) -> dict[str, Any] | None:
-    """Converts a list in a service spec to a dict. For example, ``Env`` is keyed by variable name.
+    """Converts the list at ``path`` in a service spec to a dict, such as ``Env`` keyed by variable name.
 
-    ``path`` says where the list is in the spec. Returns ``None`` if ``_KEYED`` has no key function for that path, or if
-    the items do not all have distinct keys.
+    Returns ``None`` if the items have no unique keys.
     """
     key = _KEYED.get(path)
     if key is None or not isinstance(values, list):

@@ -49,7 +49,7 @@ class CheckedService:
     updating: bool
 
     def flag(self, name: str) -> str:
-        """Returns a flag's name, such as ``network``, with ``-add`` appended if the command is ``service update``."""
+        """Returns the flag to name in a message: ``network`` for ``service create``, ``network-add`` for an update."""
         return f"{name}-add" if self.updating else name
 
 

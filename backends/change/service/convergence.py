@@ -105,12 +105,10 @@ _Facts = tuple[int, int, tuple[str, ...], str]
 def evaluate_convergence(
     watch: Watch, snapshot: Snapshot, *, elapsed: float = 0.0, steady: float = 0.0, seen: float | None = None
 ) -> Convergence:
-    """Determines from a snapshot whether a service change has converged, has failed or is still in progress.
+    """Returns whether a service change has converged, has failed or is still in progress.
 
-    All times are in seconds. ``elapsed`` is the time since the change was sent. ``steady`` is how long all tasks have
-    been running. ``seen`` is the time since the change first appeared in a snapshot, or ``None`` if it has not yet.
-
-    This function assumes that the snapshot is up to date. The caller, ``ChangeWatcher``, checks that.
+    ``snapshot`` must be up to date. The times are seconds since the change was sent (``elapsed``), since it first
+    showed in a snapshot (``seen``), and since all tasks have been running (``steady``).
     """
     service = snapshot.services.get(watch.service_id)
     if service is None:
@@ -243,7 +241,7 @@ def _without_tasks(service: Service, facts: _Facts, elapsed: float) -> Convergen
 def _one_shot(
     service: Service, rollout: str | None, tasks: Sequence[Task], facts: _Facts, done: int, elapsed: float
 ) -> Convergence | None:
-    """Returns the progress of a service whose tasks exit when done; ``None`` to treat it as long-running.
+    """Returns the update progress of a service whose tasks run once and exit, or ``None`` if inconclusive.
 
     Swarm pauses an update even when a task exits with code 0, so a paused update can still be a success.
     """
@@ -278,11 +276,7 @@ def _tasks_known(service: Service, snapshot: Snapshot) -> bool:
 
 
 def _rollout(service: Service, watch: Watch) -> str | None:
-    """Returns ``UpdateStatus.State`` of the rolling update that our own docker command started.
-
-    ``watch`` holds the service's state from before that command. Returns ``None`` if the command has not started a
-    rolling update.
-    """
+    """Returns ``UpdateStatus.State`` of the rolling update that our command started, or ``None`` if none began."""
     update = service.update
     if update is None or watch.started_before is None or update.started in (None, watch.started_before):
         return None
@@ -343,8 +337,7 @@ def _evaluate_counts(
 ) -> Convergence:
     """Decides from a service's task counts whether it has converged, has failed or is still in progress.
 
-    ``remaining`` is how many more seconds the tasks must keep running before the service counts as converged. ``alive``
-    is true if any task has not ended.
+    ``remaining`` is the number of seconds left of ``--update-monitor`` (or ``--rollback-monitor``).
     """
     count, desired, failures, _ = facts
     if count == desired and not stopping:

@@ -78,13 +78,10 @@ _DEFAULTS: Mapping[Path, Spec] = {
 
 
 def normalized(spec: Spec, api_version: str = "") -> Spec:
-    """Returns a canonical copy of a service spec, for comparing specs.
+    """Returns a service spec as the engine would store it, so that two specs can be compared.
 
-    Two copies are equal if the engine would store the specs identically. Most zero values are dropped. Empty objects
-    and the order of lists are kept, since swarmkit replaces tasks when either changes. Unknown fields are kept too.
-
-    Network names are not converted to the IDs that the engine stores. Without ``api_version``, the engine is assumed to
-    support every field.
+    Empty objects and list order are kept, because changing either makes Swarm replace the tasks. Network names are not
+    converted to IDs.
     """
     result: Spec = _normalized((), {**spec, "Mode": spec.get("Mode") or {"Replicated": {}}}, api_version)
     return result

@@ -213,10 +213,7 @@ _PAIRS = ("cap-add", "cap-drop", "log-driver", "log-opt")
 
 
 def _health(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, list[str]]) -> None:
-    """Fixes up the ``service update`` flags in ``flag_values`` when an edit turns the health check off or on.
-
-    An empty ``--health-cmd`` restores the image's own health check.
-    """
+    """Adjusts the ``service update`` flags in ``flag_values`` when the user turns the health check off or on."""
     if edited.options.flag("no-healthcheck"):
         for name in [n for n in flag_values if n.startswith("health-")]:
             del flag_values[name]

@@ -76,11 +76,7 @@ def _scalar(
     part: type[Scalar] = Scalar,
     **more: Any,
 ) -> Flag:
-    """Declares a flag that sets a single field of the service spec. ``path`` is that field's location.
-
-    With ``send_empty``, an empty value is sent instead of omitted. With ``lowered``, the value is converted to lower
-    case for ``service create``, but not for ``service update``. The docker CLI does the same.
-    """
+    """Declares a flag, such as ``--stop-grace-period``, that sets the one service spec field at ``path``."""
     return Flag(name, type, help, section, part(name, path, type.show, send_empty, lowered), **more)
 
 
@@ -94,7 +90,7 @@ def _resource(name: str, type: ValueType, path: Path, help: str, **more: Any) ->
 
 
 def _policy(path: Path, defaults: dict[str, Any], kept: tuple[str, ...], *flags: Flag) -> _Declared:
-    """Declares the flags for one section of the service spec, such as ``--restart-*`` for ``RestartPolicy``.
+    """Declares the flags that fill one object in the service spec: ``--restart-*`` fills ``RestartPolicy``.
 
     The fields in ``kept`` are sent to Docker even when they are zero.
     """

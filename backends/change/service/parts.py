@@ -174,9 +174,10 @@ class Policy:
     update = create
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Returns the CLI flags that recreate a policy of the service, such as its ``UpdateConfig``.
+        """Converts part of a service spec, such as ``UpdateConfig``, back into CLI flags, omitting defaults.
 
-        Default values are left out, but at least one flag is kept so that the new service still gets the policy.
+        If all values are defaults, one flag is kept: without any, a service created from the flags would lack that
+        part.
         """
         policy = nested(spec, *self.path)
         if not isinstance(policy, dict):

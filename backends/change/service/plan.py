@@ -156,11 +156,7 @@ def after_update(request: ServiceUpdate, snapshot: Snapshot) -> Snapshot:
 
 
 def task_count(service: Service, snapshot: Snapshot) -> int:
-    """Returns the number of a service's active tasks.
-
-    If the snapshot contains none of them, uses the running count that the engine reports for the service. If that is 0,
-    uses the desired count.
-    """
+    """Returns how many tasks a service runs or is meant to run, for previews of a change."""
     tasks = [t for t in relations(snapshot).tasks_of(service.id) if not t.is_over and t.desired_state == "running"]
     return len(tasks) or service.running or service.desired
 

@@ -161,10 +161,7 @@ async def _record_writes(
     env: CommandEnvironment,
     files: Sequence[ComposeFile],
 ) -> None:
-    """Queues in ``recorder`` the API writes that ``docker stack deploy`` made in a dry run.
-
-    ``responder`` is the fake engine that received them.
-    """
+    """Queues in ``recorder`` the API writes that ``docker stack deploy`` sent to the fake engine ``responder``."""
     swarm = await swarm_id(recorder)
     last = load_deploy(env.state, swarm, request.name)
     listed = await recorder.list("/networks")
@@ -270,10 +267,9 @@ async def _is_running(recorder: Recorder, id: str) -> bool:
 
 
 async def _network_ids(recorder: Recorder, listed: Sequence[Spec], writes: Sequence[CliRequest]) -> dict[str, str]:
-    """Returns swarm network IDs by name, because the engine stores IDs in service specs.
+    """Returns a map from network name to swarm network ID, since Docker stores IDs in service specs.
 
-    ``listed``, the response of ``GET /networks``, lacks the swarm IDs of networks such as ``host``, so those are
-    fetched.
+    Networks such as ``host`` need an extra request, because ``docker network ls`` shows only their node-local IDs.
     """
     ids = {network["Name"]: network["Id"] for network in listed if network.get("Scope") == "swarm"}
     created = {nested(call.body, "Name") for call in writes if call.path == "/networks/create"}

@@ -277,9 +277,9 @@ def _hint(named: Mapping[str, str], text: str) -> str:
 
 
 def _node(root: yaml.Node, named: Mapping[str, str], file: ComposeFile) -> yaml.Node | None:
-    """Returns the YAML node in a Compose file that caused a docker CLI error, or ``None`` if not found.
+    """Returns the place in a Compose file that a docker CLI error is about, or ``None``.
 
-    ``named`` holds the values that a regex in ``_MESSAGES`` captured from the error, such as ``{"service": "web"}``.
+    ``named`` holds details parsed from the error message, such as ``{"service": "web"}``.
     """
     field = named.get("field") or named.get("field2")
     if field:

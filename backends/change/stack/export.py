@@ -179,9 +179,9 @@ def _labels(labels: Mapping[str, str] | None) -> dict[str, str]:
 
 
 def _remaining(value: Any, path: str = "") -> Iterator[str]:
-    """Yields the settings left out of an exported compose file, such as ``Mounts[0].Consistency``.
+    """Yields the path of each setting in ``value``, such as ``Mounts[0].Consistency``.
 
-    ``value`` is the service spec with the exported fields already removed.
+    Used to list the settings that could not be exported to a Compose file.
     """
     if isinstance(value, dict):
         for key, member in value.items():

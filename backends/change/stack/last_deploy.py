@@ -37,11 +37,7 @@ class LastDeploy:
     """Short digests of the spec values, keyed by service and then by path."""
 
     def manual_changes(self, name: str, before: Spec, after: Spec) -> frozenset[tuple[str, ...]]:
-        """Returns the fields of service ``name`` that were edited since the last deploy and would be overwritten.
-
-        ``before`` is the current spec and ``after`` is the new one. A field looks like ``("Mode", "Replicated",
-        "Replicas")``.
-        """
+        """Returns the spec paths of the manual edits to service ``name`` that deploying ``after`` would overwrite."""
         digests = self.values.get(name)
         if digests is None:
             return frozenset()

@@ -73,7 +73,7 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
 
 
 def deployed(request: StackDeploy, compiled: Compiled) -> str:
-    """Returns the words after the stack's name in the ``stack deploy`` result message, such as ``deployed``."""
+    """Describes the result of ``docker stack deploy``, such as ``already matches the file; nothing changes``."""
     if not compiled.ignored:
         return "deployed" if compiled.writes else "already matches the file; nothing changes"
     names = listing(compiled.ignored)

@@ -29,9 +29,7 @@ _UNORDERED = frozenset(
 def reconciled_spec(before: Spec, posted: Spec, networks: Mapping[str, str], api_version: str = "") -> Spec:
     """Returns the service spec that a stack deploy should send, adjusted to avoid needless task restarts.
 
-    ``before`` is the current spec, and ``posted`` is the one that the docker CLI built. Where both mean the same but
-    are written differently, the version in ``before`` is kept. If nothing really differs, ``before`` itself is
-    returned. ``networks`` maps network names to IDs.
+    If the new spec ``posted`` only writes a setting differently, the form in the current spec ``before`` is kept.
     """
     after = normalized(posted, api_version)
     task = ensure_dict(after, "TaskTemplate")
@@ -68,9 +66,9 @@ def _comparable(path: Path, value: Any) -> Any:
 
 
 def _merged(path: Path, before: Any, stored: Any, after: Any) -> Any:
-    """Returns the spec value ``after``, but keeps each part of ``before`` that means the same.
+    """Returns the new spec ``after`` with purely cosmetic changes undone, such as a reordered ``Env``.
 
-    Otherwise Swarm would restart tasks for a mere reordering of ``Env``. ``stored`` is ``before`` in normalized form.
+    Swarm would restart tasks for those. ``stored`` is the old spec ``before``, normalized for comparison.
     """
     if _comparable(path, stored) == _comparable(path, after):
         return before

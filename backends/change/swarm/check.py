@@ -36,10 +36,9 @@ def init(request: SwarmInit, snapshot: Snapshot, context: CheckContext) -> Itera
 
 
 def _membership(snapshot: Snapshot, leave: str) -> Iterator[Diagnostic]:
-    """Yields errors if the engine cannot create or join a swarm: it is already in one, or uses live-restore.
+    """Yields the reasons why an engine cannot create or join a swarm.
 
-    ``leave`` is the advice shown with the "already part of a swarm" error, such as ``run docker swarm leave --force
-    first``. If ``leave`` is empty, being in a swarm is not an error.
+    ``leave`` tells the user how to leave their current swarm. Pass ``""`` to allow an engine that is already in one.
     """
     if snapshot.in_swarm and leave:
         yield error("This node is already part of a swarm.", "", leave)

@@ -115,10 +115,7 @@ def populate(world: World) -> None:
 
 
 def _keep_to_metrics(world: World, task: Obj) -> None:
-    """Detaches a task on the demo's failed node, ``worker-5``, from every network but ``observe_metrics``.
-
-    This keeps the node from using up IP addresses on those networks.
-    """
+    """Frees the IP addresses of a task on the demo's failed node, except on the ``observe_metrics`` network."""
     metrics = next(key for key, n in world.networks.items() if n["Name"] == "observe_metrics")
     task["NetworksAttachments"] = [a for a in task["NetworksAttachments"] if a["Network"]["ID"] == metrics]
     for network, host in list(world.balancers):
@@ -239,10 +236,9 @@ def _worker(world: World) -> None:
 
 
 def _standalone_containers(world: World) -> None:
-    """Adds standalone containers to the demo swarm, helping to nearly fill the network ``observe_metrics``.
+    """Adds the demo's standalone containers.
 
-    The ones on that network run on ``manager-1``, because the demo connects there and an engine lists only its own
-    containers.
+    Most run on ``manager-1``, because the demo connects to that node and an engine lists only its own containers.
     """
     metrics = next(n for n in world.networks.values() if n["Name"] == "observe_metrics")
     node = "manager-1"

@@ -210,12 +210,12 @@ class Orchestrator:
             self._start(task)
 
     def wake(self, task: Obj) -> None:
-        """Starts a task that the demo created as ``ready`` or ``starting``. It would never start otherwise."""
+        """Starts a task that was already ``ready`` or ``starting`` when the demo began."""
         if task["ID"] in self.world.tasks and task["DesiredState"] in ("running", "ready"):
             self._wake(task)
 
     def restart(self, task: Obj) -> None:
-        """Replaces a task that was already ``failed`` when the demo started, if its restart policy allows that."""
+        """Replaces a failed task with a new one, if its restart policy allows that."""
         self._replace(task)
 
     def _wake(self, task: Obj) -> None:

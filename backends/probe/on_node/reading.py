@@ -283,10 +283,9 @@ def node() -> "dict[str, Any]":
 
 
 def namespace_addresses() -> "list[list[Any]]":
-    """Lists the IP addresses in Docker's network namespaces on this node, except ``127.0.0.1`` and ``::1``.
+    """Lists the IP addresses in Docker's network namespaces on this node.
 
-    Each entry is ``[namespace name, IP address, peer]``. ``peer`` is the interface index of the other end of the veth
-    pair. For a container, the namespace name is a prefix of its ``SandboxID`` in ``docker inspect``.
+    Each entry is ``[namespace name, IP address, interface index of the veth peer]``.
     """
     entries = []  # type: list[list[Any]]
     for name in sorted(os.listdir(NETNS_DIR))[:_MAX_ITEMS] if os.path.isdir(NETNS_DIR) else []:

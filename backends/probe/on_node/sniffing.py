@@ -102,7 +102,7 @@ def connect_attempts(seconds: float) -> "dict[str, Any]":
 def sniff(port: int, seconds: float, ready: "Callable[[], None]", marks: int = 0) -> "dict[str, Any]":
     """Counts overlay network packets before and after this node's firewall, to show whether it drops them.
 
-    If ``marks`` is set, counts only dnet-tui's test packets, and stops once that many different ones get through.
+    ``marks`` is the number of distinct test packets to wait for. With 0, ordinary traffic is counted instead.
     """
     packet_socket = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ALL))
     attach(packet_socket, _MARKED if marks else overlay_filter(port))
@@ -129,19 +129,15 @@ def sniff(port: int, seconds: float, ready: "Callable[[], None]", marks: int = 0
 
 
 def _mark(data: bytes, stage: str) -> "tuple[str, ...]":
-    """Parses a firewall test packet into (``stage``, source IP, destination IP, payload text).
-
-    ``stage`` is where it was captured: ``sent``, ``arrived`` (before the firewall) or ``passed`` (after it).
-    """
+    """Parses one of dnet-tui's own test packets into (``stage``, source IP, destination IP, payload)."""
     text = data[(data[0] & 15) * 4 + (8 if data[9] == _UDP else 0) :].decode("ascii", "replace")
     return (stage, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]), text)
 
 
 def _key(data: bytes, port: int, stage: str) -> "tuple[str, ...]":
-    """Summarises an overlay network packet so that similar ones can be counted; ``()`` for other traffic.
+    """Returns the key under which a captured overlay network packet is counted, or ``()`` for other traffic.
 
-    Example: ``("sent", "192.168.0.1", "192.168.0.2", "tcp 10.0.1.2 10.0.1.3")``. The last item describes the tunnelled
-    packet.
+    A key is (``stage``, source node IP, destination node IP, inner packet such as ``"tcp 10.0.1.2 10.0.1.3"``).
     """
     outer = data[(data[0] & 15) * 4 :]
     ends = (stage, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]))

@@ -47,10 +47,9 @@ class SystemClock:
 
 @contextlib.asynccontextmanager
 async def clock_timeout(clock: Clock, seconds: float, excluded_time: Callable[[], float]) -> AsyncIterator[None]:
-    """Like ``asyncio.timeout``, but measured on ``clock``, and with a deadline that can be extended.
+    """Like ``asyncio.timeout``, but some time does not count, such as time spent receiving data.
 
-    ``excluded_time`` returns a running total of seconds that do not count, such as the time spent receiving data. When
-    that total grows, the deadline moves by the same amount.
+    ``excluded_time`` returns the total of those seconds so far.
     """
     deadline = clock.monotonic() + seconds - excluded_time()
     cancel: Callable[[], object]

@@ -64,7 +64,7 @@ class EngineStatus:
         return self._clock.time() + (self._offset or 0.0)
 
     def on_event(self, time: float) -> None:
-        """Uses a new event's timestamp to detect that the engine's clock was set back, and resyncs if so."""
+        """Fetches everything again if an event's timestamp shows that the engine's clock was set back."""
         offset = time - self._clock.time()
         if self._offset is not None and offset < self._offset - _STEP:
             self._set_offset(offset)
@@ -79,7 +79,7 @@ class EngineStatus:
     # -- its role in the swarm --------------------------------------------------------------------------
 
     def start_session(self, info: EngineInfo, *, first: bool) -> list[Input]:
-        """Handles the first ``docker info`` response on a new connection. Returns updates for the state cache.
+        """Records a new connection to the engine. Returns snapshot updates from its ``docker info``.
 
         ``first`` is ``False`` after a reconnect.
         """
@@ -89,9 +89,9 @@ class EngineStatus:
         return inputs
 
     def on_info(self, info: EngineInfo) -> list[Input]:
-        """Processes a ``docker info`` response, and returns the resulting updates to the cached cluster state.
+        """Turns a ``docker info`` response into updates for the cached cluster state.
 
-        Raises ``WrongEngine`` if the response has a different node ID than the node that dnet-tui meant to connect to.
+        Raises ``WrongEngine`` if the connection reached the wrong node.
         """
         if self._expected_node_id and info.swarm.node_id != self._expected_node_id:
             raise self._wrong_engine_error(info)

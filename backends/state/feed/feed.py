@@ -54,11 +54,7 @@ class Feed:
         rand: Callable[[], float] = random.random,
         engine_count: Callable[[], int] = lambda: 1,
     ) -> None:
-        """``primary`` is true for the engine that dnet-tui was started on. Other engines need a ``node_id``.
-
-        ``rand`` returns a number in [0, 1) that randomizes reconnect delays. ``engine_count`` returns the number of
-        monitored engines; more engines mean slower polling.
-        """
+        """``engine_count`` returns how many engines dnet-tui monitors. The more there are, the slower it polls."""
         self.engine = engine
         self._store, self._clock, self._rand = store, clock, rand
         self._node_id = "" if primary else node_id

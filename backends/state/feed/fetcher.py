@@ -125,7 +125,7 @@ class Fetcher:
         self._engine.report_slow(since)
 
     def on_unanswered(self, query: EngineQuery, error: BackendError) -> None:
-        """Handles a query that got no answer although the engine responds to pings, as when a swarm has no leader."""
+        """Records that a query failed although the engine still answers pings, as when the swarm has no leader."""
         if self._clock.monotonic() < self._schedule.slow_until:
             self._schedule.on_failure(query, self._clock.monotonic())
             return

@@ -189,7 +189,10 @@ class EventListener:
             self._on_dirty()
 
     def _remember(self, events: Sequence[Event]) -> float | None:
-        """Remembers ``events`` to spot duplicates after a reconnect. Returns the newest node-local event's time."""
+        """Remembers ``events`` in order to spot duplicates after a reconnect.
+
+        Returns the time of the newest one, ignoring swarm events.
+        """
         engine = EventSource.ENGINE
         engine_events = [e for e in events if e.source is engine]
         self._unindexed += engine_events
@@ -226,8 +229,7 @@ class EventListener:
     def _check_continuity(self, replayed: Sequence[Event]) -> None:
         """After a reconnect, warns in the event log if Docker events may have been missed.
 
-        Nothing was missed if the engine replays a node-local event that we already have. Swarm events cannot prove
-        this, because they survive an engine restart.
+        ``replayed`` holds the past events that the engine sent when we reconnected.
         """
         seen = self._seen_events()
         known = [e for e in replayed if identity(e) in seen]
@@ -238,18 +240,17 @@ class EventListener:
             self._resolve_gap(continuous=self._swarm_events_suffice(new), before=replayed)
 
     def _swarm_events_suffice(self, new: int) -> bool:
-        """Returns whether the swarm events that the engine resent after a reconnect show that we missed nothing.
+        """Returns whether no events were lost during a reconnect, when the engine repeated no node-local event.
 
-        Getting a swarm event twice is not enough, because an engine restart keeps swarm events but loses node-local
-        ones. So there must also be no sign of a restart. ``new`` counts the resent events that we had not seen before.
+        A repeated swarm event alone proves nothing: an engine restart keeps swarm events but loses node-local ones.
         """
         retained = islice(reversed(self._seen_events().values()), max(0, _ENGINE_EVENT_LIMIT - new))
         return self._seen_again and not self._was_down and not any(retained)
 
     def _resolve_gap(self, *, continuous: bool, before: Sequence[Event] = ()) -> None:
-        """After a reconnect, adds "events may be missing" to the event log, unless ``continuous`` says none are.
+        """Notes in the event log that events may have been lost while dnet-tui was disconnected.
 
-        ``before`` holds the events that the engine resent. The gap ends at the oldest of them.
+        ``continuous`` means that none were lost. ``before`` holds the events that the engine resent on reconnecting.
         """
         since, self._possible_gap_since = self._possible_gap_since, None
         self._was_down = False

@@ -117,11 +117,7 @@ NEVER = float("-inf")
 
 
 class EngineQuery(NamedTuple):
-    """A Docker API request that either lists objects of one kind, such as tasks, or inspects a network.
-
-    If ``network`` is set, it inspects that network. Otherwise it lists objects, optionally filtered by ``scope``: for
-    example, only the tasks of one service.
-    """
+    """A Docker API request that lists objects, such as one service's tasks, or inspects one network."""
 
     kind: Kind
     scope: Scope | None = None
@@ -184,9 +180,9 @@ class PollState:
         self.needs_full_newest = now
 
     def settle_all(self, settled: float) -> None:
-        """Cancels the refetches queued for changes up to the time ``settled``.
+        """Cancels pending refetches, because a request for the full list of objects makes them unnecessary.
 
-        Call it when requesting the full list of objects, which will include those changes.
+        Objects that changed after the time ``settled`` are still refetched.
         """
         self.settle(tuple(self.dirty), settled)
         self.needs_full = self.needs_full and self.needs_full_newest > settled
@@ -199,7 +195,7 @@ class PollState:
         self.event_count += 1
 
     def settle(self, ids: Iterable[str], settled: float) -> None:
-        """Cancels the pending refetch of each object in ``ids``, unless it changed after the time ``settled``."""
+        """Takes ``ids`` off the list of objects to fetch again, except those changed after the time ``settled``."""
         for id in ids:
             if (newest := self.newest.pop(id, self.dirty.get(id))) is None:
                 continue

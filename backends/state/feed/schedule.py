@@ -244,10 +244,7 @@ class QuerySchedule:
         return min((due, EngineQuery(name, Scope(ids=ids))), repair, key=_due_time) if ids else repair
 
     def _urgent_ids(self, name: Kind, kind: PollState, snapshot: Snapshot) -> set[str]:
-        """Returns the IDs of the changed containers or services to fetch first during a flood of Docker events.
-
-        It picks those that are not in ``snapshot`` yet, the containers on screen, and a few that have waited longest.
-        """
+        """Returns the IDs of the containers or services to refresh first when too many are changing at once."""
         known, shown = snapshot.containers if name is Kind.CONTAINER else snapshot.services, self.interest.visible
         kind.maybe_urgent = {id for id in kind.maybe_urgent if id not in known or id[:ID_LENGTH] in shown}
         return {*islice(kind.dirty, MAX_IDS_IN_FLOOD), *kind.maybe_urgent}
@@ -276,10 +273,7 @@ class QuerySchedule:
         return (WITHOUT_EVENTS if self.no_events else REPAIR[name]).interval(kind.size)
 
     def _counted_by_tasks(self, snapshot: Snapshot) -> bool:
-        """Returns whether tasks are polled often enough to get every service's replica count from them.
-
-        If so, the service list can be polled less often.
-        """
+        """Returns whether task polling keeps all replica counts fresh, so that services can be polled less often."""
         if Kind.TASK in self.interest.kinds:
             return TASKS.interval(self._kinds[Kind.TASK].size) <= 2 * TASKS.shortest
         if not self.interest.services >= snapshot.services.keys():

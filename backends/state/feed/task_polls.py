@@ -51,19 +51,16 @@ class TaskPolls:
             self._newest[id] = now
 
     def pace(self, services: int, rate: PollRate = TASKS_VISIBLE) -> float:
-        """Returns the seconds to wait between polls that each fetch the tasks of several services.
-
-        ``services`` is the number of services. More services mean a larger response, and so a longer wait.
-        """
+        """Returns the seconds to wait between task polls. The more ``services`` a poll covers, the longer the wait."""
         size = (self._size or 5.0 * TYPICAL_SIZE[Kind.TASK]) * min(services, MAX_SERVICES)
         return rate.interval(int(size))
 
     def due(
         self, now: float, snapshot: Snapshot, seen: frozenset[str], flooded: bool = False
     ) -> tuple[float | None, tuple[str, ...]]:
-        """Returns when to poll tasks next and for which service IDs, or ``(None, ())`` if there is no need.
+        """Returns when to poll Docker for tasks next, and for which services; ``(None, ())`` if no poll is needed.
 
-        ``seen`` holds the IDs of the services on screen. Set ``flooded`` if services change too fast to poll them all.
+        ``seen`` holds the IDs of the services on screen.
         """
         self._hot = {id: end for id, end in self._hot.items() if end > now}
         services = snapshot.services
@@ -139,9 +136,9 @@ class TaskPolls:
         self._settle(tuple(self._dirty), now)
 
     def _settle(self, services: Iterable[str], sent_at: float) -> None:
-        """Marks the tasks of ``services`` as up to date after a poll that was sent at ``sent_at``.
+        """Marks the tasks of ``services`` as up to date after a poll.
 
-        A service that changed around that time or later is polled again, because the response may miss the change.
+        A service that changed too recently for the poll to see it is polled again.
         """
         for id in services:
             newest = self._newest.pop(id, NEVER)

@@ -35,10 +35,7 @@ class _Received(NamedTuple):
     """Bytes received over the underlying SSH connection, including those not consumed yet."""
 
     def more_than(self, before: _Received) -> bool:
-        """Returns whether the engine has sent more data since the counts in ``before`` were taken.
-
-        Part of a response is enough. SSH keepalives alone are not.
-        """
+        """Returns whether the engine has sent anything since ``before``. SSH keepalives do not count."""
         return self[:2] != before[:2] or self.shared_bytes - before.shared_bytes > _MIN_PROGRESS_BYTES
 
 
@@ -54,10 +51,7 @@ class EngineWatchdog:
         on_change: Callable[[], None],
         min_idle: Callable[[], float] = lambda: 0.0,
     ) -> None:
-        """``on_change`` is called when ``self.problem`` changes.
-
-        An idle engine is pinged only after at least ``min_idle()`` seconds of silence.
-        """
+        """``min_idle()`` returns the minimum number of seconds to wait before pinging an idle engine."""
         self._min_idle = min_idle
         self._engine, self._clock, self._status, self._fetcher = engine, clock, status, fetcher
         self._on_change = on_change

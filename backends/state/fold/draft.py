@@ -88,7 +88,7 @@ _BY_NODE: dict[Kind, Grouping[Any]] = {kind: Grouping(lambda one: (one.node_id,)
 
 
 class _Fields(dict[str, Any]):
-    """The field values of the next ``Snapshot``, by name. Each defaults to its value in ``base``."""
+    """A dict that looks up missing keys as attributes of the snapshot ``base``."""
 
     def __init__(self, base: Snapshot) -> None:
         self._base = base
@@ -139,7 +139,7 @@ class SnapshotDraft:
         return self.all(kind).get(id)
 
     def candidate_ids_on(self, kind: Kind, node_id: str) -> Iterable[str]:
-        """Returns the IDs of the objects that may be on a node. The caller must filter out those on other nodes."""
+        """Returns the IDs of a node's objects. May include extra IDs, which the caller must filter out."""
         return self._written[kind].union(_BY_NODE[kind].ids(getattr(self.base, FIELDS[kind]), node_id))
 
     @property
@@ -163,14 +163,14 @@ class SnapshotDraft:
         return cast("Mapping[str, Task]", self.field("tasks"))
 
     def reported_at(self, key: Key) -> float | None:
-        """Returns when the object ``key`` was last reported on its own (not in a full list), or ``None``.
+        """Returns when one object's data was last known to be current, so that older API responses can be ignored.
 
-        Used to keep a late API response from overwriting newer data.
+        Fetching a whole list does not count; see ``listed``.
         """
         return cast("Mapping[Key, float]", self.field("as_of")).get(key)
 
     def listed(self, kind: Kind, node_id: str, swarm: bool = False) -> float | None:
-        """Returns when the list of ``kind`` objects was last fetched from a node, or swarm-wide with ``swarm``."""
+        """Returns when all objects of one kind, such as a node's containers, were last fetched."""
         if swarm:
             return cast("Mapping[Kind, float]", self.field("listed")).get(kind)
         return cast("Mapping[tuple[Kind, str], float]", self.field("listed_on")).get((kind, node_id))
@@ -255,11 +255,7 @@ class SnapshotDraft:
         self._kinds.add(kind)
 
     def link_changed(self) -> None:
-        """Records that the status of a Docker engine has changed, so that snapshot subscribers are notified.
-
-        For example, the engine has disconnected, its ``docker info`` output has changed, or it can no longer reach the
-        swarm's managers.
-        """
+        """Flags that an engine's status changed, e.g. it disconnected, so that snapshot subscribers are notified."""
         self._links = True
 
     def touch(self, at: float) -> None:

@@ -14,11 +14,9 @@ from backends.state.fold.inputs import Dirty
 
 
 def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool = False) -> None:
-    """Applies Docker events, in order, to ``draft``, the next snapshot being built.
+    """Applies Docker events to ``draft``, the next snapshot. Duplicate or outdated events are harmless.
 
-    An event older than the known state of its object changes nothing, so duplicates are harmless. Pass ``replay`` for
-    past events that the engine resends on connecting. They do not mark objects for refetching, since everything is
-    fetched afterwards anyway.
+    Set ``replay`` for past events received on connecting. They trigger no refetch, since a full fetch follows.
     """
     before = set(draft.dirty) if replay else None
     draft.replaying = replay
@@ -181,10 +179,9 @@ def _network(draft: SnapshotDraft, event: Event) -> None:
 
 
 def _left_node(draft: SnapshotDraft, event: Event) -> bool:
-    """Returns whether a network's ``destroy`` event means only that one node stopped using the network.
+    """Returns whether a ``destroy`` event is for an overlay network that still exists in the swarm.
 
-    A node emits ``destroy`` when its last task on an overlay network ends. Only a manager can see that the network
-    still exists.
+    A node also emits ``destroy`` when its last task on that network ends.
     """
     network = draft.networks.get(event.id)
     sees_swarm = draft.listed(Kind.NODE, "", swarm=True) is not None

@@ -189,10 +189,7 @@ def _forget_swarm(draft: SnapshotDraft) -> None:
 
 
 def _clock(draft: SnapshotDraft, change: ClockChanged) -> None:
-    """Corrects the stored "last fetched" times after an engine's clock was set back.
-
-    Times that now lie in the future are replaced with the engine's new time.
-    """
+    """Handles an engine's clock being set back, so that no "last fetched" time lies in the future."""
     names = ("listed_on", "as_of", "listed", "tasks_of") if change.primary else ("listed_on", "as_of")
     for name in names:
         late = [key for key, at in draft.field(name).items() if at > change.at]

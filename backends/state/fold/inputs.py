@@ -32,7 +32,7 @@ class Dirty(NamedTuple):
 class Scope(Struct, frozen=True):
     """The filter of a Docker list request, such as "only the tasks of service ``web``".
 
-    A known object that matches the filter but is missing from the response has been removed.
+    It lets dnet-tui tell a deleted object from one that was just not requested.
     """
 
     ids: frozenset[str] = frozenset()
@@ -118,7 +118,7 @@ class ManagerProblem(Struct, frozen=True):
 
 
 class ClockChanged(Struct, frozen=True):
-    """Reports that an engine's clock was set back, so stored fetch times later than ``at`` need correcting."""
+    """Reports that a Docker engine's clock was set back. ``at`` is its new time."""
 
     at: float
     node_id: str = ""

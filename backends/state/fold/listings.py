@@ -105,9 +105,9 @@ def _reported_after(draft: SnapshotDraft, key: Key, at: float) -> bool:
 
 
 def _is_authoritative(draft: SnapshotDraft, listing: Listing, known: Value | None) -> bool:
-    """Returns whether the object ``known`` can be considered deleted if it is missing from ``listing``.
+    """Returns whether ``listing`` would include the object ``known`` if that object still existed.
 
-    For example, one node's container list says nothing about containers on a different node.
+    For example, one node's container list never includes a different node's containers.
     """
     if known is None:
         return False
@@ -119,9 +119,9 @@ def _is_authoritative(draft: SnapshotDraft, listing: Listing, known: Value | Non
 
 
 def is_leftover(draft: SnapshotDraft, network: Network) -> bool:
-    """Returns whether ``network`` was removed from the swarm but lingers on a node until its tasks stop.
+    """Returns whether ``network`` was deleted from the swarm, although a node still lists it.
 
-    Valid only for a network that is not in ``draft``.
+    Call this only after checking that ``draft`` does not contain the network.
     """
     sees_swarm = draft.listed(Kind.NODE, "", swarm=True) is not None
     return network.is_swarm and sees_swarm and draft.reported_at(network.key) is not None

@@ -7,7 +7,7 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies
 
 
 def _is_edit_form(context: ActionContext) -> Applies:
-    """Returns "only available when editing" if the open form creates a new object, and ``True`` otherwise."""
+    """Restricts a key binding to forms that edit an existing object. Returns ``True``, or why the key is off."""
     name = context.location.argument
     if context.location.view != "form" or not name:
         return True

@@ -36,10 +36,9 @@ class KeyConflict(Struct, frozen=True):
 
 
 def availability(action: ActionSpec, context: ActionContext) -> Applies:
-    """Returns ``True`` if an action is available, or else why not, such as ``this session is read-only``.
+    """Returns ``True`` if an action can run now, or else a reason, such as ``this session is read-only``.
 
-    A read-only session cannot run actions that change something. An action for a single object cannot run while several
-    rows are selected. The actions rely on this function for both rules, and do not check them again.
+    Actions rely on this to enforce read-only mode, and to reject several selected rows if they can handle only one.
     """
     targets = context.targets if action.kinds else ()
     if action.kinds and not targets:
@@ -86,11 +85,9 @@ class Keymap:
         preset: str = "k9s",
         aliases: Mapping[str, str] | None = None,
     ) -> None:
-        """``overrides`` holds the user's key bindings from the configuration file: ``{"logs": ["l", "f7"]}``.
+        """``overrides`` holds the key bindings from the user's configuration file: ``{"logs": ["l", "f7"]}``.
 
-        Each name is an action ID or a prefix of several: ``open`` covers ``open.service`` and all other ``open.*``
-        actions. If a binding is invalid or conflicts with another, the action keeps its default keys. The problem is
-        added to ``self.clashes``.
+        Invalid or conflicting bindings are ignored and listed in ``self.clashes``.
         """
         self.aliases = aliases or {}
         """The user's ``:`` aliases and their expansions."""
@@ -328,11 +325,7 @@ def _blame(
     view: str,
     requested: Mapping[str, tuple[tuple[str, ...], frozenset[str]]],
 ) -> KeyConflict:
-    """Returns the error for two actions that are bound to the same ``key`` in ``view``.
-
-    The error names the config setting that caused the clash. If the user remapped both actions, it names the later
-    setting. If the user remapped neither, it names the action ``second``.
-    """
+    """Returns the error for two actions bound to the same key, naming the config setting that caused it."""
     for name in reversed(tuple(requested)):
         members = requested[name][1]
         for mine, other in ((first, second), (second, first)):
@@ -373,10 +366,7 @@ def _shared_view(first: ActionSpec, second: ActionSpec) -> str:
 
 
 def _shared_mode(first: ActionSpec, second: ActionSpec) -> str:
-    """Returns the page on which two actions would clash if bound to the same key; empty if there is none.
-
-    At least one action must belong to a mode: a UI state with its own keys, such as an open dropdown.
-    """
+    """Like ``_shared_view``, for when either action works only in a UI mode, such as an open dropdown."""
     if first.mode and second.mode:
         return MODES[first.mode].view if modes_overlap(first.mode, second.mode) else ""
     mode, other = (MODES[first.mode], second) if first.mode else (MODES[second.mode], first)

@@ -1,13 +1,7 @@
-"""Key bindings that apply only while a page is in a certain state, called a *mode*.
+"""Key bindings for *modes*: temporary states of a page, such as a form with its dropdown list open.
 
-For example, a form is in the mode ``form.list`` while its dropdown list is open. A mode's bindings override the global
-ones.
-
-The bindings are declared as ordinary actions in the ``*_keys`` modules of this package. They appear in the footer,
-help, command palette and ``docs/keys.md``, and can be remapped under ``[keys]`` in the config file.
-
-A page lists its active modes in ``Page.modes``, most specific first. The page itself handles the actions of those
-modes, by action ID.
+A mode's bindings override the global ones. They are declared in this package's ``*_keys`` modules. A page lists its
+active modes in ``Page.modes``, most specific first.
 """
 
 from __future__ import annotations
@@ -97,11 +91,7 @@ def mode_action(
     changes: bool = False,
     when: Callable[[ActionContext], Applies] = always,
 ) -> ActionSpec:
-    """Builds an action whose keys work only in one page state, such as while a form's suggestion list is open.
-
-    ``mode`` names that state and is a key of ``MODES``. The action's ID combines the first part of ``mode`` with
-    ``name``: ``form.list`` and ``close`` give ``form.close``.
-    """
+    """Builds an action whose keys work only in ``mode``, such as ``form.list`` (a form's dropdown is open)."""
     id = f"{mode.partition('.')[0]}.{name}"
     return ActionSpec(
         id=id,
@@ -140,9 +130,9 @@ class ModeKeys:
         return next((found for mode in modes if (found := self._keys.get(mode, {}).get(name)) is not None), None)
 
     def of(self, modes: Sequence[str]) -> tuple[ActionSpec, ...]:
-        """Returns the actions that have a working shortcut in ``modes``, such as ``["form"]``.
+        """Returns the actions whose shortcuts work in the given page states, such as ``["form.list", "form"]``.
 
-        If two modes bind the same key, the earlier mode wins.
+        If two states bind the same key, the one listed first wins.
         """
         return tuple(
             action
@@ -152,10 +142,7 @@ class ModeKeys:
         )
 
     def of_view(self, view: str) -> tuple[ActionSpec, ...]:
-        """Returns all key-bound actions of the page ``view``, including those that are inactive right now.
-
-        For example, a form has keys that work only while a dropdown list is open.
-        """
+        """Returns all actions that the page ``view`` binds to keys, even those that are unavailable right now."""
         return tuple(action for action in self.actions if view in action.views)
 
     def pairs(self, modes: Sequence[str]) -> list[tuple[str, str]]:
@@ -175,10 +162,7 @@ class ModeKeys:
 
 
 def modes_overlap(first: str, second: str) -> bool:
-    """Returns whether binding the same key in two UI modes would be a conflict.
-
-    A mode such as ``form`` conflicts with its submodes, except overlays such as ``form.list``, which override its keys.
-    """
+    """Returns whether binding the same key in both UI modes, such as a mode and its parent, is a conflict."""
     if first == second:
         return True
     inner = max(first, second, key=len)

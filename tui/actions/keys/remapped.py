@@ -8,9 +8,10 @@ from tui.actions.registry import ACTIONS
 
 
 def remapped(keymap: Keymap) -> dict[str, str]:
-    """Returns the keys to show in on-screen hints: ``{"d": "x"}`` if the user rebound ``d`` to ``x``.
+    """Returns the key labels for on-screen hints, following the user's key bindings.
 
-    It also has the key of every form and dialog action, by action ID: ``{"form.send": "^s"}``.
+    Rebinding ``d`` to ``x`` gives ``{"d": "x"}``. Form and dialog keys are listed by action ID: ``{"form.send":
+    "^s"}``.
     """
     defaults = {action.id: display(action.keys[0]) for action in ACTIONS if action.keys and not action.mode}
     now = {action.id: display(action.keys[0]) for action in keymap.actions if action.keys}

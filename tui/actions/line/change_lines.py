@@ -63,8 +63,7 @@ def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
 def parse_batch(commands: Sequence[str], line_ctx: LineContext) -> ParsedCommand | str:
     """Parses several docker commands that were pasted together. Returns an error message if one is invalid.
 
-    The commands will run in order. Only the first is previewed, because each later one is prepared only after the
-    engine has accepted the previous one.
+    Only the first is previewed, because the rest may depend on its result.
     """
     count = len(commands)
     if commands[0].startswith("plan "):
@@ -84,10 +83,7 @@ def parse_batch(commands: Sequence[str], line_ctx: LineContext) -> ParsedCommand
 
 
 def _short_verb_action(verb: str, rest: str, line_ctx: LineContext) -> ActionSpec | None:
-    """Returns the action for a typed command that changes something, such as ``:restart web``; else ``None``.
-
-    The action can depend on whether ``web`` is a service or a container.
-    """
+    """Returns the action for a shorthand command that changes something, such as ``:restart web``."""
     actions = [one for one in verbs(line_ctx.keymap).get(verb, ()) if one.lines is not None]
     if len(actions) < 2:
         return next(iter(actions), None)
@@ -101,9 +97,9 @@ def _is_change(line: str) -> bool:
 
 
 def _first_invalid(commands: Sequence[str]) -> tuple[int, str]:
-    """Returns (index, error message) for the first invalid docker command in a paste, or ``(0, "")``.
+    """Returns (index, error message) for the first invalid docker command in pasted text, or ``(0, "")``.
 
-    The caller must check the arguments of ``commands[0]`` itself.
+    Does not check the first command's arguments; the caller does that.
     """
     count = len(commands)
     for number, line in enumerate(commands, 1):

@@ -61,7 +61,7 @@ class LineContext:
     def context(self, targets: tuple[Key, ...], arguments: Sequence[str] = ()) -> ActionContext:
         """Returns the ``ActionContext`` for running a typed command on ``targets``.
 
-        A command that names an unselected object ignores the current list's scope, such as "tasks of service web".
+        For example, ``db`` typed while viewing the tasks of ``web`` is not treated as belonging to ``web``.
         """
         location = self.location if all(key in self.targets for key in targets) else Location(self.location.view)
         return ActionContext(self.ui, self.snapshot, location, targets, arguments)

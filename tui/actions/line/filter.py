@@ -69,9 +69,9 @@ class Filter(Struct, frozen=True):
     """Names of the metrics that the filter compares. Load metrics change over time, and so can the matches."""
 
     def broader_predicate(self, other: Filter | None) -> Test | None:
-        """Returns the predicate of the previous filter, ``other``, if this filter only narrows it; else ``None``.
+        """Returns ``other.predicate`` if this filter is a narrower search, as ``web`` is of ``we``.
 
-        This speeds up typing: when ``we`` becomes ``web``, only the rows that matched ``we`` need testing.
+        The caller can then skip the rows that ``other`` already ruled out.
         """
         if other is None or not (self.plain and other.plain):
             return None
@@ -206,10 +206,9 @@ def split(text: str) -> list[str]:
 
 
 def _matcher(word: str) -> tuple[Callable[[str, str], bool], str]:
-    """Returns (search function, error message) for one word of a filter.
+    """Returns ``(search, error)`` for one word that the user typed in a filter.
 
-    Call the function as ``search(text, text.lower())``. If ``word`` is an invalid regular expression, it is searched
-    for literally and the message says why. Otherwise the message is empty.
+    Call ``search(text, text.lower())`` to test whether ``text`` matches the word.
     """
     error = ""
     exact = word != word.lower()
@@ -233,9 +232,9 @@ def _fuzzy(letters: str, spec: TableSpec[Any]) -> Test:
 
 
 def matcher_of(value: str, open_end: bool) -> tuple[Callable[[str, str], bool], str]:
-    """Returns (match function, error message or ``""``) for the value in a ``field=value`` filter.
+    """Returns (match function, error message) for the value in a filter such as ``node=worker-1``.
 
-    Plain text matches whole words, so ``worker-1`` misses ``worker-10``. With ``open_end``, a prefix is enough.
+    ``worker-1`` does not match ``worker-10`` unless ``open_end`` is true.
     """
     if not value or _REGEX.search(value):
         return _matcher(value)
@@ -290,11 +289,7 @@ def _unknown(what: str, name: str, spec: TableSpec[Any], valid: Iterable[str]) -
 
 
 def _measure(term: str, spec: TableSpec[Any]) -> tuple[str, Test | None, str]:
-    """Parses a numeric table filter such as ``cpu>50%`` into (metric name, row predicate, error message).
-
-    The predicate is ``None`` if ``term`` is not a comparison, or if the table has no such metric. If the value is
-    invalid or not yet typed, the predicate matches every row.
-    """
+    """Parses a filter such as ``cpu>50%`` into (metric name, function that tests a row, error message)."""
     match = _MEASURE.fullmatch(term)
     if match is None:
         return "", None, ""
@@ -358,7 +353,7 @@ def _label(value: str, open_end: bool) -> Test:
 def _joined_label(read: Callable[[Any, RenderContext], str], value: str, open_end: bool) -> Test:
     """Returns a ``label=`` filter for rows whose labels are one string, such as ``env=prod tier=web``.
 
-    With ``open_end``, a half-typed ``env=pr`` matches too.
+    ``open_end`` matches by prefix, so that ``env=pr`` finds ``env=prod``.
     """
     needle = f" {value}" if open_end else f" {value} " if "=" in value else f" {value}="
     return lambda row, ctx: needle in f" {read(row, ctx)} "
@@ -393,10 +388,7 @@ class _Haystack:
         return whole, lowered
 
     def _invalidate(self, snapshot: Snapshot) -> None:
-        """Clears the cached text of all rows if objects that the table depends on have changed.
-
-        For example, a task's row includes its node's name, so the cached text may be outdated after a node changes.
-        """
+        """Clears the cache if it may be stale. For example, task rows show node names, so a node change clears it."""
         depends = self._spec.depends
         maps = (snapshot.links, *(getattr(snapshot, f"{kind.value}s", None) for kind in depends)) if depends else ()
         if len(maps) != len(self._maps) or any(new is not old for new, old in zip(maps, self._maps, strict=True)):

@@ -15,11 +15,9 @@ MAX_SCANNED, MAX_SUGGESTED = 2000, 50
 
 
 def paths(typed: str, suffixes: tuple[str, ...] = ()) -> tuple[tuple[str, str], ...]:
-    """Completes ``typed``, a path on this machine. Returns (path, ``file`` or ``directory``) pairs.
+    """Returns completions for a local path, such as ``("stacks/", "directory")`` for ``sta``.
 
-    Directory paths end in a slash. If ``suffixes`` is given, only files with one of those endings are listed, before
-    the directories. The result is empty if the directory cannot be read. A leading ``~`` is expanded, because no shell
-    will process the completed path.
+    Expands ``~``, because no shell will.
     """
     head, slash, name = typed.rpartition("/")
     if head.startswith("~"):

@@ -176,9 +176,9 @@ def host_label(host: str, ctx: RenderContext) -> str:
 
 
 def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line, Line]:
-    """Returns (sort order, message, key hint) for the note under a table about a node that sends no data.
+    """Explains why a table has no live data from ``node``. Returns (sort order, message, keyboard hint).
 
-    ``cached`` describes the node's stale rows in the table, such as ``5 containers``.
+    ``cached`` says what old data is still shown, such as ``5 containers``.
     """
     link, access_status = ctx.snapshot.links.get(node.id), ctx.access_status.get(node.id)
     if link is None:

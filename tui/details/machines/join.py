@@ -153,10 +153,9 @@ def _header(rows: Sequence[JoinCandidate], wide: bool) -> Line:
 
 
 def _check_id(row: JoinCandidate, column: str) -> str:
-    """Returns the ID of the check that a table column shows, such as ``4789/udp`` for the ``data`` column.
+    """Returns the ID of the check shown in a table column, such as ``4789/udp`` for the ``data`` column.
 
-    Port numbers vary by swarm, so this relies on the order of ``row.checks``: the manager port is the first TCP check,
-    and the data port is the last UDP check.
+    Swarm's ports are configurable, so a port's check is found by its position in ``row.checks``.
     """
     if column not in _CONFIGURABLE_PORTS:
         return column

@@ -161,10 +161,9 @@ def login_rows(
     ctx: RenderContext,
     cells: int,
 ) -> list[Line]:
-    """Renders a node's SSH connection status and settings, with each setting's source, such as ssh_config.
+    """Renders a node's SSH status and settings.
 
-    The user can test edited settings before saving them. ``trying`` is the progress message while that test runs, and
-    ``tested`` is its result. Either one is shown at the top.
+    ``trying`` is the progress message of a running test login, and ``tested`` is the result of a finished one.
     """
     sheet = Sheet(ctx, cells, label=11)
     if trying:

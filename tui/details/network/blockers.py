@@ -29,11 +29,7 @@ def blocker_rows(
     engine_error: str,
     tasks: bool = True,
 ) -> list[Line]:
-    """Renders the explanation of why a network cannot be removed.
-
-    ``held`` lists what still uses it, ``missing`` the nodes that could not be checked, and ``lost`` the connections
-    that removing it would break.
-    """
+    """Renders the explanation of why a network cannot be removed, with a table of what still uses it."""
     held = [h for h in held if tasks or h.kind is not UsageKind.TASK]
     rows: list[Line] = [BLANK, *_wrapped(f"{sym('fail')} {message}", cells, "err"), BLANK]
     wide = cells >= 90

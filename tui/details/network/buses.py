@@ -94,10 +94,7 @@ class _CallGraph:
         return (clean(service.stack) if short != service.name else ""), clean(short)
 
     def sides(self, focus: Side, room: int) -> list[Side]:
-        """Picks at most ``room`` clients and servers for the traffic diagram, in left-to-right order.
-
-        Prefers those that are the fewest connections away from ``focus``.
-        """
+        """Picks up to ``room`` services or containers to draw in the traffic diagram, preferring ``focus``'s peers."""
         near = [focus] if focus in self._order else []
         for side in near:
             if len(near) < room < len(self._order):
@@ -188,10 +185,7 @@ def _tops(
     focus: Side,
     height: int,
 ) -> dict[str, int]:
-    """Returns the row at which each network is drawn in the traffic diagram.
-
-    Networks that do not fit are left out. Those of the selected service, ``focus``, get space first.
-    """
+    """Returns the y position of each network that fits in the traffic diagram."""
 
     def sort_key(name: str) -> tuple[bool, int, str]:
         callers = [pair.caller for lane in lanes[name] for pair in lane]

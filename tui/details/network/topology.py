@@ -50,10 +50,7 @@ class TopologyModel:
         self._follow(ctx)
 
     def _follow(self, ctx: RenderContext, *, by_user: bool = False) -> None:
-        """Rebuilds the service-by-network matrix, keeping the cursor on the same service and network.
-
-        If that service is no longer listed, nothing is selected, unless the user filtered it out (``by_user``).
-        """
+        """Rebuilds the table of services and their networks, keeping the cursor on the same service and network."""
         at, across = self.removed or self.service, self.network
         self.ctx = ctx
         self._apply_filter()

@@ -21,8 +21,8 @@ from tui.text.span import Line, line
 def attempt_detail(replica: Replica, task: Task, number: int, run: Rollout, ctx: RenderContext, cells: int) -> Detail:
     """Builds the detail pane for one task in a rolling update.
 
-    ``number`` counts the attempts to update ``replica``: 1 if ``task`` is the first attempt, 2 if it is the second, and
-    so on. It is 0 if ``task`` is from before the update.
+    ``number`` says which attempt at updating ``replica`` the task is, starting at 1. A task from before the update has
+    0.
     """
     sheet = Sheet(ctx, cells, label=13)
     sheet.fact("state", _state(task, ctx))
@@ -80,7 +80,7 @@ def _compact(task: Task, run: Rollout, ctx: RenderContext, cells: int) -> tuple[
 
 
 def rollout_command(run: Rollout) -> str:
-    """Returns a docker command that could have started this rollout, or else ``docker service ps``."""
+    """Returns the docker command to show in a rollout's details, such as ``docker service rollback web``."""
     name = run.service.name
     if run.phase.is_rollback and run.sides.manual:
         return command_line("docker service rollback", name)

@@ -87,11 +87,7 @@ def versions(run: Rollout) -> tuple[str, str]:
 
 
 def change_line(run: Rollout, cells: int = 0, changed_settings: Sequence[str] = ()) -> Line:
-    """Summarises what a rollout changes, such as ``shop/api:2.8.0 → shop/api:2.8.1``.
-
-    If the line is wider than ``cells``, the second image is shortened to its tag. If the image does not change, the
-    line lists ``changed_settings``, the names of the settings that do.
-    """
+    """Returns a one-line summary of what a rollout changes, such as ``shop/api:2.8.0 → shop/api:2.8.1``."""
     parts = run.sides
     if not parts.images_differ:
         image = image_line(short_image(parts.image))

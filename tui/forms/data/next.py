@@ -76,11 +76,7 @@ async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
 
 
 def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
-    """Builds the docker commands that replace a config or secret, or returns the form's errors.
-
-    ``request`` creates the new config or secret. A ``service update`` is added for each service chosen in the form, to
-    switch that service to the new one.
-    """
+    """Builds the docker commands that create a new config or secret and switch the chosen services to it."""
     if view.original is None:
         return (FlagError("Still loading."),)
     stored, noun, before = _stored(view), noun_of(view), view.original.values

@@ -104,10 +104,7 @@ def from_flags(values: Values) -> Values:
 
 
 def locate(view: FormView, finding: Diagnostic) -> Diagnostic:
-    """Moves an ``--opt`` error to the form field in which the user entered the value.
-
-    For example, the form's ``mtu`` field becomes an ``--opt`` flag, so an error about that option belongs at ``mtu``.
-    """
+    """Points an error at the right form field: for example, at ``mtu``, although the MTU is sent as ``--opt``."""
     if finding.flag != "opt":
         return finding
     name = next((field for field, key in KEYS.items() if key == finding.key), "")

@@ -31,10 +31,7 @@ VXLAN_BYTES, ESP_BYTES = 50, 30
 
 
 def driver(view: FormView) -> str:
-    """Returns the network driver chosen in the form; by default ``bridge``, as in the docker CLI.
-
-    Returns ``overlay`` for the ingress network's form, which has no driver field.
-    """
+    """Returns the driver of the network that the form will create."""
     return view.text("driver") or ("overlay" if "driver" in view.spec.hidden else "bridge")
 
 
@@ -474,10 +471,7 @@ def _row(subnet: Subnet, what: str, entry: UsedSubnet, chosen: Subnet | None, vi
 
 
 def _groups(taken: Iterable[UsedSubnet], snapshot: Snapshot) -> list[tuple[Subnet, str, UsedSubnet]]:
-    """Returns the rows for a list of subnets in use, merging duplicates from different nodes.
-
-    Each row is (subnet, a label such as ``bridge, 3 nodes``, the first of the merged entries).
-    """
+    """Returns one row per subnet in use, with a label such as ``bridge, 3 nodes`` if several nodes have it."""
     nodes = max(1, len(snapshot.nodes))
     rows: dict[tuple[str, str], tuple[int, UsedSubnet, set[str]]] = {}
     for entry in taken:

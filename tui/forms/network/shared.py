@@ -101,9 +101,9 @@ def _validate_rows(view: FormView) -> Iterator[_NodeRow]:
 
 
 def _part(view: FormView, field: str, subnet: Subnet, part: Subnet) -> tuple[NodeAllocation, Diagnostic | None]:
-    """Parses the parent interface and IP range entered for a node, such as ``eth0 10.30.130.16/28``.
+    """Parses one node's field in the macvlan/ipvlan form: an interface and IP range (``eth0 10.30.130.16/28``).
 
-    ``part`` is the default range.
+    ``part`` is the range to use if the user entered none.
     """
     name, words = field.removeprefix(_NODE_PREFIX), view.text(field).split()
     node, seen = find_node(view.ctx.snapshot, name), facts.known_routes(view)
@@ -182,10 +182,7 @@ def _checks(view: FormView) -> Sequence[Diagnostic]:
 def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
     """Builds the docker commands that create a macvlan or ipvlan network across the swarm.
 
-    They create a ``--config-only`` network on each node, then one swarm-scoped network that uses them.
-
-    Returns an empty tuple if the subnet is invalid or no node has a valid IP range. The form already shows those
-    errors.
+    Returns ``()`` for invalid input, because the form already shows the errors.
     """
     shares, subnet = (
         [row.allocation for row in _rows(view) if row.allocation is not None and row.problem is None],

@@ -241,10 +241,7 @@ def env_verdict(view: FormView) -> Line | None:
 
 
 def exist(name: str) -> Callable[[FormView], Line | None]:
-    """Returns a function that gives the ``✓ exists`` hint beside a service form's secrets or configs field.
-
-    ``name`` is the field: ``secret`` or ``config``. There is no hint if the field is empty or has an error.
-    """
+    """Returns a function that builds the ``✓ exists`` hint for a form's ``secret`` or ``config`` field."""
 
     def verdict(view: FormView) -> Line | None:
         if not view.is_valid(name):

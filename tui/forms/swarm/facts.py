@@ -45,10 +45,7 @@ def machine(view: FormView) -> MachineNetwork:
 
 
 def address_at(view: FormView, name: str) -> Address | None:
-    """Looks up the value of the form field ``name`` among the network addresses of the engine's host.
-
-    The value may be an IP address or an interface name, such as ``eth0``. Returns ``None`` if nothing matches.
-    """
+    """Returns the address of the engine's host that the user typed in field ``name``, as an IP or interface."""
     host = _host(view.text(name))
     return next((one for one in machine(view).addresses if host in (one.text, one.interface)), None)
 

@@ -75,7 +75,7 @@ def build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
 
 
 def _to_flags(values: Values) -> Values:
-    """Renames the form's ``label`` field to ``label-add``, so that it is validated like ``--label-add``."""
+    """Renames the form's ``label`` field to ``label-add``, because ``docker node update`` has no ``--label``."""
     return {**{name: texts for name, texts in values.items() if name != "label"}, "label-add": values.get("label", ())}
 
 

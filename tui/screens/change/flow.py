@@ -49,7 +49,7 @@ _MAX_INLINE_LINES = 3
 class ChangeCallbacks:
     """Callbacks that tell a form what happened to the docker command that it submitted.
 
-    At most one is called, and only once, except that ``ended`` may follow ``done``.
+    Each runs at most once. Only ``done`` and ``ended`` can both run.
     """
 
     refused: Callable[[str, str, str], None] | None = None
@@ -97,10 +97,7 @@ class ChangeFlow:
     """Takes each cluster change that the user requests through planning, confirmation, sending and reporting."""
 
     def __init__(self, screen: ScreenUi, underway: ActiveChanges) -> None:
-        """Sets up the running of docker commands for the current Docker context.
-
-        ``underway`` tracks unfinished commands. It is passed in so that it survives a switch to another context.
-        """
+        """Each Docker context gets a new ``ChangeFlow``. They all share ``underway``, the unfinished changes."""
         self._screen, self._underway = screen, underway
         self._session = session = screen.session
         journal = Journal(session.journal, self._without_journal)
@@ -114,9 +111,9 @@ class ChangeFlow:
         """
 
     def lines(self, lines: Sequence[str], targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
-        """Runs docker commands, such as ``docker service scale web=3``, with one confirmation for all.
+        """Previews, confirms and runs docker commands, such as ``docker service scale web=3``.
 
-        The last item of ``lines`` may be a pasted script. Its second and later commands are confirmed one by one.
+        All ``lines`` share one confirmation, but a pasted script is confirmed one command at a time.
         """
         requests: list[Request] = []
         rest: Sequence[str] = ()
@@ -143,8 +140,7 @@ class ChangeFlow:
     ) -> None:
         """Plans a docker command, has the user confirm it, and sends it, all in the background.
 
-        ``targets`` are the objects that the user selected, if any. ``read`` is the spec that an edit form loaded. Both
-        are used to detect changes that someone else has made since.
+        If the command comes from an edit form, pass the original spec as ``read``, to detect concurrent edits.
         """
         on = on or ChangeCallbacks()
         request = replace(request, node=node or request.node)
@@ -380,7 +376,7 @@ class ChangeFlow:
             self._underway.sent.remove(change)
 
     def with_goals(self, interest: Interest) -> Interest:
-        """Returns ``interest``, the cluster data to keep fresh, plus what is needed to follow running commands.
+        """Extends ``interest`` (the cluster data to keep refreshing) to track running docker commands.
 
         For example, ``docker service update web`` adds the tasks of ``web``.
         """
@@ -447,10 +443,7 @@ class ChangeFlow:
             self._screen.show_message(end.text, bad=True)
 
     def _conflict(self, outcome: Outcome, change: _Change) -> None:
-        """Handles a docker command that was not sent because someone else modified the same object.
-
-        By default, it offers to merge both changes if possible.
-        """
+        """Tells the user that someone else changed the object first, and offers to merge both changes."""
         if change.on.conflict is not None:
             change.on.conflict(outcome)
         elif outcome.retry is None:
@@ -462,10 +455,7 @@ class ChangeFlow:
 
 
 def _is_long(plan: Plan) -> bool:
-    """Returns whether confirming a docker command needs a dialog, because its description is too long.
-
-    A short description is shown in the prompt above the footer instead.
-    """
+    """Returns whether ``plan`` is too long to confirm in the small prompt above the footer."""
     moves = plan.drain is not None and bool(plan.drain.moved)
     return (
         moves
@@ -495,10 +485,7 @@ def _with_left_out(prepared: Prepared, change: _Change) -> Prepared:
 
 
 def _skipped_commands(then: str, prefix: str) -> str:
-    """Returns ``prefix`` plus a message such as ``2 more commands were not run``; empty if there are none.
-
-    ``then`` is the rest of the command line that the user entered.
-    """
+    """Returns a note such as ``2 more commands were not run`` for ``then``, the rest of a chain of commands."""
     commands = separate_commands(then)
     count = len(commands) if isinstance(commands, tuple) else 1
     return f"{prefix}{count} more command{'s were' if count > 1 else ' was'} not run" if count else ""

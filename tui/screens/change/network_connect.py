@@ -297,10 +297,9 @@ class ConnectDialog(Dialog):
 
 
 def _with_taken(snapshot: Snapshot, taken: Sequence[tuple[str, str]]) -> Snapshot:
-    """Returns a copy of the snapshot in which the ``taken`` (network ID, address) pairs count as used.
+    """Returns a copy of ``snapshot`` with the IP addresses in ``taken`` marked as in use.
 
-    The engine has rejected these addresses as in use, although the snapshot shows no endpoint for them. Usually such an
-    address belongs to the network's load balancer on an unreachable node.
+    Docker refused them as "already in use", so the form must not suggest them again.
     """
     networks = dict(snapshot.networks)
     for network_id, address in taken:

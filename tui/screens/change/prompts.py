@@ -161,7 +161,7 @@ class ScalePrompt(_ServicePrompt):
         self.screen.prompt_pane.redraw()
 
     def _render_context(self) -> RenderContext:
-        """Returns the data for previewing how many more replicas fit on the nodes."""
+        """Returns the current cluster state, including any tasks that this prompt fetched for its preview."""
         ctx = self.screen.ctx
         snapshot = self.screen.cluster.snapshot
         if self._tasks is not None and Kind.TASK not in snapshot.listed:

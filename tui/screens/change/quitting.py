@@ -85,10 +85,7 @@ class ActiveChanges:
 
 
 def confirm_quit(screen: ScreenUi, underway: ActiveChanges) -> bool:
-    """Asks "Quit?" if work is unfinished, such as a half-filled form. Returns ``False`` if nothing was asked.
-
-    Asking cancels docker commands that are still being prepared, so that their prompts cannot replace this one.
-    """
+    """Asks "Quit?" if work is unfinished, such as a half-filled form. Returns whether it asked."""
     if isinstance(screen.prompt_pane.prompt, QuitPrompt):
         screen.hint("y: quit; n or esc: stay")
         return True

@@ -111,9 +111,9 @@ class WaitingForPlan(Prompt):
 
 
 async def show_pending(screen: ScreenUi, change: SentChange, *, takes_time: bool) -> None:
-    """Shows a status such as ``sent, no response for 5 s`` for a docker command, until cancelled.
+    """Keeps the user informed while a docker command is pending, such as with ``sent, no response for 5 s``.
 
-    Set ``takes_time`` if a slow response is normal, to show ``running`` instead of ``no response``.
+    Runs until cancelled.
     """
     state = "running" if takes_time else "no response"
     seconds = 0
@@ -127,10 +127,7 @@ async def show_pending(screen: ScreenUi, change: SentChange, *, takes_time: bool
 
 
 def status_row(text: str, title: str, name: str, cells: int, *, rollout: bool) -> str:
-    """Returns the one-line progress message for a running docker command.
-
-    It starts with ``title``, unless ``text`` already mentions ``name``, such as the service ``web``.
-    """
+    """Formats ``text`` as the one-line progress message of a running docker command."""
     named = text if name and name in text else f"{title}: {text}"
     more = f"{named.rstrip('.')}; see :rollouts"
     return more if rollout and width(more) + 2 <= cells else named

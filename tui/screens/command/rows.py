@@ -45,10 +45,9 @@ def first_shown(state: CommandLineState) -> int:
 
 
 def pane_rows(state: CommandLineState, cells: int, room: int) -> list[tuple[Line, str]]:
-    """Renders the completions, preview and key hints shown above the ``:`` command line.
+    """Renders the completions, preview and key hints above the ``:`` prompt as (line, background) pairs.
 
-    Returns (line, background style) pairs. ``cells`` is the width of each row, and ``room`` is the width of the command
-    line's input field. Both are in terminal columns.
+    ``cells`` is the pane's width, and ``room`` is the input field's.
     """
     first = first_shown(state)
     visible = state.candidates[first : first + MAX_COMPLETIONS]

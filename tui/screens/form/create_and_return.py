@@ -32,7 +32,7 @@ class CreateAndReturn:
     """The values that the new-network form held before it was prefilled with the missing network's name."""
 
     def opened(self, location: Location, form: Form) -> None:
-        """Called when any form opens. Remembers the new-network form; a different one after it cancels this flow."""
+        """Notes that the new-network form has opened. Opening a different form later cancels the automatic return."""
         if self.form is None and location == self.location:
             self.form, self.draft = form, form.values_before_fill
             send = self.screen.keymap.key("form.send")
@@ -41,7 +41,7 @@ class CreateAndReturn:
             self.closed()
 
     def closed(self) -> None:
-        """Cancels the automatic return to the previous page when the user abandons the new-network form."""
+        """Handles the user leaving the "create network" form without creating a network."""
         if self.form is None or self.screen.nav.location.view == "help":
             return
         self.screen.create_and_return = None
@@ -49,7 +49,7 @@ class CreateAndReturn:
             self.screen.call_later(self.cancelled)
 
     def finished(self, outcome: Outcome) -> bool:
-        """Goes back to the form or command that needed the newly created network. Returns whether it went back."""
+        """Takes the user back to where they were before creating the network. Returns whether it did."""
         if self.screen.nav.parent() != self.origin:
             return False
         self.screen.create_and_return = None

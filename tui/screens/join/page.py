@@ -141,10 +141,7 @@ class JoinPage(OwnKeysPage, FactsPage):
         return False
 
     def expects_question(self, question: Question) -> bool:
-        """Returns whether the SSH prompt ``question`` comes from logging in to a machine that this page checks.
-
-        Prompts from that machine's jump host count too.
-        """
+        """Returns whether an SSH prompt, such as a password request, was caused by this page's machine checks."""
         hosts = {login.rpartition("@")[2] for login in (self.queue.checking if self.queue is not None else ())}
         about = f"{question.what} {question.wanted_by} {question.via}"
         return any(host and host in about for host in hosts)

@@ -110,7 +110,7 @@ class CapturePage(ListPage):
         return not self.table.keys or self.table.cursor_key in (None, self.table.keys[-1])
 
     def _at_newest(self, change: Callable[[], None]) -> None:
-        """Calls ``change`` to update the packet table. A cursor on the last row moves to the new last row."""
+        """Calls ``change`` to update the packet table, keeping the cursor on the newest packet if it was there."""
         newest = self._newest
         change()
         if newest and self.table.keys:
@@ -175,10 +175,7 @@ class CapturePage(ListPage):
             self.ui.show_message(f"{error} {error.hint}".strip(), bad=True)
 
     def _changed(self) -> None:
-        """Redraws the packet list when the running capture reports an update. Skips redraws that come too soon.
-
-        If this page is hidden, closes it instead.
-        """
+        """Redraws the packet list at a limited rate, or closes the page if it is no longer shown."""
         now = time.perf_counter()
         if not self.display:
             self.close()

@@ -77,7 +77,7 @@ class DescribePage(InspectPage):
         return GONE
 
     def _is_fully_listed(self, ctx: RenderContext, kind: Kind) -> bool:
-        """Returns whether enough objects of ``kind`` have loaded to say that a missing one no longer exists."""
+        """Returns whether the list of ``kind`` objects has loaded, so an object missing from it is really gone."""
         snapshot = ctx.snapshot
         if kind not in snapshot.listed:
             return False

@@ -59,7 +59,7 @@ class CommandReader:
         return replace(ctx, commands=self._commands)
 
     def invalidate(self) -> None:
-        """Makes the next ``supply`` call rebuild the cached command."""
+        """Marks the cached docker command as outdated, and cancels any rebuild in progress."""
         if self._task is not None:
             self._task.cancel()
         self._cache_key = self._task = None

@@ -80,10 +80,7 @@ class LogsPage(TextPage):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Opens the logs of the services or containers that ``location`` names.
-
-        The logs are searched for ``location.filter``. If the same logs are already open, their streams are reused.
-        """
+        """Shows the logs of the services or containers in ``location``."""
         previous = self.location
         changed = (location.scope, location.others, location.since) != (
             previous.scope,

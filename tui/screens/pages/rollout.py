@@ -204,7 +204,7 @@ class RolloutPage(ListPage):
 
     @property
     def interest(self) -> Interest:
-        """What dnet-tui must keep fetching while this page is open, including the displayed service's tasks."""
+        """The data to keep up to date while this page is open, including the service's tasks."""
         base = super().interest
         key = self._key
         return replace(base, services=frozenset({key.id})) if key is not None else base

@@ -1,4 +1,4 @@
-"""Finds out which service settings a rolling update changed. Loads them on first use and caches them."""
+"""Finds out which service settings a rolling update changed."""
 
 from __future__ import annotations
 
