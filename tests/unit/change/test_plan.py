@@ -20,7 +20,7 @@ from tests.unit.change.world import by_id, network, world
 
 
 @pytest.mark.parametrize(
-    ("line", "danger"),
+    ("line", "risk_level"),
     [
         ("service create --name new nginx", RiskLevel.NONE),
         ("service update --label-add a=b web", RiskLevel.NONE),

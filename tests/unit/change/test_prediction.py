@@ -208,7 +208,7 @@ def _with_dbdata(holders, *, on="", tasks=(), unreadable="", mode=None, options=
 
 
 @pytest.mark.parametrize(
-    ("holders", "given", "warning", "danger"),
+    ("holders", "given", "warning", "risk_level"),
     [
         ("", {}, "", RiskLevel.NONE),
         ("mgr w1 w2", {}, "", RiskLevel.NONE),
