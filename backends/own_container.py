@@ -50,7 +50,7 @@ def missing(part: HostResource) -> str:
 
 
 def hint(part: HostResource) -> str:
-    """Returns advice such as "add --network host to docker run" if dnet-tui's container lacks ``part``."""
+    """Returns advice such as "add --network host to docker run" if dnet-tui's container hides a host resource."""
     return missing(part) and f"{missing(part)}."
 
 

@@ -285,7 +285,7 @@ class SwarmCluster(EngineCluster):
         return ""
 
     async def _ensure_connected(self, node_id: str) -> None:
-        """Connects a node if necessary, and waits until its engine has responded or failed."""
+        """Opens a connection to a node's engine if there is none, and waits until it responds or fails."""
         snapshot = self.snapshot
         if not self._connect_nodes or not node_id or node_id == snapshot.node_id or node_id not in snapshot.nodes:
             return

@@ -328,9 +328,9 @@ def _line_of(text: str, at: _SettingPath) -> int:
 
 
 def _guard(name: str, value: Any) -> str:
-    """Guesses which safety setting an invalid config entry meant: ``"readonly"``, ``"mark"`` or ``""``.
+    """Guesses which safety setting an invalid config entry meant; returns its name, or ``""``.
 
-    For example, ``env = "prod"`` probably meant ``mark = "production"``.
+    For example, ``env = "prod"`` probably meant ``mark = "production"``, which requires stricter confirmations.
     """
     letters = _letters(name)
     if "readonly" in letters or (isinstance(value, str) and "readonly" in _letters(value)):

@@ -52,7 +52,7 @@ def verb_named(*words: str) -> AnyVerb | None:
 
 
 def verb_for(request: type[Request]) -> AnyVerb:
-    """Returns the ``Verb`` that defines the docker subcommand of a request class.
+    """Returns the definition of a docker subcommand, given its parsed form, such as ``ServiceCreate``.
 
     It is looked up in the ``verbs.py`` of the package that contains the class.
     """

@@ -69,7 +69,7 @@ class PolledStream(Protocol):
         """Reads the available bytes; returns whether to keep polling. Must not raise."""
 
     def on_unregistered(self) -> None:
-        """Called when polling has ended and the descriptor may be closed. Must not raise."""
+        """Called when polling has ended and it is safe to close the descriptor. Must not raise."""
 
 
 class StreamPoller:

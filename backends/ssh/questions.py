@@ -59,7 +59,7 @@ class Question:
 
     @property
     def key(self) -> tuple[QuestionKind, str]:
-        """Cache key of the prompt's answer."""
+        """The key under which the user's reply, such as an SSH password, is cached."""
         return self.kind, self.what
 
 

@@ -56,7 +56,7 @@ def number(text: bytes, key: bytes = b"") -> int:
 
 
 def content(path: str, folder: "int | None" = None, limit: int = MAX_BYTES) -> bytes:
-    """Returns the contents of a kernel file; empty if it is unreadable. Stops reading after ``limit`` bytes."""
+    """Returns the contents of a ``/proc`` or ``/sys`` file, up to about ``limit`` bytes; empty if it is unreadable."""
     try:
         file = os.open(path, os.O_RDONLY, dir_fd=folder)
     except OSError:

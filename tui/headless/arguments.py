@@ -1,4 +1,4 @@
-"""Argument parsing and help for the sub-commands. Options follow Docker's own commands."""
+"""Argument parsing and help for dnet-tui's subcommands. Options are named as in the docker CLI."""
 
 from __future__ import annotations
 

@@ -48,7 +48,7 @@ def set_role(role: str) -> Callable[[MultiTargetRequest, Recorder, CommandEnviro
 
 
 async def _edit_nodes(names: Iterable[str], edit: Callable[[Spec, str], bool], recorder: Recorder) -> None:
-    """Queues a request for each node that saves the changes ``edit`` makes to the node's spec."""
+    """Applies ``edit`` to each node's spec, and queues an API request to save the result."""
     for name in names:
         node = await recorder.get(f"/nodes/{name_segment('node', name)}")
         spec = copy.deepcopy(node.get("Spec") or {})

@@ -532,9 +532,9 @@ def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def new_ones_rejected(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts which tasks of ``service`` fail or vanish from ``docker service ps`` if new ones are rejected.
+    """Predicts the effects of a node rejecting the new tasks of ``service``, as an overcommitted node does.
 
-    An overcommitted node, for example, rejects new tasks.
+    Pending tasks may fail, and the failures may push old tasks out of the task history.
     """
     for slot in _slots(service, snapshot):
         if (task := slot.active) is not None and not task.node_id:

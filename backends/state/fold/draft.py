@@ -106,7 +106,7 @@ def writable(source: Mapping[K, V]) -> dict[K, V]:
 
 
 class SnapshotDraft:
-    """Collects changes to the snapshot ``base``, from which the next snapshot is built.
+    """Collects changes to the known cluster state, and builds the next immutable ``Snapshot`` from them.
 
     Also collects the events that those changes produce, and which objects must be fetched again from the engine.
     """

@@ -45,7 +45,7 @@ def machine(view: FormView) -> MachineNetwork:
 
 
 def address_at(view: FormView, name: str) -> Address | None:
-    """Returns the address of the engine's host that the user typed in field ``name``, as an IP or interface."""
+    """Finds the host address that matches the IP address or interface name typed in the field ``name``."""
     host = _host(view.text(name))
     return next((one for one in machine(view).addresses if host in (one.text, one.interface)), None)
 

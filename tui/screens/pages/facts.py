@@ -103,7 +103,7 @@ class InspectPage(FactsPage):
     def inspects(self, key: Key) -> bool:
         """Returns whether the page must fetch the object's ``docker inspect`` data. By default it always does.
 
-        A subclass can return ``False`` if the snapshot already has everything that it shows.
+        A subclass can return ``False`` if its page needs no ``docker inspect`` data.
         """
         return True
 
