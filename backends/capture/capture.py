@@ -178,7 +178,7 @@ class Capture:
             member, container = self._owners.member(node_id, id[:ID_LENGTH]), snapshot.containers.get(id)
             self.packet_log.containers[id] = member.flow_endpoint.name if member else id[:ID_LENGTH]
             if container is not None and container.network_mode == "host" and not self.options.port:
-                self.problems[id] = "it uses the host network, so the capture would record itself: specify a port"
+                self.problems[id] = "on the host network, the capture would record its own traffic: specify a port"
             else:
                 new[node_id].append(id)
         return list(new.items())

@@ -157,7 +157,7 @@ def _constraints(context: CompletionContext) -> Iterator[Candidate]:
             add(f"node.{key}", getattr(node, attribute))
     for text in texts:
         key, _, value = text.partition("==")
-        yield Candidate(text, f"matches {count[key, value.casefold()]} of {len(nodes)}")
+        yield Candidate(text, f"matches {count[key, value.casefold()]} of {len(nodes)} nodes")
 
 
 def preferences(context: CompletionContext) -> Iterator[Candidate]:
@@ -197,7 +197,7 @@ def _plugins(
 
 def _subnets(context: CompletionContext) -> Iterator[Candidate]:
     used = used_subnets(context.snapshot, context.routes)
-    for overlay, detail in ((True, "free for overlays"), (False, "free for bridges")):
+    for overlay, detail in ((True, "free overlay subnet"), (False, "free bridge subnet")):
         for subnet in free_subnets(used, pools(context.snapshot, overlay), 3):
             yield Candidate(subnet, detail)
 

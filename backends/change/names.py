@@ -157,13 +157,15 @@ def _distinguishing_detail(obj: Findable, snapshot: Snapshot) -> str:
     location = f"on {node.name}" if node is not None else "here"
     if isinstance(obj, Container | Volume | Image):
         return location
-    return f"{obj.driver} of the swarm" if obj.is_swarm else f"{obj.driver} {location}"
+    return f"{obj.driver}, swarm scope" if obj.is_swarm else f"{obj.driver} {location}"
 
 
 def check_name(name: str, flag: str) -> Iterator[Diagnostic]:
     """Checks the name of a service or a swarm network."""
     if not _NAME.match(name):
-        yield error("name must be valid as a DNS name component", flag, "letters, digits, - and _ in the middle")
+        yield error(
+            "name must be valid as a DNS name component", flag, "letters and digits, with - or _ only between them"
+        )
     elif len(name) > _MAX_NAME:
         yield error(f"name must be {_MAX_NAME} characters or fewer", flag, f"{name[:20]}…")
 

@@ -278,7 +278,7 @@ async def test_rmi_of_a_platform_matches_its_plan(bench: Bench, tmp_path: Path) 
         # WHEN one of two platforms is missing THEN nothing is sent
         prepared = await bench.prepare(f"rmi -f --platform {own},linux/mips64le {name}")
         assert prepared is not None
-        assert (await bench.changer.submit(prepared)).message == f"{name} has no content for linux/mips64le."
+        assert (await bench.changer.submit(prepared)).message == f"{name} has no variant for linux/mips64le."
         # WHEN its only platform is removed THEN the name stays without content, as the plan says
         prepared = await bench.prepare(f"rmi -f --platform {own} {name}")
         assert prepared is not None

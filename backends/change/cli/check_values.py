@@ -51,7 +51,7 @@ def check_values(options: OptionSet, table: FlagTable, api_version: str) -> Iter
     for flag in ("cap-add", "cap-drop"):
         for name in map(capability, options.values(flag)):
             if name not in ("ALL", "RESET") and name.removeprefix("CAP_") not in CAPABILITIES:
-                message = f'unknown capability: "{name}": the engine would accept it and reject every task.'
+                message = f'unknown capability: "{name}": every task of the service would be rejected.'
                 yield error(message, flag, "such as NET_ADMIN, SYS_TIME or ALL")
     signal = options.text("stop-signal")
     if signal and signal.upper().removeprefix("SIG") not in SIGNALS and not _SIGNAL.match(signal):
@@ -61,7 +61,7 @@ def check_values(options: OptionSet, table: FlagTable, api_version: str) -> Iter
             name, _, value = text.partition("=")
             if not SYSCTLS.match(name):
                 message = f"sysctl '{name}' is not namespaced: tasks may not start."
-                yield warning(message, flag, "net.…, fs.mqueue.… or one of kernel.msg… and kernel.shm…")
+                yield warning(message, flag, "use net.*, fs.mqueue.*, kernel.msg* or kernel.shm*")
             elif not value:
                 yield error(f"sysctl '{name}' has no value.", flag, f"{name}=1")
 
@@ -120,23 +120,23 @@ def _ranges(options: OptionSet, table: FlagTable) -> Iterator[Diagnostic]:
     for name, value in values.items():
         plain = name.replace("-", " ")
         if name in ("limit-memory", "reserve-memory") and 0 < value < 4 * _MIB:
-            yield error(f"invalid memory value {value:.0f}: Must be at least 4MiB", name, "4m or more, or 0 for none")
+            yield error(f"invalid memory value {value:.0f}: Must be at least 4MiB", name, "4m or more, or 0 to unset")
         elif name in ("limit-cpu", "reserve-cpu") and (value < 0 or 0 < value < 1e6):
             message = f"invalid cpu value {value / 1e9:g}: Must be at least 0.001"
-            yield error(message, name, "0.001 or more, or 0 for none")
+            yield error(message, name, "0.001 or more, or 0 to unset")
         elif name == "oom-score-adj" and not -1000 <= value <= 1000:
             message = f"Invalid value {value:.0f}, range for oom score adj is [-1000, 1000]"
             yield error(message, name, "-1000 to 1000")
         elif name.endswith("-max-failure-ratio") and not 0 <= value <= 1:
             yield error(f"{plain} must be between 0 and 1", name, "such as 0.25")
         elif name == "health-retries" and value < 0:
-            yield error("Retries in healthcheck cannot be negative", name, "1+, or 0 to inherit")
+            yield error("Retries in healthcheck cannot be negative", name, "1 or more, or 0 for the image's value")
         elif name.startswith("health-") and name != "health-retries" and 0 < value < 1e6:
-            yield error(f"{plain} cannot be less than 1ms", name, "1ms or more, or 0 to inherit")
+            yield error(f"{plain} cannot be less than 1ms", name, "1ms or more, or 0 for the image's value")
         elif name in _DURATION_FLAGS and value < 0:
             yield error(f"{plain} cannot be negative", name, "0s or more")
         elif name == "limit-pids" and value < 0:
-            yield error("PidsLimit cannot be negative", name, "1+, or 0 for none")
+            yield error("PidsLimit cannot be negative", name, "1 or more, or 0 for no limit")
         elif name == "replicas" and value > 10_000:
             yield warning(f"{value:.0f} replicas is more than a swarm can usually handle.", name, "start with fewer")
     for resource in ("memory", "cpu"):

@@ -262,7 +262,7 @@ ENV = ValueType(
     "list",
     _matching("[^=]", "invalid environment variable: {}"),
     str,
-    "NAME=VALUE, or NAME alone for its value in this environment",
+    "NAME=VALUE, or NAME alone to copy it from your shell",
 )
 IP = ValueType("list", _ip, str, "an address such as 10.0.0.53")
 DOMAIN = ValueType("list", _domain, str, "a domain such as example.com, or . for none")

@@ -333,7 +333,7 @@ class _Splitter:
         text, start = self._text, self._at
         end = min((at for at in (text.find(c, start + 1) for c in _TYPOGRAPHIC[quote]) if at >= 0), default=-1)
         if end < 0 or not (end + 1 == len(text) or text[end + 1].isspace()):
-            suggestion = "use ' or \", or quote it as a literal"
+            suggestion = "use straight quotes (' or \"), or put this character inside them"
             raise _error_at(f"{quote} is not a shell quote.", start, start + 1, suggestion)
         self._add(_with_breaks(text[start + 1 : end]))
         self._at = end + 1
@@ -355,7 +355,7 @@ class _Splitter:
                     message = f"{match[0]} has no value: the directory or user no longer exists."
                     raise _error_at(message, self._at, match.end(), "enter the value itself") from None
         if match := _REPLACED.match(self._text, self._at):
-            suggestion = "enter its value, or put it in single quotes to keep it"
+            suggestion = "enter its value, or put it in single quotes to pass it literally"
             raise _error_at(f"{match[0]} is not expanded here.", self._at, match.end(), suggestion)
         return None
 
@@ -377,7 +377,7 @@ class _Splitter:
         if then is None or not (self.words or self._parts):
             run = re.compile(rf"[{re.escape(_OPERATORS)}]+").match(self._text, self._at)
             assert run is not None
-            suggestion = "put it in quotes if it belongs to a value, or remove it and the rest"
+            suggestion = "quote it if it is part of a value, or delete it and what follows"
             raise _error_at(f"{run[0]} is a shell operator and is not supported here.", self._at, run.end(), suggestion)
         self._end_command()
         self._at = then.end()

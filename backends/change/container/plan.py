@@ -56,7 +56,7 @@ def _task_notes(targets: Sequence[Container], effect: str, snapshot: Snapshot) -
         owner = find_service(snapshot, service)
         final = effect == REPLACED and owner is not None and not will_restart(owner)
         yield (
-            f"{listing(names)} {verb} of {service}: {'its restart policy starts no replacement' if final else effect}."
+            f"{listing(names)} {verb} of {service}: {'its restart policy prevents a replacement' if final else effect}."
         )
 
 
@@ -142,7 +142,7 @@ def remove(request: ContainerRemove, snapshot: Snapshot, compiled: Compiled | No
     orphaned = [
         m.destination for c in targets if c.service_id for m in c.mounts if m.name in names and is_generated(m.name)
     ]
-    notes = (f"The next task starts with an empty {listing(orphaned)}.",) if orphaned else ()
+    notes = (f"The next task gets a new, empty volume at {listing(orphaned)}.",) if orphaned else ()
     return PlanSummary(title("Remove container", request.names, snapshot), tuple(lines), cautions=notes, facts=facts)
 
 
@@ -189,10 +189,10 @@ def _current_value(before: object, name: str) -> str:
 def undo_update(request: ContainerUpdate, compiled: Compiled, snapshot: Snapshot) -> Undo:
     """Returns the ``docker update`` command that restores the previous limits, or a note on why there is none."""
     if len(request.names) != 1 or not compiled.targets:
-        return Undo(note="only for one container at a time")
+        return Undo(note="available only when one container is updated")
     previous = {name: _current_value(compiled.targets[0].before, name) for name in request.options}
     if not all(previous.values()):
-        return Undo(note=f"none: docker cannot unset {listing([n for n, v in previous.items() if not v])}")
+        return Undo(note=f"none: docker update cannot unset {listing([n for n, v in previous.items() if not v])}")
     options = OptionSet.of(ContainerUpdate.flags, {name: (value,) for name, value in previous.items()})
     return Undo(ContainerUpdate(names=request.names, options=options))
 

@@ -147,7 +147,7 @@ VERBS = (
         ContainerWait,
         "container wait",
         compile.wait,
-        plan.action_planner("Wait for", "is watched until it stops; nothing is changed"),
+        plan.action_planner("Wait for", "is not changed: the command waits until it stops"),
         _NAMES,
         accepts_candidate=_in("running", "paused", "restarting"),
         check=check.state_check(),

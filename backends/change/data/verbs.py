@@ -109,7 +109,7 @@ def content_of(request: DataCreate, env: CommandEnvironment) -> bytes:
     limit = LIMITS[request.noun]
     if len(content) >= limit * 1024:
         size = f"{len(content) / 1024:,.0f} KiB"
-        raise refuse(f"{source} is {size}, but a {request.noun} must be under {limit:,} KiB", "FILE", "smaller content")
+        raise refuse(f"{source} is {size}, but a {request.noun} must be under {limit:,} KiB", "FILE", "reduce its size")
     return content
 
 
@@ -161,7 +161,7 @@ def _plan_remove(request: DataRemove, snapshot: Snapshot, compiled: Compiled | N
         if item is not None:
             users = [service.name for service in relations(snapshot).users(item.key).services]
             lines.append(f"{item.name} is used by {listing(users)}." if users else f"No service uses {item.name}.")
-    lines.append("Its content is lost, and no service can be rolled back to it.")
+    lines.append("Its content is lost, and no service can roll back to a version that used it.")
     return PlanSummary(f"Remove {request.noun} {listing(request.names)}", tuple(lines))
 
 

@@ -49,7 +49,7 @@ def pull(request: ImagePull, snapshot: Snapshot, compiled: Compiled | None) -> P
     line = f"{request.node or snapshot.node_name(snapshot.node_id) or 'The engine'} pulls it from {registry_of(name)}."
     if present:
         line = (
-            "Already present. If the tag now points to another image, that image takes the name; "
+            "Already present. If the registry has a different image with this tag, the local tag moves to that image; "
             "running containers are not affected."
         )
     return PlanSummary(f"Pull {name}{on_node(snapshot)}", (line,))
@@ -61,14 +61,14 @@ def undo_pull(request: ImagePull, compiled: Compiled, snapshot: Snapshot) -> Und
     # The pull may merely tag an image that was pulled by digest, and removing the last tag removes the image.
     pinned = (image for image in own_images(snapshot) if all("@" in name for name in image.tags))
     if any(repository(digest) == repository(with_tag(request.name)) for image in pinned for digest in image.digests):
-        return Undo(note="none: the image may already have existed, by digest")
+        return Undo(note="none: the image may have been pulled by digest before")
     return Undo(ImageRemove(names=(with_tag(request.name),)))
 
 
 def tag(request: ImageTag, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     target = with_tag(request.target)
     before, source = find_image(snapshot, target), find_image(snapshot, request.source)
-    lines = [f"{request.source} is also tagged {target}."]
+    lines = [f"{request.source} gets the additional tag {target}."]
     if before is not None and source is not None and before.image_id != source.image_id:
         rest = [name for name in before.tags if name != target]
         lines.append(
@@ -161,7 +161,7 @@ def _remove_platforms(title: str, request: ImageRemove, snapshot: Snapshot) -> P
         return PlanSummary(title, ())
     variants, platforms = _variants(request, snapshot), set(map(platform_name, request.platforms))
     lines = (
-        f"Removes the content for {variants}, also from other images that share it. The names are kept.",
+        f"Removes the image data for {variants}, also from other images that share it. The tags are kept.",
         "Containers of that platform cannot be created until it is pulled or built again.",
     )
     notes, specs = list[str](), service_images(snapshot)
@@ -230,7 +230,7 @@ def check_remove(request: ImageRemove, snapshot: Snapshot, context: CheckContext
     force = request.options.flag("force")
     variants = _variants(request, snapshot)
     if variants and not force:
-        yield error("The content would be removed from all images that have this variant.", "platform", "add --force")
+        yield error("This platform variant would be removed from all images that share it.", "platform", "add --force")
     elif not variants and len(request.platforms) > 1:
         yield error("multiple platforms are not supported by the classic image store", "platform", "specify one")
     if variants:
@@ -239,7 +239,7 @@ def check_remove(request: ImageRemove, snapshot: Snapshot, context: CheckContext
             present = image.platforms
             if present is not None and (missing := [p for p in request.platforms if platform_name(p) not in present]):
                 suggestion = f"it has {listing(present, 10)}" if present else "remove it without --platform"
-                yield error(f"{text} has no content for {listing(missing)}.", "platform", suggestion)
+                yield error(f"{text} has no variant for {listing(missing)}.", "platform", suggestion)
         return
     forced = image_removal(request.names, snapshot, force=True)
     for text, reason in _removal(request, snapshot).refused.items():
@@ -260,7 +260,9 @@ def prune(request: ImagePrune, snapshot: Snapshot, compiled: Compiled | None) ->
     lines += [f"Keeps {image.name}: {reason}." for image, reason in pruning.kept]
     services_unknown = removed and snapshot.in_swarm and Kind.SERVICE not in snapshot.listed
     notes = (
-        ("Services cannot be read here, so an image that a rollback needs may be removed.",) if services_unknown else ()
+        ("Services cannot be listed on this node, so an image needed for a service rollback may be removed.",)
+        if services_unknown
+        else ()
     )
     title = f"Remove {plural(len(removed), 'unused image')}{on_node(snapshot)}"
     return PlanSummary(title, tuple(lines), cautions=notes)

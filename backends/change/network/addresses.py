@@ -141,7 +141,7 @@ def choices(
     offered = [AddressChoice(a, "next free" if number == 0 else "free") for number, a in enumerate(following)]
     offered = [c for c in offered if c.address.startswith(typed)][: 2 if far else 3]
     if far and far.startswith(typed) and all(c.address != far for c in offered):
-        offered.append(AddressChoice(far, "free, far from auto-assigned addresses"))
+        offered.append(AddressChoice(far, "free, unlikely to be auto-assigned"))
     held = holders_of_addresses(network, snapshot)
     taken = sorted((a for a in held if a.startswith(typed) and ("." in a) == (version == 4)), key=_numeric)
     exact = [a for a in taken if a == typed]

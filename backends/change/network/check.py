@@ -160,7 +160,7 @@ def _pool(
     if left:
         return
     if overlay:
-        message = "The swarm's address pools are exhausted: it would be created, but its tasks would stay New forever."
+        message = "The swarm's address pools are exhausted: tasks on this network would be stuck in the New state."
         yield error(message, "subnet", "add a --subnet outside the pools, or remove unused networks")
     else:
         yield error("all predefined address pools have been fully subnetted", "subnet", "add a --subnet")
@@ -192,9 +192,9 @@ def _overlapped(
             if affects_swarm and _holds_nodes(other, snapshot):
                 yield error(f"{same}: nodes would lose contact with each other.", "subnet", offered)
             else:
-                yield warning(f"{same}: hosts behind it would become unreachable.", "subnet", offered)
+                yield warning(f"{same}: hosts in that subnet would become unreachable.", "subnet", offered)
         elif overlay and other.network.driver == "overlay":
-            yield error(f"{same}: it would be created, but its tasks would stay New forever.", "subnet", offered)
+            yield error(f"{same}: tasks on this network would be stuck in the New state.", "subnet", offered)
         elif not overlay and other.network.node_id == snapshot.node_id and not other.network.is_swarm:
             yield error(f"Pool overlaps with other one on this address space: {same}.", "subnet", offered)
         elif other.network.node_id in ("", snapshot.node_id) or overlay:
@@ -278,7 +278,7 @@ def _config_only(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
         wide += ["scope"] if options.text("scope") == "swarm" else []
         for flag in wide:
             message = "A config-only network only holds node-local settings."
-            yield error(message, flag, f"--{flag} belongs to the network created from it")
+            yield error(message, flag, f"use --{flag} on the network that you create with --config-from")
         if options.text("config-from"):
             yield error("A config-only network cannot be created from another one.", "config-from", "omit one of them")
     elif options.text("config-from"):
@@ -312,11 +312,13 @@ def connect(request: NetworkConnect, snapshot: Snapshot, context: CheckContext) 
         return
     if network.name in ("host", "none"):
         yield error(
-            f"A container cannot be connected to {network.name}, only created on it.", "NETWORK", "use another network"
+            f"A container can use the {network.name} network only if it is created with --network {network.name}.",
+            "NETWORK",
+            "use another network",
         )
     if network.is_swarm and not network.attachable:
         message = f"network {network.name} not manually attachable"
-        yield error(message, "NETWORK", "use a network created with --attachable, or a service on it")
+        yield error(message, "NETWORK", "use a network created with --attachable, or run a service instead")
     if container is not None:
         yield from _check_container(container, network, snapshot)
     yield from _addresses(request, network, snapshot)
@@ -342,7 +344,9 @@ def _check_container(container: Container, network: Network, snapshot: Snapshot)
             command_line("docker service update --network-add", network.name, container.service_name),
         )
     if container.state not in ("running", "paused"):
-        message = f"{container.name} is {container.state}: any network is accepted now, but it may fail to start."
+        message = (
+            f"{container.name} is {container.state}: Docker connects it only when it starts, and the start may fail."
+        )
         yield warning(message, "CONTAINER", "start it first")
 
 
@@ -392,7 +396,9 @@ def _aliases(request: NetworkConnect, network: Network, snapshot: Snapshot) -> I
         if services or others:
             owners = listing([*services, *others], 3)
             yield warning(
-                f"{alias} already refers to {owners}: the name would resolve to either.", "alias", "use another name"
+                f"{alias} already refers to {owners}: DNS could return any of their addresses.",
+                "alias",
+                "use another name",
             )
 
 
@@ -458,6 +464,6 @@ def remove(request: NetworkRemove, snapshot: Snapshot, context: CheckContext) ->
         dependents = [other.name for other in others if other.config_from == network.name]
         if dependents:
             yield error(
-                f"{listing(dependents)} {'is' if len(dependents) == 1 else 'are'} created from {network.name}.",
+                f"{listing(dependents)} {'uses' if len(dependents) == 1 else 'use'} the config of {network.name}.",
                 "NETWORK",
             )

@@ -53,13 +53,13 @@ OPTIONS: Mapping[str, tuple[DriverOption, ...]] = MappingProxyType(
             DriverOption(
                 f"{_BRIDGE}gateway_mode_ipv4",
                 "nat, routed, isolated or nat-unprotected",
-                "how it is reached from outside",
+                "IPv4 access from outside the node",
                 ("nat", "routed", "isolated", "nat-unprotected"),
             ),
             DriverOption(
                 f"{_BRIDGE}gateway_mode_ipv6",
                 "nat, routed, isolated or nat-unprotected",
-                "the same for IPv6",
+                "IPv6 access from outside the node",
                 ("nat", "routed", "isolated", "nat-unprotected"),
             ),
             DriverOption(f"{_BRIDGE}inhibit_ipv4", "true or false", "true gives the bridge no IP address", _BOOL),
@@ -86,7 +86,7 @@ OPTIONS: Mapping[str, tuple[DriverOption, ...]] = MappingProxyType(
         ),
         "ipvlan": (
             DriverOption(PARENT, "an interface of the node", "the parent interface"),
-            DriverOption("ipvlan_mode", "l2, l3 or l3s", "default l2; in l3 the node routes", ("l2", "l3", "l3s")),
+            DriverOption("ipvlan_mode", "l2, l3 or l3s", "default l2; l3 routes via the node", ("l2", "l3", "l3s")),
             DriverOption("ipvlan_flag", "bridge, private or vepa", "default bridge", ("bridge", "private", "vepa")),
             _MTU,
         ),
@@ -113,16 +113,16 @@ def value_problem(option: DriverOption, value: str) -> str:
         return (
             ""
             if value.isdecimal() and 68 <= int(value[:6]) <= 65535
-            else f"An MTU of {value or 'nothing'} is not valid."
+            else f"{value or 'An empty value'} is not a valid MTU."
         )
     if option.key == VXLAN:
         good = all(part.strip().isdecimal() and 256 <= int(part.strip()[:9]) < 1 << 24 for part in value.split(","))
-        return "" if good else f"{value or 'nothing'} is not a list of VXLAN IDs from 256 to 16777215."
+        return "" if good else f"{value or 'An empty value'} is not a list of VXLAN IDs from 256 to 16777215."
     if option.key == f"{_BRIDGE}host_binding_ipv4":
         try:
             return "" if ip_address(value).version == 4 else f"{value} is not an IPv4 address."
         except ValueError:
-            return f"{value or 'nothing'} is not an IP address."
+            return f"{value or 'An empty value'} is not an IP address."
     if option.key in (f"{_BRIDGE}name", PARENT):
         if not value:
             return "" if option.key == PARENT else "Enter a bridge name, or omit the option."
@@ -130,5 +130,5 @@ def value_problem(option: DriverOption, value: str) -> str:
             "" if len(value) <= 15 and "/" not in value and " " not in value else f"{value} is not an interface name."
         )
     if option.values and value not in option.values and not (option.key == ENCRYPTED and value in ("", "1", "0")):
-        return f"{option.key.rpartition('.')[2]} takes {option.accepts}, not {value or 'nothing'}."
+        return f"{option.key.rpartition('.')[2]} takes {option.accepts}, not {value or 'An empty value'}."
     return ""

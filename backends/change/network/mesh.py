@@ -55,9 +55,7 @@ def replace_ingress(request: Request, snapshot: Snapshot) -> Request:
             f"{listing(list(map(str, ports)), 12)}.",
             *main,
         ]
-        notes.append(
-            f"A later rollback of {names} restores the version without ports: you would have to publish them again."
-        )
+        notes.append(f"Rolling back {names} later would unpublish these ports: you would have to publish them again.")
     pausing = f", pause {plural(len(services), 'service')}" if services else ""
     versions = {node.engine_version for node in snapshot.nodes.values()} - {""}
     if len(versions) > 1:

@@ -88,19 +88,12 @@ def describe_lost_peers(container: Container, network: Network, snapshot: Snapsh
     lost = [name for name in others if name not in shared_networks]
     by = listing(list(dict.fromkeys(shared_networks[name] for name in still_connected)), 2)
     if not lost:
-        return (
-            f"{listing(still_connected, 4)} still {'reaches' if len(still_connected) == 1 else 'reach'} it over {by}; "
-            "open connections break."
-        )
+        return f"{listing(still_connected, 4)} can still reach the container over {by}; open connections break."
     ports = listing([f"{p.container_port}/{p.protocol}" for p in _exposed_ports(container)], 3)
-    still = (
-        f"; {listing(still_connected, 2)} still {'does' if len(still_connected) == 1 else 'do'} over {by}"
-        if still_connected
-        else ""
-    )
+    still = f"; {listing(still_connected, 2)} can still reach it over {by}" if still_connected else ""
     return (
-        f"{listing(lost, 4)} can no longer reach it{f' ({ports})' if ports else ''} over {network.name}, and open"
-        f" connections break (the engine does not list them){still}."
+        f"{listing(lost, 4)} can no longer reach the container{f' ({ports})' if ports else ''} over {network.name},"
+        f" and any open connections break{still}."
     )
 
 
@@ -129,15 +122,15 @@ def disconnect_facts(container: Container, network: Network, snapshot: Snapshot)
     facts.append(
         (
             "used by",
-            f"{listing(users, 3)}, whose environment refers to it"
+            f"{listing(users, 3)} (in environment variables)"
             if users
-            else "no service: none refers to it in its environment",
+            else "no service, based on environment variables",
         )
     )
     attached = index.attachment(container, network)
     address = attached.ipv4.partition("/")[0] if attached is not None else ""
     if address:
-        facts.append(("undo", f"press a to reconnect; {address} may be in use by then"))
+        facts.append(("undo", f"press 'a' to reconnect; {address} may be in use by then"))
     else:
-        facts.append(("undo", "press a to reconnect"))
+        facts.append(("undo", "press 'a' to reconnect"))
     return facts

@@ -35,8 +35,8 @@ def with_placeholder(change: AtomicSequence, manager: EngineInfo | None) -> Atom
         return change
     name = network.options.text("config-from")
     note = (
-        f"{manager.name} also needs {name} and gets a placeholder without an interface: "
-        "remove it before adding that node."
+        f"Docker requires {name} on the manager too, so {manager.name} gets a placeholder with no interface. "
+        f"To use the network on {manager.name} later, remove the placeholder first."
     )
     return replace(
         change,

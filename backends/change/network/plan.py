@@ -156,7 +156,7 @@ def _removed(names: Sequence[str], snapshot: Snapshot) -> tuple[str, ...]:
         elif network.name == GATEWAY:
             theirs = f"their containers on {node}" if node else "their containers"
             lines.append(f"Overlay networks need it: {theirs} use it for external traffic.")
-            lines.append("The engine refuses while such containers exist, and recreates it for the next one.")
+            lines.append("The engine refuses to remove it while they use it, and recreates it when needed.")
         elif node and len(snapshot.nodes) > 1:
             lines.append(f"It is local to {node}: networks with the same name on other nodes are not affected.")
     return tuple(lines)

@@ -135,9 +135,7 @@ def reason_to_keep(network: Network, snapshot: Snapshot) -> KeptNetwork | None:
         return KeptNetwork(network.name, reason, driver, node, at_risk=True)
     copies = [n.name for n in snapshot.networks.values() if n.config_from == network.name]
     if network.config_only and copies:
-        return KeptNetwork(
-            network.name, f"{listing(copies, 3)} {'is' if len(copies) == 1 else 'are'} created from it", driver, node
-        )
+        return KeptNetwork(network.name, f"config source for {listing(copies, 3)}", driver, node)
     if network.config_only:
         return KeptNetwork(network.name, "config-only, which docker never prunes", driver, node)
     if network.endpoints and any(e.container_id for e in network.endpoints):
@@ -172,7 +170,7 @@ def _summary_rows(
         busiest = max(swarm, key=lambda n: len(users_of(n, snapshot)[0]))
         users = listing([s.name for s in users_of(busiest, snapshot)[0]], 3) or "containers"
         name = swarm[0].name if len(swarm) == 1 else f"{len(swarm)} swarm networks"
-        reason = f"used by {users}" if len(swarm) == 1 else f"used by services; {busiest.name} by {users}"
+        reason = f"used by {users}" if len(swarm) == 1 else f"in use, e.g. {busiest.name} by {users}"
         rows.append(KeptNetwork(name, reason, swarm[0].driver if len(swarm) == 1 else "", "swarm"))
     if filtered_out:
         names = listing([n.name for n in filtered_out], 4)

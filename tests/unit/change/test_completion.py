@@ -87,7 +87,7 @@ def test_best_candidate_comes_first(line: str, replaced: str, first: str) -> Non
 
 def test_candidates_have_descriptions() -> None:
     details = {c.text: c.detail for c in _complete("service create --constraint ").candidates}
-    assert details["node.role==worker"] == "matches 2 of 3"
+    assert details["node.role==worker"] == "matches 2 of 3 nodes"
     assert _complete("service scale web").candidates == (Candidate("web=", "now 2", more=True),)
     assert _complete("network create -d ").candidates[0].detail.startswith("connects containers on one node")
 

@@ -82,7 +82,7 @@ def test_address_choices_are_filtered_by_prefix() -> None:
     assert offered("10.0.1.") == [
         ("10.0.1.7", "next free"),
         ("10.0.1.8", "free"),
-        ("10.0.1.200", "free, far from auto-assigned addresses"),
+        ("10.0.1.200", "free, unlikely to be auto-assigned"),
         ("10.0.1.6", "reserved for printer"),
     ]
     assert offered("10.0.1.3")[-1] == ("10.0.1.3", "web.1 on mgr")

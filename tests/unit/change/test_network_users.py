@@ -71,8 +71,7 @@ def test_disconnect_describes_the_lost_peers() -> None:
     adminer = changed(snapshot.containers["c-adminer"], ports=(PortBinding(container_port=80),) * 2)
     # THEN the message names the services, the port and open connections
     assert describe_lost_peers(adminer, app, snapshot) == (
-        "db and web can no longer reach it (80/tcp) over app, and open connections break "
-        "(the engine does not list them)."
+        "db and web can no longer reach the container (80/tcp) over app, and any open connections break."
     )
     # WHEN it shares another network with one of them
     back = network("n-back", "10.0.2.0/24", attachable=True)
@@ -87,8 +86,8 @@ def test_disconnect_describes_the_lost_peers() -> None:
         services=MappingProxyType({**snapshot.services, "s-web": web}),
     )
     # THEN that one still reaches it
-    assert describe_lost_peers(both, app, joined).endswith("does not list them); web still does over back.")
-    assert describe_lost_peers(both, app, joined).startswith("db can no longer reach it over app")
+    assert describe_lost_peers(both, app, joined).endswith("connections break; web can still reach it over back.")
+    assert describe_lost_peers(both, app, joined).startswith("db can no longer reach the container over app")
     # and a container that is alone on a network loses no peers
     alone = _container("c-adminer", "w1", back)
     assert describe_lost_peers(alone, back, replace(joined, services=snapshot.services, containers=by_id(alone))) == (
@@ -156,7 +155,7 @@ def test_config_only_network_is_used_by_derived_networks() -> None:
     assert [(h.kind, h.name) for h in network_users(config_only, snapshot)] == [(UsageKind.NETWORK, "made")]
     pruning = plan_pruning(snapshot, {"mgr"}, now=NOW)
     assert [g.network.name for g in pruning.unused] == ["made"]
-    assert any(s.name == "plan" and s.reason == "made is created from it" for s in pruning.kept)
+    assert any(s.name == "plan" and s.reason == "config source for made" for s in pruning.kept)
 
 
 def test_duplicate_network_name_falls_back_to_the_id() -> None:

@@ -283,7 +283,7 @@ def test_rmi_platform_checks_the_available_platforms() -> None:
     container = Container(id="c", name="web", node_id="mgr", state="running", image_id=A)
     snapshot = node_with(image(A, "app:1"), container, containerd_store=True)
     (error,) = with_platforms("rmi -f --platform amd64,s390x app:1", snapshot, "amd64/").errors
-    assert (error.message, error.suggestion) == ("app:1 has no content for s390x.", "it has linux/amd64")
+    assert (error.message, error.suggestion) == ("app:1 has no variant for s390x.", "it has linux/amd64")
     assert with_platforms("rmi -f --platform arm app:1", snapshot, "arm/v7").cautions[:2] == (
         "app:1 has no other platform: it stays listed, but cannot be run.",
         "app:1 is still needed: it is the image of web.",
@@ -301,7 +301,7 @@ def test_rmi_of_a_platform_keeps_the_names() -> None:
         'app:1?force=1&platforms={"architecture":"arm64","os":"linux","variant":"v8"}'
         '&platforms={"architecture":"arm","os":"linux","variant":"v6"}'
     ]
-    assert "The names are kept." in change_plan.message
+    assert "The tags are kept." in change_plan.message
     assert not change_plan.errors
     assert with_platforms("rmi --platform linux/amd64 app:1", snapshot, "amd64/").errors[0].suggestion == "add --force"
     assert planned("rmi --platform linux/amd64,linux/arm app:1", node_with(image(A, "app:1"))).errors
