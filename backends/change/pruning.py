@@ -132,7 +132,9 @@ def parse_until(text: str, snapshot: Snapshot) -> float:
         return math.floor(snapshot.taken + clock_offset - parse_duration(text) / 1e9)
     except ValueError:
         message = f'failed to parse value as time or duration: "{text}"'
-        raise refuse(message, "filter", "such as until=168h (there are no days) or until=2025-01-31T12:00") from None
+        raise refuse(
+            message, "filter", "such as until=168h (7 days; the unit d is not supported) or until=2025-01-31T12:00"
+        ) from None
 
 
 def matcher(request: Prune, snapshot: Snapshot) -> Callable[[Container | Image | Network | Volume], bool]:
@@ -175,7 +177,7 @@ def _keeps_nothing(request: Prune, label: str, snapshot: Snapshot) -> Iterator[D
     existing = {f"{key}={value}" if "=" in label else key for own in labels for key, value in own.items()}
     similar = difflib.get_close_matches(label, sorted(text for text in existing if len(text) < 200), n=1)
     keeps_others = any(key not in own for key in request.required_keys(label, snapshot) for own in labels)
-    effect = "" if keeps_others else f", so the filter label!={label} keeps nothing"
+    effect = "" if keeps_others else f", so the filter label!={label} protects nothing"
     advice = f"did you mean {similar[0]}?" if similar else "check its spelling"
     yield warning(f"No {request.kind} here has the label {label}{effect}.", "filter", advice)
 
@@ -193,7 +195,9 @@ def with_default_filters(request: P, environ: Mapping[str, str]) -> P:
             continue
         # Unlike a flag, the file is taken literally: no case folding or whitespace trimming.
         if name not in request.accepted or value != value.strip():
-            raise refuse(f"invalid filter '{text}' in pruneFilters of {config.path}", "filter", "correct it there")
+            raise refuse(
+                f"invalid filter '{text}' in pruneFilters of {config.path}", "filter", "correct it in that file"
+            )
         values = (*request.options.values("filter"), text)
         request = replace(request, options=request.options.with_values(request.flags, "filter", values))
     return request

@@ -269,7 +269,7 @@ async def test_deploying_an_exported_file_changes_nothing(tmp_path: Path) -> Non
             assert secrets or name == "edge"
             assert (changed, tuple(text for text in written.not_exported if text not in secrets)) in (
                 ([], ()),
-                (["network edge_public"], ("the fact that web has no service-name alias on edge_public",)),
+                (["network edge_public"], ("web having no alias web on edge_public (a deploy adds the alias)",)),
             )
 
 

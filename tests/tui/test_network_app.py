@@ -366,7 +366,7 @@ async def test_stale_endpoint_is_disconnected_by_force() -> None:
         # WHEN the network is to be removed THEN the endpoint is listed as stale, and force-disconnected
         s.cursor("myoverlaynetwork")
         await s.press("ctrl+d")
-        await s.see("and 1 stale endpoint. Nothing was removed.", "ghost", "stale", "nothing: its container is gone")
+        await s.see("and 1 stale endpoint. Nothing was removed.", "ghost", "stale", "safe: its container is gone")
         await s.press("3")
         await s.see("docker network disconnect --force myoverlaynetwork")
         await s.press("y")

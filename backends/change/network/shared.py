@@ -109,12 +109,12 @@ def shared_network(
         NetworkCreate(name=name, options=OptionSet.of(NetworkCreate.flags, swarm_flags)),
     )
     notes = [
-        f"A node and its own containers on {name} cannot reach each other; all other hosts can reach them.",
+        f"Containers on {name} and the node they run on cannot reach each other; other hosts can reach the containers.",
         "Exclude these addresses from the LAN's DHCP range: Docker does not check for conflicts.",
     ]
     if skipped:
         nodes = listing([f"{share.node} ({share.skip_reason})" for share in skipped])
-        notes.append(f"Not on {nodes}: tasks scheduled there are rejected until {source} is created there too.")
+        notes.append(f"Skips {nodes}: tasks scheduled there are rejected until you create network {source} there.")
     summary = PlanSummary(
         f"Create {driver} {name} on {plural(len(used), 'node')}",
         (
@@ -129,7 +129,7 @@ def shared_network(
         cautions=tuple(notes),
         facts=(
             ("use it", f"{command_line('docker service create --network', name)} …; there is no port to publish"),
-            ("undo", f"mark {name} and each {source} in Networks, then remove them at once"),
+            ("undo", f"in Networks, mark {name} and {source} of every node, then remove them together"),
             *(("later", render(configuration(replace(s, parent=s.parent or used[0].parent)))) for s in skipped),
         ),
     )

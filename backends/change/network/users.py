@@ -153,7 +153,7 @@ def _containers(network: Network, snapshot: Snapshot) -> Iterator[NetworkUser]:
             container.node_id,
             snapshot.node_name(container.node_id),
             _bare(attached.ipv4 or attached.ipv6) if attached else "",
-            "it keeps running" if running else "it stays stopped, and starts without it",
+            "it keeps running" if running else "it stays stopped, and loses this network",
             quoting.join(["docker", "network", "disconnect", network.name, container.name]),
         )
 
@@ -179,7 +179,7 @@ def _rest(network: Network, snapshot: Snapshot) -> Iterator[NetworkUser]:
             endpoint.node_id,
             snapshot.node_name(endpoint.node_id),
             _bare(endpoint.ipv4 or endpoint.ipv6),
-            "nothing: its container is gone",
+            "safe: its container is gone",
             quoting.join(["docker", "network", "disconnect", "--force", network.name, endpoint.name]),
         )
     for other in snapshot.networks.values():

@@ -126,15 +126,18 @@ class Drain:
             for kind, sources in (("volume", moved.volumes), ("directory", moved.binds)):
                 if sources and not moved.stop_only:
                     where = f" on {moved.destinations[0]}" if len(moved.destinations) == 1 else " elsewhere"
-                    yield f"{name} uses the local {kind} {listing(sources)}. It does not move: it starts empty{where}."
+                    yield (
+                        f"{name} uses the local {kind} {listing(sources)}. "
+                        f"The data does not move: the {kind} starts empty{where}."
+                    )
             if moved.unknown:
-                yield f"{name} may stay pending: only the swarm knows which nodes have {moved.unknown}."
+                yield f"{name} may stay pending: dnet-tui cannot check which nodes have {moved.unknown}."
             if moved.ports and not moved.stop_only:
                 yield f"Port {listing(moved.ports)} of {name} moves to another node."
         if self.memory > self.free:
-            yield f"Not enough memory elsewhere: {_gib(self.memory)} reserved, {_gib(self.free)} free."
+            yield f"Not enough memory on other nodes: {_gib(self.memory)} needed, {_gib(self.free)} free."
         if self.full_networks:
-            yield f"No free address in {listing(self.full_networks)}: its tasks could not start."
+            yield f"No free address in {listing(self.full_networks)}: moved tasks may fail to start."
         if not self.tasks_listed:
             yield "Tasks are not loaded yet: it is unknown which ones move."
 
@@ -146,7 +149,7 @@ class Drain:
         """
         if any(not moved.stop_only for moved in self.moved):
             if self.memory:
-                yield "memory", f"{_gib(self.memory)} to move; {_gib(self.free)} free on eligible nodes"
+                yield "memory", f"{_gib(self.memory)} needed; {_gib(self.free)} free on eligible nodes"
             elif self.tasks_listed:
                 yield "memory", "no reservations: memory needs are unknown"
             if not self.full_networks:

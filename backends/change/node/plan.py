@@ -48,7 +48,9 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
             lines.append("Tasks whose constraints no longer match move to other nodes.")
         elif not availability:
             actions = {effect.action for effect in compiled.effects if effect.kind == "task"}
-            cause = "their constraints or an outdated spec" if Action.REPLACE in actions else "their constraints"
+            cause = (
+                "placement constraints or outdated task specs" if Action.REPLACE in actions else "placement constraints"
+            )
             unaffected = "Tasks may start or be replaced." if actions else "No task is affected."
             lines.append(f"Because of {cause}, {summary}." if summary else unaffected)
         description = _merge(description, PlanSummary(f"Label {name}", tuple(lines)))
@@ -136,14 +138,14 @@ def remove(request: NodeRemove, snapshot: Snapshot, compiled: Compiled | None = 
 def _demotion_warnings(nodes: Sequence[Node], change: QuorumChange, snapshot: Snapshot) -> list[str]:
     warnings = []
     if any(node.id == snapshot.node_id for node in nodes):
-        warnings.append("This session is connected to it: the swarm can no longer be viewed or managed from here.")
+        warnings.append("This session's node stops being a manager: you can no longer view or manage the swarm here.")
     return [*warnings, *leader_warning(nodes, change)]
 
 
 def leader_warning(nodes: Sequence[Node], change: QuorumChange) -> list[str]:
     """Returns a warning if one of ``nodes`` is the Raft leader and enough managers remain to elect another."""
     elected = change.after.has_quorum and any(node.is_leader for node in nodes)
-    return ["It is the leader: another manager is elected."] if elected else []
+    return ["The leader steps down: another manager is elected."] if elected else []
 
 
 def _role_summary(title: str, message: str, change: QuorumChange, cautions: Sequence[str]) -> PlanSummary:

@@ -41,7 +41,7 @@ class ManagerCounts:
             return "no manager"
         if not self.has_quorum:
             return f"{up}, {self.needed} needed: no quorum"
-        return f"{up}, {self.needed} needed, can lose {self.fault_tolerance or 'none'}"
+        return f"{up}, quorum is {self.needed}, {self.fault_tolerance or 'none'} can fail"
 
 
 @dataclass(frozen=True, slots=True)

@@ -87,12 +87,12 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
         elif effect.kind == "previous spec":
             yield (
                 f"The last update of {effect.name} is paused: after this change, "
-                "a rollback returns to that update's spec."
+                "a rollback restores the spec of the paused update, not the spec from before that update."
             )
         elif (effect.action, effect.kind) == (Action.RESTART, "container") and task_counts(effects):
             yield (
-                f"{effect.name} keeps running outside the swarm's control. "
-                "docker service update --force restarts tasks."
+                f"{effect.name} keeps running, but the swarm no longer manages it. "
+                "To restart a service's tasks, use docker service update --force."
             )
         elif effect.missing:
             yield f"There is no {effect.kind} {effect.name}; --force ignores that."
@@ -105,7 +105,8 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
             cause = f"No node can run a {new}" if effect.certain else f"A {new} may not be schedulable"
             yield (
                 f"{cause} alongside the old ones ({effect.note}): the update {'' if effect.certain else 'then '}waits, "
-                "and they keep running. The update order stop-first frees their ports and reservations first."
+                "and the old tasks keep running. Use --update-order stop-first to free their ports and reservations "
+                "before new tasks start."
             )
         elif effect.action is Action.KEEP:
             yield f"The {effect.kind} {effect.name} is used by {effect.note}: removing it will fail."
@@ -118,16 +119,19 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
         crowded = [effect for effect in overcommitted if effect.note == causes]
         nodes, owners = (listing(sorted({getattr(e, part) for e in crowded}), 3) for part in ("name", "owner"))
         yield (
-            f"Reservations exceed the resources of {nodes}, counting the pending or completed tasks of {causes}. "
-            f"Now or at any later change there, the swarm may stop tasks of {owners} and start new ones, possibly "
-            "repeatedly. Lower a reservation to prevent that."
+            f"More resources are reserved on {nodes} than are available, including reservations by pending or "
+            f"completed tasks of {causes}. The swarm may repeatedly stop and replace tasks of {owners}, now or "
+            "after any later change there. To prevent this, lower a reservation."
         )
     if unchecked := [e for e in effects if (e.action, e.kind) == (Action.CREATE, "volume") and e.note]:
         owners, names = (listing(sorted({getattr(e, part) for e in unchecked})) for part in ("owner", "name"))
         yield f"Unknown: {unchecked[0].note}. If {names} has data there, {owners} may start without it."
     if unknown := [effect for effect in effects if (effect.action, effect.kind) == (Action.UNKNOWN, "volume")]:
         nodes = listing(sorted({effect.node for effect in unknown}))
-        yield f"Unknown: {nodes} cannot be queried. If the image has a VOLUME without a mount, its data there is lost."
+        yield (
+            f"Unknown: {nodes} cannot be queried. If the image declares a VOLUME that the service does not mount, "
+            "the data in that anonymous volume is lost."
+        )
     if moves:
         yield from _left_behind(effects)
     yield from _pending([e for e in effects if e.action is Action.EVICT and (moves or not e.certain)])
@@ -142,7 +146,7 @@ def _left_behind(effects: Sequence[PredictedEffect]) -> Iterator[str]:
                 nodes = listing(sorted({effect.node for effect in group}))
                 yield f"The data in {names} stays on {nodes}: {owners} {'starts' if locations else 'moves'} without it."
             else:
-                advice = f" {locations}: a placement constraint keeps a service with its data." if locations else ""
+                advice = f" {locations}: add a placement constraint to run the service there." if locations else ""
                 yield f"{owners} may start on another node, without the data in {names}.{advice}"
 
 

@@ -127,7 +127,9 @@ class _Predictor:
                 effects = [PredictedEffect(Action.REMOVE, "build cache", node=self._node, recoverable=True)]
             case _:
                 effects = [
-                    PredictedEffect(Action.UNKNOWN, collection, note=f"{step.method} {step.path} is not predicted")
+                    PredictedEffect(
+                        Action.UNKNOWN, collection, note=f"dnet-tui cannot predict what {step.method} {step.path} does"
+                    )
                 ]
         return await self._with_volumes(effects, self._starting(effects))
 

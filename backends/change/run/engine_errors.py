@@ -80,7 +80,7 @@ _TABLE: tuple[tuple[str, str, str, str], ...] = (
     (
         r"connection refused",
         "HOST:PORT",
-        "Connection refused: it is not a manager, or its port is closed.",
+        "Connection refused: that host is not a manager, or its port is closed.",
         "managers use port 2377",
     ),
     (
@@ -125,7 +125,12 @@ _TABLE: tuple[tuple[str, str, str, str], ...] = (
         "That is not an address or interface of this machine, or it has a port.",
         "use an address or an interface name, without a port",
     ),
-    (r"invalid CIDR:.*Subnet size is too small for pool", "default-addr-pool-mask-length", "", "use a larger number"),
+    (
+        r"invalid CIDR:.*Subnet size is too small for pool",
+        "default-addr-pool-mask-length",
+        "",
+        "use a longer mask, such as 24",
+    ),
     (r"Datapath port number is not in valid range", "data-path-port", "", "use 1024 to 49151"),
     (
         r"swarm could not be unlocked: invalid key|invalid key provided|Invalid key string",

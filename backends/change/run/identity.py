@@ -128,10 +128,10 @@ class Identities:
         planned = planned_identity(self._planned, "volumes", name)
         if not planned:
             # A cluster volume may be named by its ID, which needs no check.
-            return "" if nested(current, "ClusterVolume", "ID") == name else "was created after the plan"
+            return "" if nested(current, "ClusterVolume", "ID") == name else "was created after the plan was made"
         same = inspected_identity("volumes", current) == planned
         # Docker 20.10 reports the last change of a volume's top directory as its creation.
-        return "" if same else "was recreated or written to after the plan"
+        return "" if same else "was recreated or written to after the plan was made"
 
     def _image(self, name: str, current: Json) -> str:
         self._images = self._images or ImageStore(self._planned)

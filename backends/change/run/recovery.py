@@ -114,14 +114,14 @@ class Unfinished:
                 " never stored. Undo it, or run the original command again."
             )
         foreign = listing([*dict.fromkeys(step.name for step in self.record.steps if step.foreign)], 8)
-        note = f"Probably changed or created by someone else since: {foreign}." if foreign else ""
+        note = f"Someone else has probably changed or created {foreign} since the interruption." if foreign else ""
         if not commands and not undo:
             return f"Nothing is left to finish. {note}"
         if not commands:
             return f"It cannot be undone: {listing(impossible)} cannot be reversed. {note}".strip()
         parts = [parse_line(command.line) for command in commands]
         if errors := next((part for part in parts if not isinstance(part, Request)), None):
-            return f"Its record contains an invalid command: {format_diagnostic(errors[0])}"
+            return f"The record of the interrupted change contains an invalid command: {format_diagnostic(errors[0])}"
         title = self.record.title
         cautions = [f"Cannot be undone: {listing(impossible, 8)}."] if impossible else []
         cautions += [note] if note else []
@@ -260,14 +260,15 @@ async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryComma
     for write in prepared.compiled.writes:
         if write.method == "DELETE" and (removal := step_of(write, prepared)).target not in ours:
             return (
-                f"it would {removal.what}, which is not part of the interrupted change; if that is intended, "
-                "discard the record and run the command again"
+                f"it would {removal.what}, which is not part of the interrupted change; if you want that, "
+                "discard the interrupted change and run the original command again"
             )
         if isinstance(prepared.plan.request, StackDeploy) and (new := step_of(write, prepared)).planned:
             if not any((old.name, old.planned) == (new.name, new.planned) for old in steps):
                 return (
-                    f"{new.name} would get a different spec than planned: the variables, the compose file, its image "
-                    "or the service have changed since. Restore the variables, or discard the record and deploy again"
+                    f"{new.name} would get a different spec than planned: the variables, the compose file, the image "
+                    "or the service changed after the interruption. Set the environment variables as they were, "
+                    "or discard the interrupted change and deploy again"
                 )
         elif "rollback" in write.parsed.params:
             current = await _inspect(changer, step, step.id) or {}
@@ -340,7 +341,7 @@ async def prepare_recovery(changer: Changer, recovery: Recovery) -> RecoveryPlan
         if isinstance(part, str)
     ]
     if changed := _changed_since(recovery.unfinished.record, parts):
-        later.append(f"This may overwrite what someone else has changed in {listing(changed, 8)} since.")
+        later.append(f"This may overwrite later changes that someone else made to {listing(changed, 8)}.")
     plan = replace(
         whole.plan,
         title=summary.title,

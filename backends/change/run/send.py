@@ -366,7 +366,7 @@ class _Sender:
             OutcomeState.CONFLICT,
             message,
             retry=Compiled(self._request, (fresh,), self._compiled.warnings, (renewed,)),
-            hint="Review both changes and send them together, or cancel.",
+            hint="Review the other change, then apply yours on top of it, or cancel.",
         )
 
     async def _on_lost_response(
@@ -382,13 +382,13 @@ class _Sender:
             self._mark_done(step, await recover_response(step, self._engine), _FOUND)
             return None
         explanations = {
-            WriteResult.NOT_YET: "It has not been applied so far, and was not resent.",
-            WriteResult.UNSURE: "It is unknown whether it was applied; it was not resent.",
+            WriteResult.NOT_YET: "The change has not been applied so far, and was not resent.",
+            WriteResult.UNSURE: "It is unknown whether the change was applied; it was not resent.",
         }
         name = nested(step.body, "Name")
         about = f"{name}: " if self._done and isinstance(name, str) else ""
         message = f"{self._so_far()}{about}{reason} {explanations[result]}"
-        hint = "Check before trying again."
+        hint = "Check the current state before trying again."
         return self._outcome(OutcomeState.UNKNOWN, message, error=error, hint=hint, unanswered_call=(step, target))
 
     def _outcome(self, state: OutcomeState, message: str, **more: object) -> Outcome:

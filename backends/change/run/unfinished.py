@@ -207,7 +207,9 @@ class Operation:
             except (OSError, ValueError, msgspec.MsgspecError) as error:
                 self._unlock()
                 if self._resumes is not None:
-                    raise InUse("Another dnet-tui has taken it over; nothing was sent.") from error
+                    raise InUse(
+                        "Another dnet-tui session has taken over this interrupted change; nothing was sent."
+                    ) from error
         running.add(self.running)
         return self
 

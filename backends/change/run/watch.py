@@ -281,9 +281,12 @@ def _retry_hint(name: str, progress: ConvergenceState) -> str:
 
     It applies when the deploy did not update the service, because the service already matched the compose file.
     """
-    retry = f"It matches the file, so it was not updated: {command_line('docker service update --force', name)} retries"
+    retry = (
+        "The service already matches the compose file, so it was not updated. "
+        f"To retry, run {command_line('docker service update --force', name)}"
+    )
     if progress is ConvergenceState.PAUSED:
-        return f"{retry}, {command_line('docker service rollback', name)} rolls back."
+        return f"{retry}; to roll back, run {command_line('docker service rollback', name)}."
     return f"{retry}." if progress is ConvergenceState.FAILED else ""
 
 

@@ -187,7 +187,7 @@ def _mounts(checked: CheckedService, snapshot: Snapshot, api_version: str) -> It
         kind, source, target = (str(mount.get(key, "")) for key in ("Type", "Source", "Target"))
         yield from check_versions(mount, api_version, flag)
         if nested(mount, "BindOptions", "CreateMountpoint"):
-            message = "Engines up to 29.7 drop bind-create-src from a service."
+            message = "Docker 29.7 and older ignore bind-create-src in services."
             yield warning(message, flag, f"create {source} on the nodes first")
         if target in seen:
             yield error(f"ContainerSpec: duplicate mount point: {target}", flag, "use each target once")
@@ -248,7 +248,7 @@ def _placement(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnost
             continue
         key = constraint.key.lower()
         if key not in _CONSTRAINT_KEYS and not key.startswith(("node.labels.", "engine.labels.")):
-            message = f"No node can match {text}: nodes have no {constraint.key}."
+            message = f"No node can match {text}: {constraint.key} is not a valid constraint key."
             yield error(message, flag, listing((*_CONSTRAINT_KEYS[:3], "node.labels.NAME")))
         elif nodes and not any(satisfies(node, constraint) for node in nodes):
             yield warning(f"{text} matches none of {plural(len(nodes), 'node')}: tasks would stay pending.", flag)

@@ -364,5 +364,5 @@ def undo_update(request: ServiceUpdate, compiled: Compiled, snapshot: Snapshot) 
         return fallback
     if not reverse.options.items:
         # Only the image's digest changed, or tasks were restarted.
-        return Undo(note="not needed: no setting changes") if request.options.flag("force") else fallback
+        return Undo(note="not needed: the settings stay the same") if request.options.flag("force") else fallback
     return Undo(reverse)

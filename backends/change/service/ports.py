@@ -168,8 +168,8 @@ class PortPart:
                 after.append(dict(port))
             elif _removal_key(port) in removed:
                 build.warnings.append(
-                    f"{show_port(port)} is removed and not added again: docker service update skips ports that were "
-                    "published before."
+                    f"{show_port(port)} will not be published: docker service update cannot remove and add the same "
+                    "port in one command. Add the port in a second update."
                 )
         if not same_members(endpoint.get("Ports") or (), after):
             assign(endpoint, "Ports", sorted(after, key=_port_key))

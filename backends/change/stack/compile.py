@@ -82,7 +82,9 @@ class _CliResponder:
                 ]
             return response if response is not None else []
         if collection not in _ORDER:
-            raise ApiError("", status=501, original=f"a plan does not support {call.method} {path}")
+            raise ApiError(
+                "", status=501, original=f"dnet-tui cannot plan the docker CLI's request {call.method} {path}"
+            )
         if path == "/networks/create" and (existing := self._networks.get(nested(call.body, "Name"))):
             self.kept_networks[existing["Name"]] = network_differences(existing, as_object(call.body))
             return {"Id": existing["Id"]}

@@ -364,7 +364,7 @@ def variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterator
     warnings = list(islice(_variable_warnings(file, environ), _MAX_WARNINGS + 1))
     yield from warnings[:_MAX_WARNINGS]
     if len(warnings) > _MAX_WARNINGS:
-        yield "More variables are unset or are taken from your environment."
+        yield "Further warnings about unset or inherited variables are not shown."
 
 
 def _variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:

@@ -74,7 +74,11 @@ def _findings(
         ("service create --cap-drop bogus nginx", "cap-drop", "unknown capability"),
         ("service create --log-driver splunk nginx", "log-driver", "No node has the log driver splunk"),
         ("service create --constraint node.role=worker nginx", "constraint", "expected one operator"),
-        ("service create --constraint node.colour==red nginx", "constraint", "nodes have no node.colour"),
+        (
+            "service create --constraint node.colour==red nginx",
+            "constraint",
+            "node.colour is not a valid constraint key",
+        ),
         ("service create --limit-memory 1m nginx", "limit-memory", "Must be at least 4MiB"),
         ("service create --limit-cpu 0.0001 nginx", "limit-cpu", "Must be at least 0.001"),
         ("service create --oom-score-adj 2000 nginx", "oom-score-adj", "[-1000, 1000]"),

@@ -89,7 +89,7 @@ async def test_an_update_sets_swap_and_keeps_it_otherwise() -> None:
     [
         ("service create --memory-swap 1g nginx", "1.55", "no memory-limit was set"),
         ("service create --memory-swappiness 101 nginx", "1.55", "out of range"),
-        ("service create --mount type=bind,src=/a,dst=/a,bind-create-src nginx", "1.55", "drop bind-create-src"),
+        ("service create --mount type=bind,src=/a,dst=/a,bind-create-src nginx", "1.55", "ignore bind-create-src"),
         ("run --mount type=bind,src=/a,dst=/a,bind-create-src nginx", "1.41", "requires API version 1.42"),
         ("run --mount type=image,src=tools,dst=/a nginx", "1.47", "requires API version 1.48"),
         ("run --mount src=v,dst=/a,volume-subpath=x nginx", "1.41", "requires API version 1.45"),

@@ -118,8 +118,8 @@ def test_network_users_have_commands_to_detach_them() -> None:
         "db": ("docker service update --network-rm app db", "1 task restarts"),
         "web": ("docker service update --network-rm app web", "1 task restarts"),
         "adminer": ("docker network disconnect app adminer", "it keeps running"),
-        "report": ("docker network disconnect app report", "it stays stopped, and starts without it"),
-        "ghost": ("docker network disconnect --force app ghost", "nothing: its container is gone"),
+        "report": ("docker network disconnect app report", "it stays stopped, and loses this network"),
+        "ghost": ("docker network disconnect --force app ghost", "safe: its container is gone"),
     }
     # THEN the lost connections are listed
     assert lost_connections(app, snapshot) == ("db reaches web over this network only.",)

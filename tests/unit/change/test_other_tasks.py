@@ -92,7 +92,9 @@ def test_pending_task_competes_for_freed_capacity() -> None:
     db, update = snapshot.services["db"], tasks.SpecUpdate({}, {"TaskTemplate": {"ForceUpdate": 1}}, {}, {})
     effects = with_capacity(list(tasks.updated(db, db, update, snapshot)), db, snapshot)
     (text,) = warnings(effects)
-    assert text.startswith("A new task of db may not be schedulable (a pending task of batch may use up the capacity)")
+    assert text.startswith(
+        "A new task of db may not be schedulable (a pending task of batch may take the free resources first)"
+    )
     assert _actions(_after(snapshot, *effects)) == {(Action.START, "batch")}
 
 

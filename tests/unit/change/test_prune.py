@@ -234,7 +234,7 @@ def test_undo_is_a_pull_only_for_registry_images(stored: Image, undo: str) -> No
     [
         ("/volumes/v", {"Driver": "local", "CreatedAt": "1970-01-01T00:00:05Z"}, ""),
         ("/volumes/v", {"Driver": "local", "CreatedAt": "1970-01-01T00:00:06Z"}, "was recreated"),
-        ("/volumes/new?force=1", {"Driver": "local"}, "was created after the plan"),
+        ("/volumes/new?force=1", {"Driver": "local"}, "was created after the plan was made"),
         ("/volumes/v", TimedOut("No answer."), "could not be checked again"),
         ("/images/a:1", {"Id": A, "RepoTags": ["a:1", "b:1"]}, ""),
         ("/images/a:1", {"Id": B, "RepoTags": ["a:1"]}, "refers to a different image"),
@@ -327,10 +327,12 @@ def test_a_negative_filter_that_keeps_nothing_is_a_warning(line: str, tmp_path: 
     assert not planned(f"{line} --filter label!=keep --filter label!=keep=yes", snapshot).all_warnings
     for label, advice in (("kepe", "did you mean keep?"), ("keep=no", "did you mean keep=yes?"), ("x", "check its")):
         (warning,) = planned(f"{line} --filter label!=keep --filter label!={label}", snapshot).all_warnings
-        assert f"No {noun} here has the label {label}, so the filter label!={label} keeps nothing; {advice}" in warning
+        assert (
+            f"No {noun} here has the label {label}, so the filter label!={label} protects nothing; {advice}" in warning
+        )
     configured = with_config(line, snapshot, tmp_path, "label!=kepe")
     assert isinstance(configured, Plan)
-    assert "keeps nothing" in configured.all_warnings[0]
+    assert "protects nothing" in configured.all_warnings[0]
 
 
 def test_a_label_on_another_node_keeps_nothing_here() -> None:

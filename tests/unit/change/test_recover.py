@@ -85,7 +85,7 @@ async def test_undo_keeps_the_update_of_a_colleague(harness: ChangerHarness, mon
     (record,), _ = abandoned(folder_of(harness.changer.journal))
     assert [step.state for step in record.steps] == [StepState.DONE, StepState.SENT, StepState.PENDING]
     await run(harness, f"service update -d --env-add THEIRS=1 {theirs}")
-    assert f"someone else has changed in {theirs} since" in str(
+    assert f"later changes that someone else made to {theirs}." in str(
         (await _planned(harness, undo=False)).whole.plan.cautions
     )
     assert (await _execute(await _planned(harness, undo=True))).ok

@@ -468,7 +468,7 @@ async def test_turning_autolock_on_shows_the_key_once() -> None:
         (
             "error while dialing: dial tcp 10.0.0.1:2377: connect: connection refused",
             "HOST:PORT",
-            "Connection refused: it is not a manager",
+            "Connection refused: that host is not a manager",
         ),
         ("attempting to demote the last manager of the swarm", "NODE", "the last manager"),
         ("something nobody has seen", "", ""),
