@@ -142,7 +142,7 @@ class EngineCluster:
 
         This needs shell access to the node, which only subclasses have. The default raises ``Unreachable``.
         """
-        raise Unreachable("Only its Docker engine is reachable.")
+        raise Unreachable("There is no shell access to this node, only its Docker API.")
 
     def _may_use_sudo(self, node_id: str) -> bool:
         """Returns whether dnet-tui may use ``sudo -n`` on a node: never, unless a subclass overrides this.

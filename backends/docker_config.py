@@ -65,7 +65,9 @@ def load(env: Mapping[str, str], home: Path) -> DockerConfig:
     except (OSError, ValueError) as error:
         reader = _ConfigReader("", {}, problems)
         reason = (error.strerror or str(error)).lower() if isinstance(error, OSError) else str(error)
-        problems.append(f"Docker's {path} cannot be read: {reason}. Like docker, dnet-tui ignores its current context.")
+        problems.append(
+            f"Docker's {path} cannot be read: {reason}. Like docker, dnet-tui ignores the context set in that file."
+        )
     custom = env.get("DOCKER_CUSTOM_HEADERS")
     return DockerConfig(
         path,

@@ -123,7 +123,7 @@ class Dialer:
         open_ports = await self._open_ports(pid)
         if open_ports is not None and self._port not in open_ports and local in open_ports:
             raise PortsSwapped(
-                f"Nothing in the container listens on TCP port {self._port}, but port {local} is open.",
+                f"Nothing in the container listens on TCP port {self._port}, but something listens on port {local}.",
                 hint=f"The container's port comes first. To swap them: --port {local} --local {self._port}",
             )
         bound = ("0.0.0.0",) if open_ports is None else open_ports.get(self._port, ())
@@ -412,7 +412,7 @@ class Forwards:
         uid = peers.peer_user(peer, local) if peer and local else None
         if uid in forward.users:
             return True
-        whose = "that closed before its user was identified" if uid is None else f"from {peers.user_name(uid)}"
+        whose = "from an unidentified user" if uid is None else f"from {peers.user_name(uid)}"
         problem = (
             f"A connection {whose} was refused: the port is open to {forward.access}. Use --all-users to allow it."
         )

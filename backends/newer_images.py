@@ -75,7 +75,7 @@ async def _digests(cluster: Cluster, obj: Service | Container | Image, name: str
     if digests or not in_containerd:
         return digests, "its image is not from a registry"
     digests = {image.image_id} if _may_query_registry(details, image, name) else set()
-    return digests, "its image may not be from a registry, so none was queried"
+    return digests, "its image may be a local build, so no registry was queried"
 
 
 def _may_query_registry(details: Json, image: Image, name: str) -> bool:

@@ -16,7 +16,10 @@ _VARIABLE = "DNET_TUI_CONTAINER"
 _ENTER = ("/usr/libexec/dnet-tui-nsenter", "--all", "--no-fork", "--target", "1")
 
 NO_GUARDS = "This container cannot see your configuration, so its read-only and production safeguards do not apply."
-CONFIG_HINT = 'To mount it, add -v "$HOME:$HOME" -e HOME to docker run; if you have none, add -e DNET_TUI_NO_CONFIG=1.'
+CONFIG_HINT = (
+    'To mount your configuration, add -v "$HOME:$HOME" -e HOME to docker run; '
+    "if you have no configuration file, add -e DNET_TUI_NO_CONFIG=1."
+)
 
 
 class HostResource(Enum):

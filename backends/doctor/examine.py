@@ -75,8 +75,8 @@ _CHECKS: dict[str, tuple[tuple[str, frozenset[FaultCause]], ...]] = {
     ),
     "encrypted": (("encrypted networks", frozenset({FaultCause.ENCRYPTION})),),
     "overlays": (
-        ("gossip peers agree", frozenset({FaultCause.GOSSIP_BLOCKED})),
-        ("forwarding entries", frozenset({FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR})),
+        ("gossip peer lists", frozenset({FaultCause.GOSSIP_BLOCKED})),
+        ("ARP and FDB entries", frozenset({FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR})),
     ),
     "nodes": (
         ("kernel modules", frozenset({FaultCause.KERNEL_MODULE})),
@@ -104,7 +104,7 @@ _CHECKS: dict[str, tuple[tuple[str, frozenset[FaultCause]], ...]] = {
     "services": (
         ("no subnets overlap", frozenset({FaultCause.SUBNET_OVERLAP})),
         ("free addresses", frozenset({FaultCause.NO_ADDRESSES})),
-        ("dependencies share a network", frozenset({FaultCause.NO_COMMON_NETWORK})),
+        ("service dependency networks", frozenset({FaultCause.NO_COMMON_NETWORK})),
     ),
 }
 

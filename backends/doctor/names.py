@@ -43,12 +43,14 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
             FaultCause.DNS_BROKEN: f"Docker's DNS server does not respond in {text} on {node_names}.",
             FaultCause.NAME_NOT_FOUND: f"{name} does not resolve on {node_names}, although its tasks are running.",
             FaultCause.AMBIGUOUS_NAME: (
-                f"{name} also resolves to {text} on {node_names}: both use that name on the same network."
+                f"{name} also resolves to {text} on {node_names}: both services use that name on one network."
             ),
             FaultCause.STALE_ENDPOINT: (
-                f"{name} still resolves to {text} on {node_names}, which no longer belongs to any task."
+                f"{name} still resolves to {text} on {node_names}, but no task has that address any more."
             ),
-            FaultCause.FOREIGN_NAME: f"{name} resolves to {text} on {node_names}, which is not on any of its networks.",
+            FaultCause.FOREIGN_NAME: (
+                f"{name} resolves to {text} on {node_names}, but that address is outside the container's networks."
+            ),
         }[cause]
         node = view.name(next(iter(nodes))) if len(nodes) == 1 else ""
         fix = command_line("docker service update --force", name) if cause in _FIXED_BY_REDEPLOY else ""

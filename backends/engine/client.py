@@ -510,7 +510,7 @@ class SdkEngine:
             try:
                 channel.put(parser.feed(data))
             except Overflow:
-                raise Disconnected(f"The {what} arrived faster than they could be processed.") from None
+                raise Disconnected(f"The engine sent the {what} faster than dnet-tui could handle.") from None
 
         def on_done(reading: asyncio.Task[None]) -> None:
             self._following.discard(reading)

@@ -62,7 +62,7 @@ def inspection(key: Key) -> str:
     if key.kind is Kind.ENGINE:
         return INFO
     if key.kind not in _INSPECTIONS:
-        raise Unsupported(f"The engine has no objects of kind {key.kind.value}: they are derived from labels.")
+        raise Unsupported(f"The engine cannot inspect a {key.kind.value}: it exists only as labels on other objects.")
     # An image's name may contain slashes, which its route accepts unquoted.
     name = local_name(key)
     safe = quote(name, safe=":@/") if key.kind is Kind.IMAGE and ".." not in name else segment(name)

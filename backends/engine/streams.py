@@ -368,7 +368,7 @@ class Reader(Generic[_T]):
         try:
             work()
         except Overflow:
-            return Disconnected(f"The {self._what} arrived faster than they could be processed.")
+            return Disconnected(f"The engine sent the {self._what} faster than dnet-tui could handle.")
         except BackendError as known:
             return known
         except Exception as unknown:

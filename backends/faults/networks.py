@@ -77,7 +77,8 @@ def _without_subnet(view: NetworkState, network: Network) -> NetworkFault:
     if available:
         return NetworkFault(
             FaultCause.SUBNET_OVERLAP,
-            f"{network.name} has no subnet because the requested one overlaps another network: its tasks stay New.",
+            f"{network.name} has no subnet because the requested one overlaps another network: "
+            "its tasks are stuck in the New state.",
             FaultLocation(),
             command_line("docker network rm", network.name)
             + command_line("; docker network create -d overlay --subnet", str(available[0]), network.name),
@@ -87,7 +88,8 @@ def _without_subnet(view: NetworkState, network: Network) -> NetworkFault:
         )
     return NetworkFault(
         FaultCause.NO_ADDRESSES,
-        f"{network.name} has no subnet: the swarm's address pools are exhausted, so its tasks stay New.",
+        f"{network.name} has no subnet: the swarm's address pools are exhausted, "
+        "so tasks on this network are stuck in the New state.",
         FaultLocation(),
         "docker network prune",
         "",

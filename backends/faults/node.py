@@ -76,7 +76,7 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
                     FaultLocation(name),
                     command_line("ip link set", link.name, "master", bridge) if bridge else "",
                     name,
-                    ("another program, such as NetworkManager, took it over: mark veth* as unmanaged there",),
+                    ("a program such as NetworkManager took over the interface: tell it not to manage veth*",),
                 )
 
 

@@ -112,7 +112,7 @@ def wrong_advertise_address(view: NetworkState, node_id: str, callers: str, evid
     name, address, observed = view.name(node_id), view.address(node_id), view.seen_at(node_id)
     return NetworkFault(
         FaultCause.NODE_ADDRESS,
-        f"{name} advertises the address {address}, at which {callers} cannot reach it.",
+        f"{name} advertises the address {address}, but {callers} cannot reach that address.",
         FaultLocation(name),
         command_line(
             "docker swarm leave; docker swarm join --advertise-addr", observed, "--token", "TOKEN", "MANAGER:2377"

@@ -174,7 +174,10 @@ async def _ids_of(files: ContainerFiles, spec: str) -> tuple[int, int]:
                 return [int(row[2]), int(row[3]) if row[3].isdecimal() else 0]
         if name.isdecimal():
             return [int(name), 0]
-        raise BackendError(f"The container runs as {spec}, but its {database} has no {name}.", hint="Copy without -a.")
+        raise BackendError(
+            f"The container runs as {spec}, but its {database} has no entry for {name}.",
+            hint="Copy without -a (--archive).",
+        )
 
     user, _, group = spec.partition(":")
     uid, gid = await ids("/etc/passwd", user or "0")

@@ -332,7 +332,7 @@ def _unpack(tar: tarfile.TarFile, part: Path, progress: CopyProgress) -> tuple[d
     # Links come last, when all their parents are real folders: nothing is ever written through one.
     for path, linkname in links.items():
         if os.path.lexists(path):
-            skipped.append(f"the link {path.relative_to(part)} has the name of another entry")
+            skipped.append(f"the link {path.relative_to(part)} has the same name as another copied file")
         else:
             path.symlink_to(linkname)
     return folders, skipped

@@ -395,8 +395,8 @@ class _Upload:
         self._progress.done = 0
         if self._replaced:
             risk = (
-                "This file system has no hard links, so they are written in place: "
-                "a failure or cancellation destroys them."
+                "This file system has no hard links, so the files are overwritten in place: "
+                "if the copy fails or is cancelled, their old contents are lost."
             )
             await self._confirm(Overwrite(tuple(self._replaced), risk, self._permissions(done=False)))
             await self._spool_sources()
@@ -472,7 +472,7 @@ class _InPlace:
         reason = errors if code < 126 else "the image has no dd" if files.running else "the container is not running"
         raise BackendError(
             f"{path} is a single-file mount and cannot be written: {reason}. Nothing was copied.",
-            hint="Change the config, or the file on the node, instead.",
+            hint="Change the mount's source instead: the Docker config, or the file on the node.",
         )
 
     async def write(self, item: Item, progress: CopyProgress) -> None:

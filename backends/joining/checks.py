@@ -331,7 +331,7 @@ def _managers(snapshot: Snapshot, other_managers: int) -> Iterator[Check]:
         return
     message = (
         f"{after} managers tolerate no more failures than {after - 1}. An odd number is better: "
-        f"use {after + 1}, or stay at {after - 1}."
+        f"add one more manager to make {after + 1}, or join this machine as a worker."
     )
     yield Check("managers", CheckState.WARN, f"{after}", message)
 

@@ -51,7 +51,7 @@ class Address:
             return "down"
         if self.tunnel:
             return "tunnel: small MTU"
-        return "default route" if self.has_default_route else "another network"
+        return "default route" if self.has_default_route else "no default route"
 
 
 def addresses_of(machine: NodeRoutes | None) -> tuple[Address, ...]:

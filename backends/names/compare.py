@@ -171,7 +171,9 @@ class Comparer:
 
     def _missing_tasks_fault(self, answer: responses.LookupResult, lacking: Sequence[str]) -> NetworkFault:
         node = self.view.name(self.endpoint.node_id)
-        message = f"{answer.name} is missing {listing(sorted(lacking))}: the update has not reached {node}."
+        message = (
+            f"The DNS answer for {answer.name} is missing {listing(sorted(lacking))}: {node} has outdated records."
+        )
         where = FaultLocation(node, self.endpoint.name, answer.name)
         for fault in self.rules:
             if fault.cause is FaultCause.GOSSIP_BLOCKED:

@@ -140,4 +140,4 @@ class NodeProgram:
 
     def _disconnected_error(self) -> Disconnected:
         output = self._last_output.decode("utf-8", "replace").strip().rstrip(".")[:200]
-        return Disconnected(f"The dnet-tui program on {self._name} exited{f': {output}' if output else ''}.")
+        return Disconnected(f"dnet-tui's network probe on {self._name} exited{f': {output}' if output else ''}.")

@@ -187,7 +187,7 @@ class NodeProbePool:
         engine = await self._cluster.engine_at(node_id)
         if not self.helpers:
             raise NeedsHelper(
-                f"{name}: {why}.", hint="A helper container can inspect it, but is equivalent to root access."
+                f"{name}: {why}.", hint="A helper container can inspect the node, but is equivalent to root access."
             )
         program = await self._start_probe(await helper.start(engine, ("sh", "-c", LINE)), name, sudo=False)
         assert program is not None  # the helper runs as root

@@ -186,7 +186,7 @@ class KnownHosts:
                 hint=_UNREADABLE_HINT,
                 **details,
             )
-        compare = "Compare it on the machine itself: ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub"
+        compare = "Check the fingerprint on that machine: ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub"
         return HostKeyUnknown(
             f"The host key of {target.key_name} is unknown: {details['fingerprint']}.",
             hint=f"{own_container.hint(own_container.HostResource.SSH)} {compare}".lstrip(),
@@ -330,8 +330,8 @@ def _cannot_verify_message(target: SshTarget, unread: Iterable[str]) -> str:
 
 def _unreadable_error(what: str, affected: str) -> HostKeyRefused:
     return HostKeyRefused(
-        f"{what} that cannot be read, so {affected} is trusted.",
-        hint="Correct that line: the key type, a space, and its base64 text.",
+        f"{what} that cannot be read, so {affected} can be trusted until that line is corrected.",
+        hint="Write the key as its type, a space, and its base64 text.",
     )
 
 
@@ -343,12 +343,12 @@ def _revoked(target: SshTarget) -> Iterator[SSHKey]:
         except OSError as error:
             raise HostKeyRefused(
                 f"The list of revoked host keys {path} cannot be read: {error.strerror}.",
-                hint="As long as RevokedHostKeys names it, no host is trusted.",
+                hint="As long as RevokedHostKeys names an unreadable file, no host is trusted.",
                 original=str(error),
             ) from error
         if data.startswith(_KRL):
             raise HostKeyRefused(
-                f"The list of revoked host keys {path} is a KRL, which cannot be read here.",
+                f"The list of revoked host keys {path} is in OpenSSH's binary KRL format, which dnet-tui cannot read.",
                 hint="Use a text file with one public key per line; see RevokedHostKeys in ssh_config(5).",
             )
         for number, fields in _lines(data):

@@ -37,8 +37,8 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
         for path in sorted(t.manual_changes)
     ]
     drift = (
-        f"{plural(len(lost), 'value')} changed since the last deploy from this machine "
-        f"{'is' if len(lost) == 1 else 'are'} overwritten: {listing(lost)}."
+        f"Overwrites {plural(len(lost), 'value')} that changed in the swarm "
+        f"since the last deploy from this machine: {listing(lost)}."
     )
     cautions = [drift] if lost else []
     specs = [as_object(step.body) for step in compiled.writes if step.path == "/services/create"]

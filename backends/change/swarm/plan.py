@@ -58,12 +58,12 @@ def leave(request: SwarmLeave, snapshot: Snapshot, compiled: Compiled | None = N
 
 #: Rotations: (message, fact row in the plan).
 _TOKEN = (
-    "Creates a new one; the old one stops working at once.",
+    "Creates a new token; the old token stops working at once.",
     ("revokes", "join commands with the old token in scripts and notes, and joins in progress"),
 )
 _KEY = (
-    "Creates a new one; managers adopt it within minutes.",
-    ("keep", "the old key too: a manager that restarts before it gets the new key needs the old one"),
+    "Creates a new key; managers adopt it within minutes.",
+    ("keep", "both keys for now: a manager that restarts before it gets the new key needs the old key"),
 )
 _AUTHORITY = (
     "Issues a new certificate to every node in turn; everything keeps running.",
@@ -162,7 +162,7 @@ def _force_new_cluster(snapshot: Snapshot) -> PlanSummary:
     if others:
         lines.append(f"{listing(others)} {'is' if len(others) == 1 else 'are'} permanently dropped from the managers.")
     cautions = ["If the other managers can still be started, start them instead: then nothing is lost."]
-    then = "docker swarm leave --force on each, docker node rm here, :join HOST manager"
+    then = "to rejoin: run docker swarm leave --force on each, then docker node rm and :join HOST manager here"
     facts = (
         ("others", then),
         ("workers", "reconnect to this manager automatically"),
@@ -177,4 +177,4 @@ def _autolock(on: bool) -> tuple[str, ...]:
 
 def undo_rotation(request: Request, compiled: Compiled, snapshot: Snapshot) -> Undo:
     """Returns "cannot be undone" for a command that rotates a join token, the unlock key or the swarm's CA."""
-    return Undo(note="none: the engine does not reveal the previous one") if request.options.flag("rotate") else Undo()
+    return Undo(note="none: the engine cannot restore the old value") if request.options.flag("rotate") else Undo()

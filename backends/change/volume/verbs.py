@@ -148,7 +148,7 @@ def _undo_remove(request: VolumeRemove, compiled: Compiled, snapshot: Snapshot) 
     if volume is None or (volume.driver == "local" and not volume.options):
         return Undo(note="none: the data is deleted")
     # Data behind a driver or a mount outlives the volume.
-    return Undo(recreate_volume_request(volume), "with the data that its driver kept")
+    return Undo(recreate_volume_request(volume), "data returns only if the volume driver kept it")
 
 
 def recreate_volume_request(volume: Volume, name: str = "") -> VolumeCreate:

@@ -117,7 +117,7 @@ def test_invalid_config_json_is_reported(tmp_path: Path) -> None:
     (tmp_path / "config.json").write_bytes(b'\n{"a": 1,}')
     problem = docker_config.load({"DOCKER_CONFIG": str(tmp_path)}, tmp_path).problem
     assert problem.startswith(f"Docker's {tmp_path}/config.json cannot be read: ")
-    assert problem.endswith("(line 2). Like docker, dnet-tui ignores its current context.")
+    assert problem.endswith("(line 2). Like docker, dnet-tui ignores the context set in that file.")
     (tmp_path / "config.json").unlink()
     (tmp_path / "config.json").mkdir()
     assert "is a directory" in docker_config.load({"DOCKER_CONFIG": str(tmp_path)}, tmp_path).problem

@@ -208,7 +208,7 @@ def test_default_route_address_is_preferred() -> None:
     assert addresses[0].text == "10.20.0.11"
     assert addresses[-1].local_only
     assert [address.note for address in addresses if address.interface in ("wg0", "eth1")] == [
-        "another network",
+        "no default route",
         "tunnel: small MTU",
     ]
 
