@@ -320,7 +320,10 @@ class SwarmCluster(EngineCluster):
                 if self.engine.endpoint.startswith("unix:") and (lacking := own_container.hint(HostResource.PROCESSES)):
                     raise Unreachable(lacking)
                 why = self._why_not_local()
-                raise Unreachable(f"{name} is not this machine: {why}.", hint="Use -H ssh://HOST to access its host.")
+                raise Unreachable(
+                    f"{name} is not the machine that dnet-tui runs on: {why}.",
+                    hint="To run commands there, start dnet-tui with -H ssh://HOST.",
+                )
             return login
         if node is None:
             raise Unreachable("This node is no longer in the swarm.")

@@ -137,8 +137,8 @@ def _auth_error(target: SshTarget, login: Login | None, original: str) -> AuthRe
     if tried:
         message += f" (tried {tried})."
     elif locked:
-        keys = "the key" if len(locked) == 1 else "all keys"
-        message += f": {keys} for it, {', '.join(locked)}, {'is' if len(locked) == 1 else 'are'} locked."
+        keys = "the key" if len(locked) == 1 else "the keys"
+        message += f": {keys} {', '.join(locked)} {'needs' if len(locked) == 1 else 'need'} a passphrase."
     else:
         message += ": no key available."
     if offered and not tried and not locked:
@@ -172,7 +172,7 @@ def _timed_out(target: SshTarget, original: str, login: Login | None, limit: flo
     if login.phase == "greeting":
         return TimedOut(
             f"{where} accepts connections but never responds.",
-            hint="Its sshd is hung or is overloaded, or something else listens on that port.",
+            hint="Its sshd is hung or overloaded, or something else listens on that port.",
             original=original,
         )
     return TimedOut(

@@ -109,7 +109,7 @@ class TargetResolver:
             if usable:
                 await add(self._from_address(usable, targets[0] if targets else None, overrides, name))
             if duplicate_name and len(targets) > 1:
-                skipped.append(f"Another node is also named {hostname}: the address is tried before the name.")
+                skipped.append(f"Another node is also named {hostname}, so SSH tries this node's IP address first.")
                 targets.reverse()
         if not targets:
             if problems:

@@ -217,7 +217,7 @@ def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: flo
         service = s.services[id]
         message, error, suggestions, hint = h.reason, h.error, ["open"], ""
         if stuck:
-            message, suggestions = f"{h.reason}; the others are not starting", ["why", "open"]
+            message, suggestions = f"{h.reason}; the other replicas are not starting", ["why", "open"]
         elif h.word == "failing":
             suggestions = ["logs", "open"]
         elif h.word == "pending":
@@ -312,7 +312,7 @@ def _port_findings(ports: Sequence[PublishedAt]) -> Iterator[Finding]:
             continue
         reported.add((p.port, p.protocol))
         key = Key(Kind.SERVICE, p.service_id) if p.service_id else Key(Kind.CONTAINER, p.container_id)
-        message = f"also needs port {p.port}/{p.protocol}: {p.conflict}"
+        message = f"conflict on port {p.port}/{p.protocol}: {p.conflict}"
         yield Finding("ports", key, p.name, "warn", "degraded", message, "", None, ("open",))
 
 

@@ -87,7 +87,7 @@ def network_health(network: Network, use: AddressUse) -> Health:
     if network.is_swarm and network.driver in ("overlay", "") and not network.config_only and not network.subnets:
         return _health(
             "failing",
-            "the swarm could not allocate a subnet (an overlap, or the pools are exhausted); its tasks stay New",
+            "no subnet was allocated (subnet overlap, or address pools exhausted); tasks on this network cannot start",
         )
     free, size = use.free, use.size
     if free is None or size is None:

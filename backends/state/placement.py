@@ -154,7 +154,9 @@ def _tests(
     if service.max_per_node and service.mode in (Mode.REPLICATED, Mode.REPLICATED_JOB):
         held = sum(1 for t in index.tasks_of(service.id) if t.node_id == node.id and is_replica(t))
         passed = held < service.max_per_node
-        tests.append(Test("per node", passed, "" if passed else f"has {held} (max {service.max_per_node})"))
+        tests.append(
+            Test("per node", passed, "" if passed else f"has {plural(held, 'task')} (max {service.max_per_node})")
+        )
     return tests
 
 

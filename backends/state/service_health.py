@@ -25,8 +25,8 @@ SCHEDULE_DELAY = 30.0
 #: A task that exits with 0 within this many seconds has not stayed up; after so many in a row its replica is in a loop.
 SHORT_RUN, LOOP_EXITS = 15.0, 3
 EXIT_LOOP_FIX = (
-    "Keep the command in the foreground; if it is meant to end, use --restart-condition on-failure, a job, "
-    f"or a --restart-delay of {SCHEDULE_DELAY:.0f}s or more."
+    "Run the container's command in the foreground. If the command is meant to exit, use "
+    f"--restart-condition on-failure, --mode replicated-job, or a --restart-delay of {SCHEDULE_DELAY:.0f}s or more."
 )
 
 
@@ -264,7 +264,7 @@ def exit_loop(
     if not looping:
         return None
     return ExitLoop(
-        f"{_slots_subject(looping, nodes)} exited with 0 soon after each of the last {needed} starts", min(ends)
+        f"{_slots_subject(looping, nodes)} exited with 0 soon after starting, {needed} times in a row", min(ends)
     )
 
 
@@ -321,7 +321,7 @@ def _one_shot(base: ServiceHealth, service: Service, done: int) -> ServiceHealth
         reason += f", to run again after {duration(service.restart.delay)}"
     if service.ports:  # a server that was stopped exits with 0, too
         reason += "" if scheduled else " and not restarted"
-        return replace(base, word="degraded", reason=f"{reason}, although it publishes ports")
+        return replace(base, word="degraded", reason=f"{reason}; a service with published ports should keep running")
     if base.running:
         return replace(base, word="running", reason=f"{reason}, {base.running} running")
     return replace(base, word="complete", reason=reason)

@@ -65,18 +65,18 @@ def _faults(pair: Pair) -> Iterator[NetworkFault]:
         process = next((program for (address, _), program in calls.items() if address in old and program), "A process")
         yield pair.fault(
             FaultCause.CACHED_ADDRESS,
-            f"{process} in {pair.a.name} still connects to {listing(old)}, which {name} no longer has.",
+            f"{process} in {pair.a.name} still connects to {listing(old)}, which {name} no longer uses.",
             *_restart_command(pair),
             f"{name} → {listing(sorted(usable))} now",
-            "it resolved the name once and cached the answer; a service's virtual IP would not change",
+            "the client cached an old DNS answer; use a service's virtual IP, which does not change",
         )
     elsewhere = sorted({address for address, _ in calls if address in pair.addresses - usable})
     if elsewhere:
         yield pair.fault(
             FaultCause.OTHER_NETWORK_ADDRESS,
-            f"{pair.a.name} connects to {name} at {listing(elsewhere)}, on a network that it is not attached to.",
+            f"{pair.a.name} connects to {name} at {listing(elsewhere)}, but is not attached to that network.",
             *_restart_command(pair),
-            f"on the shared network it is {listing(sorted(usable))}",
+            f"on the shared network, {name} is at {listing(sorted(usable))}",
             "configure the client with the right network, or with just the name",
         )
     yield from _idle(pair)

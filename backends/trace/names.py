@@ -35,7 +35,7 @@ def check_answer(pair: Pair, name: str) -> HopOutcome:
     """Checks that a container's earlier DNS lookup of ``name`` returned the right IP addresses."""
     answer = pair.evidence.lookups.get((pair.a.name, name))
     if answer is None:
-        return unknown(NAME, "could not be queried from its namespace")
+        return unknown(NAME, "the DNS lookup could not be run from the source")
     if pair.b is None and not answer.addresses:
         return unknown(NAME, "it has no running tasks, so its name does not resolve")
     if answer.warning and not answer.addresses:
@@ -86,7 +86,7 @@ def _unexpected_fault(
             )
             return pair.fault(FaultCause.FOREIGN_NAME, message, fix, "", "set by an entry in its /etc/hosts")
         by = f"answered by {answer.by}, for {answer.full}"
-        hint = "a name such as tasks.NAME is never forwarded to external DNS"
+        hint = "use tasks.NAME instead: Docker never forwards that name to external DNS"
         return pair.fault(FaultCause.FOREIGN_NAME, message, "", "", by, hint)
     service = pair.target.service
     stale = [

@@ -147,7 +147,7 @@ def _from_node(pair: Pair) -> HopOutcome:
             NETWORK,
             pair.fault(
                 FaultCause.MACVLAN_HOST,
-                f"{pair.a.name} and its own containers on {pair.target.networks[0].name} cannot reach each other.",
+                f"Node {pair.a.name} cannot reach its own containers on network {pair.target.networks[0].name}.",
                 "",
                 "",
                 "the kernel passes no traffic between an interface and its macvlan or ipvlan networks",

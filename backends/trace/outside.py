@@ -60,7 +60,7 @@ def _name(pair: Pair) -> HopOutcome:
     if is_address(host):
         return passed(NAME, "not needed: reached by IP address")
     if answer is None:
-        return unknown(NAME, "could not be queried from its namespace")
+        return unknown(NAME, "the DNS lookup could not be run from the source")
     if answer.addresses:
         return passed(NAME, f"{host} → {listing(answer.addresses)}, from {answer.by}", ms=answer.ms)
     inside = pair.evidence.view.containers.get(pair.a.id)
@@ -89,7 +89,7 @@ def _route(pair: Pair) -> HopOutcome:
     if not pair.a.id:
         return passed(NETWORK, f"{pair.a.name} connects directly")
     if inside is None or (route is None and not is_address(address)):
-        return unknown(NETWORK, "needs an address")
+        return unknown(NETWORK, "not tested: the source could not be inspected, or the target has no IP address")
     for id in pair.a.addresses:
         network = pair.snapshot.networks.get(id)
         for text in network.subnets if network is not None and is_address(address) else ():
@@ -160,7 +160,7 @@ def _published(pair: Pair) -> HopOutcome:
         return passed(PUBLISHED, f"a process on {_target_node(pair)} itself listens on port {pair.port}")
     if pair.target.key is not None and pair.target.key.kind is not Kind.NODE:
         message = (
-            f"Nothing listens on port {pair.port} on {_target_node(pair)}, whose network {pair.target.name} shares."
+            f"Nothing listens on port {pair.port} on {_target_node(pair)}; {pair.target.name} uses the host network."
         )
         return failed(PUBLISHED, pair.fault(FaultCause.NOT_LISTENING, message, node=_target_node(pair)))
     similar = [one for one in relations(pair.snapshot).ports if one.target == pair.port or one.port == pair.port]
@@ -253,7 +253,7 @@ def _balancer(pair: Pair) -> HopOutcome:
         return failed(BALANCER, known)
     if pair.b is None or not any(node == pair.b.node_id for node, _ in pair.evidence.view.balancers):
         return unknown(BALANCER, f"could not be read on {_target_node(pair)}")
-    return passed(BALANCER, f"lists the tasks of {publications[0].name}")
+    return passed(BALANCER, f"has the tasks of {publications[0].name} as backends")
 
 
 def _port(pair: Pair) -> HopOutcome:
@@ -269,7 +269,7 @@ def _port(pair: Pair) -> HopOutcome:
     if not result:
         return unknown(PORT, "could not be tested")
     if pair.target.backends:
-        return unknown(PORT, f"{where}: {result}; see the listener hop")
+        return unknown(PORT, f"{where}: {result}; see 'listener' below")
     if pair.evidence.protocol == "udp" and result == "timed out":
         return unknown(PORT, f"{where} does not respond, which is common for UDP services given an empty packet")
     if result == "refused":

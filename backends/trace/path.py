@@ -24,7 +24,7 @@ _MAX_LOSS, _MIN_SAMPLES = 0.04, 50
 def check_virtual_ip(pair: Pair) -> HopOutcome:
     """Checks that the target service's virtual IP, if it has one, forwards connections to its tasks."""
     if not pair.networks:
-        return unknown(VIRTUAL, "needs a shared network")
+        return unknown(VIRTUAL, "not tested: no shared network")
     if not pair.virtual:
         return passed(VIRTUAL, "not needed: its tasks are reached directly")
     address = pair.virtual[0]
@@ -196,7 +196,7 @@ def check_vxlan(pair: Pair) -> HopOutcome:
     if ping is None and not pair.cross_node:
         return passed(VXLAN, "not needed on one node")
     if ping is None:
-        return unknown(VXLAN, "could not be tested from its namespace")
+        return unknown(VXLAN, "the test could not be run from the source")
     stale = _stale(pair)
     if ping.result == "ok" and stale is not None:
         return failed(VXLAN, stale, f"{pair.address} responds, but not reliably")
@@ -297,10 +297,10 @@ def _total_loss_fault(pair: Pair) -> NetworkFault:
     if encrypted:
         errors = view.nodes[id].secrets if id in view.nodes else {}
         keys = errors.get("XfrmInNoStates", 0) or blocked["passed"]
-        lost = f"on {to}, which lacks the IPsec key" if keys else f"in transit to {to}"
+        lost = f"cannot be decrypted on {to}: the IPsec key is missing" if keys else f"do not reach {to}"
         return pair.fault(
             FaultCause.ENCRYPTION,
-            f"Encrypted packets from {a if to == b else b} are lost {lost}.",
+            f"Encrypted packets from {a if to == b else b} {lost}.",
             "systemctl restart docker" if keys else pair.allow_command(id, sender, "ESP", arrived=filtered),
             to,
             detail,
@@ -338,9 +338,9 @@ def check_size(pair: Pair) -> HopOutcome:
     full = pair.evidence.ping(pair.a, pair.address, full_size=True) if pair.address else None
     size = pair.evidence.route_mtu(pair.a, pair.address)
     if small is None or small.result != "ok" or full is None or pair.b is None:
-        return unknown(SIZE, "small packets must pass first")
+        return unknown(SIZE, "not tested: no reply to small packets")
     if full.result == "ok":
-        return passed(SIZE, f"{size} bytes pass", ms=full.ms)
+        return passed(SIZE, f"packets of {size} bytes arrive", ms=full.ms)
     passing = [
         one.size
         for (name, host, _), one in pair.evidence.pinged.items()

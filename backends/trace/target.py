@@ -116,14 +116,14 @@ def _last_error(tasks: list[Task]) -> str:
 def check_port(pair: Pair) -> HopOutcome:
     call = pair.connection
     if call is None or not pair.port:
-        return unknown(PORT, "port unknown" if not pair.port else "could not be tested from its namespace")
+        return unknown(PORT, "port unknown" if not pair.port else "the test could not be run from the source")
     where, protocol = f"{pair.address}:{pair.port}", pair.evidence.protocol.upper()
     if call.result == "open":
         return passed(PORT, f"{protocol} {where} responds", ms=call.ms)
     if call.result == "refused":
         if (fault := _container_firewall_fault(pair)) is not None:
             return failed(PORT, fault, f"{where} refuses connections")
-        return unknown(PORT, f"{where} refuses connections; see the listener hop")
+        return unknown(PORT, f"{where} refuses connections; see 'listener' below")
     if "reset" in call.result:
         assert pair.b is not None  # else there is no address to call
         message = f"{pair.b.name} accepts connections on port {pair.port} and resets them immediately."
@@ -139,7 +139,7 @@ def check_port(pair: Pair) -> HopOutcome:
     if ping is None or ping.result != "ok":
         return unknown(PORT, f"{where}: {call.result}; caused by an earlier hop")
     if _frozen(pair):
-        return unknown(PORT, f"{where} timed out; see the listener hop")
+        return unknown(PORT, f"{where} timed out; see 'listener' below")
     return failed(PORT, _timeout_fault(pair), f"{where} timed out, although other kinds of packets arrive")
 
 
@@ -292,8 +292,8 @@ def _frozen_fault(pair: Pair) -> NetworkFault:
         message = f"{name} is frozen: connections open, but it never responds."
         fix = command_line("docker unpause", id) + command_line(" || docker kill -s CONT", id)
         return pair.fault(FaultCause.PROCESS_FROZEN, message, fix, node, node=node)
-    what = "reads no packets" if pair.evidence.protocol == "udp" else "accepts no connections"
-    message = f"The process in {name} {what}: they are waiting in its queue."
+    what = "reading packets" if pair.evidence.protocol == "udp" else "accepting connections"
+    message = f"The process in {name} is not {what}: the socket's queue is backing up."
     return pair.fault(FaultCause.PROCESS_FROZEN, message, command_line("docker logs --tail 50", id), node, node=node)
 
 

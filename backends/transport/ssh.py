@@ -290,7 +290,7 @@ class SshTransport:
         sessions = self._limited_sessions
         if sessions is None or not sessions.is_saturated:
             return ""
-        return f"its sshd allows {sessions.limit} sessions, one for API requests, and shells or commands use the rest"
+        return f"its sshd allows {sessions.limit} sessions; open shells or commands leave only one for API requests"
 
     def starved(self, since: float) -> bool:
         sessions = self._limited_sessions
@@ -335,8 +335,8 @@ def transport_of(spec: EndpointSpec, pool: SshPool, resolver: TargetResolver, *,
     async def resolve() -> Resolution:
         if parts.password:
             raise BadAddress(
-                f"The address from {spec.origin} contains a password, which anyone can read there.",
-                hint="Remove it: you are prompted for it when needed.",
+                f"The address from {spec.origin} contains a password, which other users may be able to read.",
+                hint="Remove the password from the address; dnet-tui asks for it when needed.",
             )
         try:
             host, port = parts.hostname or "", parts.port or 0

@@ -11,7 +11,7 @@ ALARMS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="alarm.go",
         title="go to alarm",
-        help="Goes to the object of the alarm on screen; with several or none, lists all alarms.",
+        help="Goes to the object that the displayed alarm is about; if there are several alarms or none, opens Alarms.",
         keys=("exclamation_mark",),
         low_priority=True,
         run=CallHandler("alarm-go"),

@@ -64,7 +64,7 @@ class LinePreview(Struct, frozen=True):
 
 #: For ``docker service`` and ``docker node`` commands, the kind that must be loaded before a preview is possible.
 _REQUIRED_KIND: Mapping[str, Kind] = MappingProxyType({"service": Kind.SERVICE, "node": Kind.NODE})
-_NEEDS_ENGINE = "The plan needs a query to the engine first."
+_NEEDS_ENGINE = "No preview yet: the engine must be queried first."
 
 
 def preview_line(line: str, snapshot: Snapshot) -> LinePreview:

@@ -171,7 +171,7 @@ CONTAINERS: tuple[ActionSpec, ...] = (
     _spec("unpause", "unpause", "Resumes a paused container."),
     _spec("restart", "restart", "Restarts the container; its data is kept.", "r", footer=3),
     _spec("kill", "kill", "Kills the container immediately; docker kill --signal sends another signal."),
-    _spec("wait", "wait", "Reports when the container has stopped."),
+    _spec("wait", "wait", "Waits for the container to stop, then notifies you."),
     ActionSpec(
         id="container.inside",
         title="processes",

@@ -47,7 +47,9 @@ def parse_copy(args: Sequence[str]) -> CopyLine:
     """
     end = args.index("--") if "--" in args else len(args)
     if "-" in args:
-        raise ValueError("cp does not support streams; use dnet-tui exec -i NAME -- tar x")
+        raise ValueError(
+            "cp does not support streams (- as a path); pipe a tar archive to: dnet-tui exec -i NAME -- tar x"
+        )
     options = [_LONG.get(word, word) for word in args[:end] if word.startswith("-")]
     for option in options:
         if not re.fullmatch("-[Laq]+", option):
@@ -59,8 +61,8 @@ def parse_copy(args: Sequence[str]) -> CopyLine:
         raise ValueError("cp needs a source and a target: cp NAME:PATH LOCAL, or cp LOCAL NAME:PATH")
     source, target = (_split_container_path(word) for word in args)
     if (source is None) == (target is None):
-        where = "this machine" if source is None else "containers"
-        raise ValueError(f"both are on {where}; one of them has to be NAME:PATH in a container")
+        where = "on this machine" if source is None else "in containers"
+        raise ValueError(f"both paths are {where}; exactly one must be NAME:PATH in a container")
     name, path = source or target or ("", "")
     if not name:
         raise ValueError(f"{args[0] if source else args[1]} has no container before the colon")

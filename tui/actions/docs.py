@@ -17,16 +17,24 @@ from tui.actions.views import LISTS, VIEWS, title
 
 _HEAD = """# Keys and commands
 
-Generated from the actions by `python -m tui.actions.docs`; a test keeps it up to date. In dnet-tui, `?` shows the
-same keys for the focused view, and why a key is unavailable. `id` is the name to use under `[keys]` in `config.toml`;
-the part before a dot selects all actions with that prefix.
+This page lists every key and `:` command. In dnet-tui, press `?` to see the keys of the focused view, and why a key is
+unavailable. `python -m tui.actions.docs` generates this page; a test keeps it up to date.
+
+- **Where** is the kind of row (lowercase) or the view (capitalized) in which the key works. `swarm` and `engine` are
+  rows about the swarm or an engine as a whole. All shows the output of a command run on all replicas or nodes, Inside a
+  container's processes and changed files, and Reach a node's SSH connection and settings.
+- **id** is the name to use under `[keys]` in `config.toml`. The part before a dot, such as `open`, selects all actions
+  with that prefix.
+
+Keys that copy text use your terminal's clipboard, so they also work over SSH.
 """
 
 _OWN = """## Text input and secrets
 
-These pages handle keys first. Printable characters cannot be bound in text input; a key already bound in the same
-context is rejected as usual. `^q`, `^p` and `F9` work everywhere, and these keys work in any text input: `←` `→`
-`home` `end` `^a` `^u` `^k` `^w`, unless the page uses them for something else.
+On the pages below, the page's own keys take precedence over the global keys. You cannot bind a printable character
+where it would be typed as text, or bind one key to two actions in the same place. `^q`, `^p` and `F9` work everywhere.
+These editing keys work in any text field, unless the page uses them for something else: `←` `→` `home` `end` `^a` `^u`
+`^k` `^w`.
 """
 
 _GROUPS: tuple[tuple[str, str], ...] = (

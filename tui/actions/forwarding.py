@@ -175,7 +175,7 @@ FORWARDING: tuple[ActionSpec, ...] = (
     page_action(
         "forward.copy",
         "copy address",
-        "Copies the local address. Works over SSH.",
+        "Copies the local address to your clipboard.",
         "c",
         views=_VIEW,
         low_priority=True,

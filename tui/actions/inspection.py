@@ -51,7 +51,7 @@ def previous_task(snapshot: Snapshot, key: Key) -> Task | str:
     else:
         same = [task for task in relations(snapshot).tasks_of(key.id) if task.is_over]
         if not same and Kind.TASK not in snapshot.listed and key.id not in snapshot.tasks_of:
-            return f"the tasks of {name} are still loading; enter shows them"
+            return f"the tasks of {name} are still loading; press enter to list them"
     ran = [task for task in same if task.container_id]
     if ran:
         return max(ran, key=lambda task: (task.since or 0.0, task.created or 0.0))
@@ -162,7 +162,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="copy",
         title="copy",
-        help="Copies the name; :copy id and :copy command copy the ID or the docker command. Works over SSH.",
+        help="Copies the name to your clipboard; :copy id copies the ID, :copy command the docker command.",
         keys=("c",),
         kinds=INSPECTED | {Kind.STACK, Kind.PROJECT},
         multi_target=True,
@@ -177,7 +177,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="copy.command",
         title="copy command",
-        help="Copies the docker command that shows these details. Works over SSH.",
+        help="Copies to your clipboard the docker command that shows these details.",
         keys=("c",),
         views=LIST_IDS,
         panes=frozenset({"detail"}),
@@ -261,7 +261,7 @@ PAGE_KEYS: tuple[ActionSpec, ...] = (
     page_action(
         "page.copy",
         "copy",
-        "Copies the line under the cursor, or the selection. Works over SSH.",
+        "Copies the selection, or the line under the cursor, to your clipboard.",
         "c",
         call="copy-page",
         views=PAGE_IDS - {"help", "contexts", "form", "unlock", "join", "reach", "tokens"},
@@ -270,7 +270,7 @@ PAGE_KEYS: tuple[ActionSpec, ...] = (
     page_action(
         "page.open",
         "open",
-        "Switches to the context, or shows the networks of the driver.",
+        "Switches to the selected Docker context, or lists the networks that use the selected driver.",
         "enter",
         call="activate",
         views=frozenset({"contexts", "drivers"}),

@@ -46,7 +46,7 @@ JOURNAL: tuple[ActionSpec, ...] = (
     page_action(
         "journal.copy",
         "copy line",
-        "Copies the docker command; the journal stores no secrets. Works over SSH.",
+        "Copies the docker command to your clipboard, without secrets: the journal does not store them.",
         "c",
         call="copy-command",
         panes=frozenset({"list"}),

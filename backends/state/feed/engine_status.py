@@ -124,7 +124,7 @@ class EngineStatus:
         actual = nodes.get(info.swarm.node_id)
         if actual is not None and expected is not None and actual.hostname == expected.hostname:
             return WrongEngine(
-                f"This is another node named {name}: {actual.id[:12]}, not {self._expected_node_id[:12]}.",
+                f"Reached a different node named {name}: ID {actual.id[:12]}, not {self._expected_node_id[:12]}.",
                 hint=(
                     "If the machine has rejoined the swarm, remove the old entry with docker node rm; "
                     "if two machines share a name, set the host of each in the SSH settings."
@@ -141,7 +141,7 @@ class EngineStatus:
             return WrongEngine(f"The engine has no node ID yet: it {status}.", hint=help)
         named = f" {info.name}" if info.name and info.name != name else ""
         return WrongEngine(
-            f"This engine{named} is not in a swarm, so it is not {name}'s.",
+            f"This engine{named} is not in a swarm, so it cannot be node {name}.",
             hint=(
                 "It may be stopping or starting. If the machine runs several engines, "
                 "set the socket in the SSH settings."

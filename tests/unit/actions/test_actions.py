@@ -175,7 +175,7 @@ def test_previous_logs_use_the_previous_task(key: Key, expected: str) -> None:
 
 def test_unlisted_tasks_are_reported_as_loading() -> None:
     unlisted = replace(swarm(), listed={}, tasks={})
-    assert previous_task(unlisted, DB) == "the tasks of db are still loading; enter shows them"
+    assert previous_task(unlisted, DB) == "the tasks of db are still loading; press enter to list them"
 
 
 # Shells

@@ -69,7 +69,7 @@ async def test_expected_engine_supplies_the_nodes_rows() -> None:
     [
         (OTHER, "active", "the engine of worker2, not of worker1"),
         ("foreign", "active", "of another swarm, not worker1"),
-        ("", "inactive", "not in a swarm, so it is not worker1's"),
+        ("", "inactive", "not in a swarm, so it cannot be node worker1"),
         ("", "locked", "is locked"),
     ],
 )
@@ -98,7 +98,7 @@ async def test_stale_entry_of_rejoined_node_is_reported() -> None:
         # THEN the old one is not taken for the new one
         state, problem = pair.link()
         assert state is LinkState.STALE
-        assert "another node named worker1" in problem
+        assert "a different node named worker1" in problem
 
 
 async def test_engine_that_changes_identity_goes_stale() -> None:

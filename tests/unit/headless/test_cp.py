@@ -51,8 +51,8 @@ def test_absolute_path_keeps_trailing_slash_and_dot() -> None:
     ("argv", "message"),
     [
         ([], "needs a source and a target"),
-        (["a", "b"], "both are on this machine"),
-        (["a:b", "b:c"], "both are on containers"),
+        (["a", "b"], "both paths are on this machine"),
+        (["a:b", "b:c"], "both paths are in containers"),
         (["-", "web:/"], "does not support streams"),
         (["-r", "x", "web:/"], "does not support -r"),
         (["", "web:/"], "a path is empty"),

@@ -115,7 +115,7 @@ async def test_a_declined_passphrase_refuses_until_it_is_allowed_again(tmp_path:
                 with pytest.raises(AuthRefused) as caught:
                     await link.connect()
             # THEN the error names the locked key, and suggests ssh-add
-            assert str(caught.value).endswith(f": the key for it, {tmp_path}/id, is locked.")
+            assert str(caught.value).endswith(f": the key {tmp_path}/id needs a passphrase.")
             assert caught.value.hint == (
                 f"No passphrase was entered for {tmp_path}/id; "
                 f"if an agent is running, ssh-add {tmp_path}/id unlocks it."

@@ -457,7 +457,7 @@ def test_host_ports_and_replicas_per_node() -> None:
     mine = Task(id="m", service_id="s", slot=1, node_id="b", state="running")
     verdicts = {v.node.id: v.reasons for v in placement(s, snapshot(taken, s, held, mine, node("a"), node("b"))).nodes}
     assert verdicts["a"] == ("port 80 taken by edge",)
-    assert verdicts["b"] == ("port 80 taken by s", "has 1 (max 1)")
+    assert verdicts["b"] == ("port 80 taken by s", "has 1 task (max 1)")
 
 
 def test_task_holds_its_reservations_until_it_ends() -> None:
@@ -561,7 +561,7 @@ def test_stalled_replicas_are_a_finding() -> None:
     # WHEN nothing happens for minutes THEN it no longer counts as starting
     (finding,) = findings(s, NOW + 180)
     assert (finding.check, finding.severity) == ("replicas", "warn")
-    assert finding.message == "1 of 2 replicas; the others are not starting"
+    assert finding.message == "1 of 2 replicas; the other replicas are not starting"
 
 
 def test_expiring_root_certificate_is_a_finding() -> None:

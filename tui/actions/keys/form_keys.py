@@ -57,13 +57,13 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
         "Opens the text of the form in your editor: $VISUAL, $EDITOR, else vi or nano.",
         "ctrl+x",
     ),
-    mode_action("form", "copy", "copy", "Copies the docker command of the form. Works over SSH.", "ctrl+y"),
+    mode_action("form", "copy", "copy", "Copies the form's docker command to your clipboard.", "ctrl+y"),
     mode_action("form", "text", "edit as text", "Puts the docker command of the form into the command line.", "ctrl+e"),
     mode_action(
         "form",
         "as-read",
         "reset field",
-        "Resets the field; press again to undo a pasted command or form reset.",
+        "Resets the field, or undoes a pasted command or a form reset.",
         "ctrl+z",
     ),
     mode_action("form", "changed", "only changed", "Shows only changed fields, or all.", "ctrl+t", when=_is_edit_form),
@@ -91,12 +91,14 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
     mode_action("form", "side-up", "scroll up", "Scrolls up.", "pageup"),
     mode_action("form.checks", "checks-close", "fields", "Goes from the checks back to the fields.", "escape"),
     mode_action("form.list", "list-down", "next", "Selects the next value.", "down", shared=_LIST),
-    mode_action("form.list", "list-up", "previous", "Selects the previous one.", "up", shared=_LIST),
+    mode_action("form.list", "list-up", "previous", "Selects the previous value.", "up", shared=_LIST),
     mode_action("form.chosen", "list-take", "accept", "Accepts the selected value.", "tab", "enter"),
     mode_action("form.list", "list-close", "close", "Closes the list; the typed text stays.", "escape"),
     mode_action("form.about", "about-close", "close", "Hides the field help.", "escape"),
     mode_action("form.find", "find-down", "next", "Selects the next matching field.", "down", shared=_FIND, footer=1),
-    mode_action("form.find", "find-up", "previous", "Selects the previous one.", "up", shared=_FIND, footer=1),
+    mode_action(
+        "form.find", "find-up", "previous", "Selects the previous matching field.", "up", shared=_FIND, footer=1
+    ),
     mode_action("form.find", "find-go", "go to field", "Goes to the field.", "enter", "tab", footer=2),
     mode_action("form.find", "find-close", "close", "Closes the search.", "escape", footer=3),
 )

@@ -18,7 +18,7 @@ from tui.look.symbols import SYMBOLS
 LEGEND: tuple[tuple[str, str, str], ...] = (
     ("ok", "ok", "running, healthy, ready"),
     ("changing", "chg", "changing: starting, updating"),
-    ("look", "warn", "warning: pending, filling, stale"),
+    ("look", "warn", "warning: pending, filling up, stale"),
     ("fail", "err", "failed, down, refused"),
     ("ended", "off", "stopped normally, or absent"),
     ("drained", "off", "drained"),
@@ -29,12 +29,12 @@ LEGEND: tuple[tuple[str, str, str], ...] = (
 )
 
 #: A shell receives every key. These are not actions, so they are listed here.
-SHELL_KEYS: tuple[tuple[str, str], ...] = (("^]", "detach; exit or ^d ends it"),)
+SHELL_KEYS: tuple[tuple[str, str], ...] = (("^]", "detach; ^d ends the shell"),)
 
 #: Readline-style editing keys, which are not actions either.
 TYPING_KEYS: tuple[tuple[str, str], ...] = (
-    ("← → home end", "move; with ctrl by word"),
-    ("^u ^k ^w", "delete to start, to end, a word"),
+    ("← → home end", "move; hold ctrl for words"),
+    ("^u ^k ^w", "delete to start / to end / word"),
     ("← → space", "cycle through a short list of choices"),
 )
 

@@ -310,8 +310,8 @@ def _mode_key_error(keys: Sequence[str], actions: Sequence[ActionSpec]) -> str:
         for key in keys:
             if mode.typed and is_typed(key):
                 return (
-                    f"{display(key)} is text input in {title(mode.view)}: {action.title} needs a key like ^x, "
-                    "F8 or tab."
+                    f"'{display(key)}' types a character in {title(mode.view)}: '{action.title}' needs a key "
+                    "like ^x, F8 or tab."
                 )
             if key in mode.reserved:
                 return f"{display(key)} switches buttons or closes that dialog: {action.title} needs another key."

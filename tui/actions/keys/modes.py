@@ -54,7 +54,7 @@ MODES = MappingProxyType(
             KeyMode(id="join.back", view="join", title="Entering a machine", overlay=True),
             KeyMode(id="join.list", view="join", title="Machines", typed=False, overrides_app_keys=True),
             KeyMode(id="join.mend", view="join", title="Fixes", typed=False, overlay=True),
-            KeyMode(id="join.pending", view="join", title="Unconfirmed join", typed=False, overlay=True),
+            KeyMode(id="join.pending", view="join", title="Timed-out join", typed=False, overlay=True),
             KeyMode(id="tokens", view="tokens", title="Tokens", typed=False, overrides_app_keys=True),
             KeyMode(id="tokens.autolock", view="tokens", title="With autolock", typed=False, overrides_app_keys=True),
             KeyMode(id="tokens.shown", view="tokens", title="Secret revealed", typed=False, overlay=True),

@@ -66,12 +66,12 @@ JOIN_KEYS: tuple[ActionSpec, ...] = (
         "ctrl+d",
         footer=5,
     ),
-    mode_action("join.pending", "give-up", "cancel join", "Abandons an unconfirmed join.", "1", footer=1),
+    mode_action("join.pending", "give-up", "cancel join", "Cancels a join that timed out.", "1", footer=1),
     mode_action(
         "join.pending",
         "rotate",
         "rotate token",
-        "Rotates the join token, so that an unconfirmed join cannot complete later.",
+        "Rotates the join token, so that a join that timed out cannot complete later.",
         "2",
         footer=2,
         changes=True,
@@ -153,7 +153,7 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
     mode_action(
         "tokens",
         "rotate-worker",
-        "rotate worker",
+        "new worker token",
         "Rotates the join token for workers; existing nodes are not affected.",
         "r",
         shared=_ROTATE,
@@ -164,7 +164,7 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
     mode_action(
         "tokens",
         "rotate-manager",
-        "rotate manager",
+        "new manager token",
         "Rotates the join token for managers; existing nodes are not affected.",
         "R",
         shared=_ROTATE,
@@ -245,7 +245,12 @@ REACH_KEYS: tuple[ActionSpec, ...] = (
     ),
     mode_action("reach.form", "as-saved", "reset", "Resets the field to its saved value.", "ctrl+z", footer=4),
     mode_action(
-        "reach", "offer", "use suggestion", "Uses the suggestion from the last test: sudo.", "ctrl+o", footer=5
+        "reach",
+        "offer",
+        "use suggestion",
+        "Turns on sudo, if the last connection test suggested it.",
+        "ctrl+o",
+        footer=5,
     ),
     mode_action("reach", "story-down", "scroll down", "Scrolls the node details.", "pagedown"),
     mode_action("reach", "story-up", "scroll up", "Scrolls up.", "pageup"),
