@@ -30,7 +30,7 @@ OPTIONS: tuple[Option, ...] = (
     ("--ascii", "", "", "draw with ASCII only"),
     ("--no-color", "", "", "no colours, as with NO_COLOR set"),
     ("--log-file", "", "PATH", "log file; defaults to one in the state directory"),
-    ("--debug", "", "", "also log requests and frames, with their durations"),
+    ("--debug", "", "", "also log API requests and screen redraws, with timings"),
     ("--help", "-h", "", "show this help"),
     ("--version", "-V", "", "show the version"),
 )
@@ -61,7 +61,7 @@ COMMANDS: tuple[tuple[str, str], ...] = (
     ("plan", "show what a docker command would do and send; change nothing"),
     ("do", "run a docker command that changes something, and wait until it has converged"),
     ("recover", "list interrupted changes; finish or undo one"),
-    ("compose", "write a compose file from a running stack; deploying it changes nothing"),
+    ("compose", "export a running stack as a compose file that matches what is deployed"),
     ("cp", "copy files between this machine and a container on any node"),
     ("forward", "make ports of a container reachable on this machine, until ctrl-c"),
     ("config", "print the configuration's path and errors, or a sample"),

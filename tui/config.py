@@ -41,10 +41,10 @@ MARKS: tuple[Mark, ...] = ("", "production", "staging")
 #: Settings that block changes: where each belongs in the file, and other names that users might try.
 GUARDS = {
     "readonly": (
-        "readonly at the top level or in [contexts.NAME]",
+        '"readonly" at the top level or in [contexts.NAME]',
         {"ro", "rdonly", "rw", "writable", "writeable", "protected"},
     ),
-    "mark": ("mark in [contexts.NAME]", {"production", "prod", "staging"}),
+    "mark": ('"mark" in [contexts.NAME]', {"production", "prod", "staging"}),
 }
 #: Clearer messages for the most common errors, by the TOML parser's message.
 _CAUSES = {

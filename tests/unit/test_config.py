@@ -108,7 +108,7 @@ def test_all_settings_are_read(tmp_path: Path) -> None:
         ),
         (
             "[contexts.a]\nmarks = 1",
-            "line 3: contexts.a.marks: Unknown setting; use mark in [contexts.NAME].",
+            'line 3: contexts.a.marks: Unknown setting; use "mark" in [contexts.NAME].',
         ),
         (
             '[contexts.a]\nlabel = "a\\nb"',
@@ -145,8 +145,8 @@ def test_unknown_setting_lists_the_valid_ones(tmp_path: Path) -> None:
 NO_VALUE = (
     "Invalid TOML: Invalid value; strings need quotes, and booleans are true or false. The whole file is ignored."
 )
-NOT_READONLY = "Unknown setting; use readonly at the top level or in [contexts.NAME]."
-NOT_MARK = "Unknown setting; use mark in [contexts.NAME]."
+NOT_READONLY = 'Unknown setting; use "readonly" at the top level or in [contexts.NAME].'
+NOT_MARK = 'Unknown setting; use "mark" in [contexts.NAME].'
 #: Misspelled guards, each with the place that the error names.
 MISTYPED_GUARDS = [
     (

@@ -28,7 +28,7 @@ NAMES: tuple[ActionSpec, ...] = (
     page_action(
         "names.copy",
         "copy fix",
-        "Copies the command that fixes the fault, or the name if there is no fault. Works over SSH.",
+        "Copies the fix command to the clipboard, even over SSH; if there is no fault, copies the DNS name.",
         "c",
         panes=frozenset({"list"}),
         low_priority=True,

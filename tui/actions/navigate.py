@@ -141,7 +141,7 @@ VIEW_ACTIONS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="history.back",
         title="previous view",
-        help="Goes back to the previous view.",
+        help="Goes back in the view history.",
         keys=("left_square_bracket",),
         group="Views",
         run=lambda context: context.ui.history(-1),
@@ -156,8 +156,8 @@ VIEW_ACTIONS: tuple[ActionSpec, ...] = (
     ),
     ActionSpec(
         id="history.last",
-        title="last view",
-        help="Switches between this view and the last one.",
+        title="toggle view",
+        help="Toggles between the two most recent views.",
         keys=("minus",),
         group="Views",
         run=CallHandler("last-view"),

@@ -127,7 +127,7 @@ def _detachable(context: ActionContext) -> Applies:
             next((e for e in listed.endpoints if name in (e.endpoint_id, e.name)), None) if listed is not None else None
         )
         if endpoint is None or endpoint.name.startswith("lb-"):
-            return "a load balancer is removed with the last task on its node"
+            return "this load balancer endpoint is removed when the node's last task leaves the network"
     return True
 
 

@@ -236,7 +236,7 @@ def _task_has_problem(context: ActionContext) -> Applies:
         return "the task no longer exists"
     if task.error or task.failed or task.state == "pending":
         return True
-    return f"it is {task.state}; nothing is wrong with it"
+    return f"the task is {task.state} and has no error"
 
 
 def _why(id: str, kind: Kind, help: str, when: Callable[[ActionContext], Applies]) -> ActionSpec:

@@ -60,7 +60,7 @@ def _local_shell_error(context: ActionContext) -> str:
     lacking = own_container.missing(own_container.HostResource.PROCESSES)
     if lacking and cluster.engine.endpoint.startswith("unix:"):
         return lacking
-    return f"{snapshot.node_name(snapshot.node_id)} is only accessible through its engine endpoint"
+    return f"{snapshot.node_name(snapshot.node_id)} is connected through the Docker API only; a node shell needs SSH"
 
 
 def can_exec(context: ActionContext, needs: str = "a shell needs") -> Applies:
@@ -231,9 +231,9 @@ def parse_all(text: str) -> AllLine | str:
     name, dashes, command = f" {text} ".partition(" -- ")
     name, command = name.strip().strip("'\""), command.strip()
     if not name and not dashes:
-        return "all needs a service and a command: :all SERVICE -- COMMAND, or :all nodes -- COMMAND."
+        return ":all needs a service and a command; use :all SERVICE -- COMMAND, or :all nodes -- COMMAND."
     if not command:
-        return f"all needs a command: :all {name or 'SERVICE'} -- COMMAND."
+        return f":all needs a command; use :all {name or 'SERVICE'} -- COMMAND."
     return AllLine(name, command)
 
 
@@ -250,7 +250,7 @@ def _all(context: ActionContext) -> None:
     if isinstance(key, Key):
         context.ui.go(Location("all", (key,), argument=line.command))
     else:
-        context.ui.show_message(key or "all needs the name of a service.", bad=True)
+        context.ui.show_message(key or ":all needs the name of a service.", bad=True)
 
 
 SHELL: tuple[ActionSpec, ...] = (
@@ -287,8 +287,8 @@ SHELL: tuple[ActionSpec, ...] = (
         id="shell.tools",
         title="tools",
         help=(
-            "Opens a debug shell in the network namespace of a container or node, with tools from the node or "
-            "tools_image, not the container."
+            "Opens a debug shell in the network namespace of a container or node. The tools come from the node or "
+            "from the image set in tools_image."
         ),
         keys=("X",),
         low_priority=True,

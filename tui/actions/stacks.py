@@ -50,7 +50,7 @@ STACKS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="stack.compose",
         title="compose file",
-        help="Writes a compose file from the running stack; deploying it changes nothing.",
+        help="Exports the running stack as a compose file that matches what is deployed.",
         kinds=_STACK,
         views=_STACKS,
         verb="compose",

@@ -97,7 +97,7 @@ def _clean(context: ActionContext) -> None:
         context.ui.change(*removal_lines(keys, snapshot), targets=keys)
     else:
         context.ui.show_message(
-            "Nothing to clean up: these are all in use, needed for a rollback, or kept by docker.", bad=True
+            "Nothing to clean up: every item is in use, needed for a rollback, or kept by docker.", bad=True
         )
 
 
@@ -195,8 +195,8 @@ STORAGE: tuple[ActionSpec, ...] = (
         id="storage.clean",
         title="clean up",
         help=(
-            "Previews and removes unused images or volumes: the marked rows, "
-            "or else all shown for the selected node. In Disk: the node's images, stopped containers and build cache."
+            "Previews and removes unused images or volumes: the marked rows or, with no marks, all listed on the "
+            "selected row's node. In the Disk view, prunes the node's images, stopped containers and build cache."
         ),
         keys=("X",),
         low_priority=True,

@@ -61,7 +61,7 @@ TRACE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="trace",
         title="trace",
-        help="Diagnoses why it cannot reach a destination: tests every hop, and shows the cause and the fix.",
+        help="Diagnoses why the selection cannot reach a destination: tests every hop, shows the cause and the fix.",
         keys=("T",),
         low_priority=True,
         kinds=frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NODE}),

@@ -25,7 +25,11 @@ def _open(context: ActionContext) -> None:
 
 def _is_other(context: ActionContext) -> Applies:
     key, current = context.target, context.location.scope[-1:]
-    return f"this is the traffic of {name_of(context.snapshot, key)}" if key is not None and current == (key,) else True
+    return (
+        f"already showing traffic of {name_of(context.snapshot, key)}"
+        if key is not None and current == (key,)
+        else True
+    )
 
 
 def _exists(context: ActionContext) -> Applies:

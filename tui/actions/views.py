@@ -116,7 +116,7 @@ PAGES: tuple[ViewSpec, ...] = (
     _view("yaml", "all fields of an object", "", ALL_KINDS),
     _view("logs", "log of a container, task or service", "", _TRAFFIC),
     _view("trace", "every hop from source to destination", "", _TRAFFIC | {Kind.NODE}),
-    _view("why", "why it is failing or pending", "", frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK})),
+    _view("why", "cause of a failure or pending task", "", frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK})),
     _view("all", "a command on all replicas or nodes", "", frozenset({Kind.SERVICE})),
     _view("reach", "SSH connection and settings of a node", "", frozenset({Kind.NODE})),
     _view("join", "machines that join the swarm"),

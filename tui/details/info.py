@@ -289,7 +289,9 @@ def _node_differences(ctx: RenderContext, cells: int) -> Block:
         s.head("Consequences")
         for value, who in versions[:3]:
             runs = f"{listing(who, max_items=4)} {'runs' if len(who) == 1 else 'run'} {value}: "
-            s.text((f"{sym('look')} ", "warn"), runs, "features of newer engines are silently ignored there.", hang=2)
+            s.text(
+                (f"{sym('look')} ", "warn"), runs, "this version silently ignores features of newer engines.", hang=2
+            )
     if same:
         s.head("Same on all nodes")
         s.text((", ".join(same), "muted"))

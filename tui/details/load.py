@@ -127,12 +127,12 @@ def _service(ctx: RenderContext, key: Key) -> Service | None:
 
 
 def sampling_summary(node: NodeLoad) -> str:
-    """Describes how often a node's load is sampled and at what CPU cost: ``every 2s, uses 0.4 % of a core``.
+    """Describes how often a node's load is sampled and at what CPU cost: ``every 2s, overhead 0.4 % of a core``.
 
     If a fallback collector (awk or ``docker stats``) is in use, the text includes its name.
     """
     by = {"awk": " via awk", "docker": " via docker stats"}.get(node.collector, "")
-    return f"every {span(node.interval)}{by}, uses {percent(node.cost)} of a core"
+    return f"every {span(node.interval)}{by}, overhead {percent(node.cost)} of a core"
 
 
 def replicas_block(sheet: Sheet, key: Key) -> None:

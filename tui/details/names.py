@@ -140,7 +140,7 @@ def targets(balanced: Sequence[BackendSet], names: DnsReport, ctx: RenderContext
         sheet.grid((f"Targets of {entry.what}", "task", "runs on", *heads), rows)
     if any(one.nodes for one in balanced):
         lacking = {view.name(node) for (node, _), balancer in view.balancers.items() if not balancer.has_ipvs}
-        why = f"reachable from that node; no IPVS in the kernel of {listing(sorted(lacking))}, so no table to compare"
+        why = f"reachable from that node; IPVS table not checked: no IPVS in the kernel of {listing(sorted(lacking))}"
         sheet.text(
             (f"{sym('check')} {why if lacking else 'in the IPVS table of that node and reachable from it'}", "muted"),
             hang=2,

@@ -57,7 +57,7 @@ def test_service_row_shows_vip_on_each_network() -> None:
     assert rows[0].split()[:3] == ["SERVICE", "ingress", "myoverlayne…"]
     assert "mesh" in rows[1]
     # AND the legend explains the dots
-    assert "VIP last octet" in rows[1]
+    assert ".5 = VIP x.x.x.5" in rows[1]
 
 
 @pytest.mark.parametrize("name", ["web", "shop_worker", "shop_frontend_of_the_winter_campaign"])

@@ -29,13 +29,13 @@ Test = Callable[[Any, RenderContext], bool]
 EXAMPLES: tuple[tuple[str, str], ...] = (
     ("web", "contains “web”"),
     ("web api", "contains both"),
-    ("!web", "does not contain it"),
+    ("!web", "does not contain “web”"),
     ("~wbp", "fuzzy name match: these letters, in this order"),
     ("web.*1$", "regular expression"),
     ("state=failing", "field matches"),
     ("node!=worker-1", "field does not match"),
     ("label=tier=web", "label matches"),
-    ("cpu>50%", "metric is higher: cpu mem net disk, and count columns"),
+    ("cpu>50%", "above a value: cpu, mem, net, disk or a count column"),
     ("mem>1g", "sizes in bytes, k, m, g or t"),
 )
 

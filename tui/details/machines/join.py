@@ -81,7 +81,7 @@ def status_line(row: JoinCandidate, short: bool = False) -> Line:
         "pending": ("look", "warn", "no result yet"),
         "gave up": ("fail", "err", "join failed"),
         "failed": ("fail", "err", "not joined"),
-        "ended": ("ended", "muted", "attempt ended"),
+        "ended": ("ended", "muted", "join cancelled"),
     }
     symbol, tone, word = statuses[row.status]
     if row.join_when_ready:

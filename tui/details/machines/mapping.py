@@ -146,10 +146,10 @@ def _help(field: str) -> str:
         "port": "1 to 65535; empty uses ssh_config",
         "user": "login name; empty uses ssh_config",
         "key": "path of a private key; no other key is then tried",
-        "jump": "[user@]host[:port], comma-separated; none connects directly",
+        "jump": '[user@]host[:port], comma-separated; "none" for no jump host',
         "socket": "path of the engine's socket on the node",
         "sudo": "runs sudo -n docker system dial-stdio on the node",
-        "name": "this node, or all similar ones",
+        "name": "apply to this node, or to a name pattern",
     }[field]
 
 
@@ -187,7 +187,7 @@ def login_rows(
         sheet.fact("fix", access_status.problem.hint)
     for message in access_status.skipped:
         sheet.fact("skipped", (message, "muted"))
-    sheet.head("Sources", "the first one wins")
+    sheet.head("Sources", "in order of priority")
     sheet.rows += facts_grid(target, cells)[1:]
     if access_status.steps:
         sheet.head("Attempts")

@@ -137,7 +137,7 @@ def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height:
     on = {name: [side for side in sides if name in joined.get(side, ())] for name in dict.fromkeys((*lanes, *swarm))}
     on = {name: there for name, there in on.items() if there or name not in elsewhere}
     canvas = Canvas(cells, height)
-    canvas.text(2, 0, f"{sym('ok')}{sym('heavy')} open now {sym('heavy')}{sym('more')}", "faint")
+    canvas.text(2, 0, f"{sym('ok')}{sym('heavy')} connected {sym('heavy')}{sym('more')}", "faint")
     canvas.text(2, 1, "NETWORK", "muted")
     for side, x in at.items():
         for row, word in enumerate(graph.name(side)):

@@ -95,23 +95,26 @@ DRIVERS: tuple[DriverFact, ...] = (
         "Each container gets a sub-interface of a node's interface, with its own MAC. For a whole swarm the network "
         "is created from a config-only network on each node.",
         (("DNS", "by container, on user-defined networks"), ("addresses", "from the LAN, assigned by the engine")),
-        (("parent", "an interface of the node, or a VLAN of it (eth0.120)"), ("switch", "many MACs on one port")),
+        (
+            ("parent", "an interface of the node, or a VLAN of it (eth0.120)"),
+            ("switch", "must allow many MACs per port"),
+        ),
         "A node cannot reach its own macvlan containers. The engine ignores the LAN's DHCP server: use a range of "
         "addresses that it does not assign.",
-        (("parent", "interface of the node"), ("macvlan_mode", "default bridge")),
+        (("parent", "interface of the node"), ("macvlan_mode", "default: bridge")),
         "docker network create --driver macvlan --subnet SUBNET --gateway GATEWAY --opt parent=eth0 NAME",
     ),
     DriverFact(
         "ipvlan",
         "both",
         "the LAN",
-        "Like macvlan, for ports limited to one MAC (clouds)",
+        "Like macvlan, where only one MAC is allowed (clouds)",
         "Containers share the MAC of the node's interface; in mode l2 they are on its LAN, in mode l3 the node "
         "routes to them, without broadcasts.",
         (("DNS", "by container, on user-defined networks"), ("addresses", "from the LAN, or a routed subnet")),
         (("parent", "an interface of the node"), ("routes", "for mode l3, on external routers")),
         "A node cannot reach its own ipvlan containers. An interface can have either macvlan or ipvlan networks.",
-        (("parent", "interface of the node"), ("ipvlan_mode", "default l2; l3, l3s")),
+        (("parent", "interface of the node"), ("ipvlan_mode", "l2 (default), l3, l3s")),
         "docker network create --driver ipvlan --subnet SUBNET --opt parent=eth0 --opt ipvlan_mode=l2 NAME",
     ),
     DriverFact(

@@ -166,7 +166,7 @@ class TopologyModel:
 
     def _head(self, shown: Sequence[Network], names: int, cells: int) -> tuple[Line, Line]:
         first: list[Span] = [("  ", ""), self._corner(names)]
-        whole = f"{sym('ok')} .5 VIP last octet"
+        whole = f"{sym('ok')} .5 = VIP x.x.x.5"
         legend = whole if width(whole) <= names - GAP else f"{sym('ok')} .5 = VIP"
         second: list[Span] = [("  ", ""), (fit(legend, names), "faint")]
         for offset, network in enumerate(shown):
@@ -248,7 +248,7 @@ def reach_detail(service: Service, ctx: RenderContext, cells: int) -> Detail:
     if len(others) > _NAMED:
         sheet.text(_line(False, f"{len(others) - _NAMED} more", "no network in common", names), hang=2)
     if not others:
-        sheet.text(("none: it shares a network with every service", "muted"))
+        sheet.text(("none: every service shares a network with this one", "muted"))
     sheet.head("reachable from")
     for other in reach:
         sheet.text(_line(True, other.service.name, f"over {listing([n.name for n in other.networks])}", names), hang=2)
@@ -299,7 +299,9 @@ def _compact(service: Service, names: list[str], others: list[str], ctx: RenderC
     sheet = Sheet(ctx, cells)
     reached = [line((sym("check"), "ok"), f" {name}") for name in names[:6]]
     more = line((f"and {len(names) - 6} more", "muted")) if len(names) > 6 else BLANK
-    sheet.text(spaced(*reached, more) if reached else (f"{service.name} shares a network with no service", "muted"))
+    sheet.text(
+        spaced(*reached, more) if reached else (f"{service.name} shares no network with other services", "muted")
+    )
     if others:
         sheet.text((f"{sym('ended')} no network in common with {listing(others, max_items=4)}", "muted"), hang=2)
     ports = [
