@@ -145,7 +145,7 @@ async def test_secret_value_is_never_shown_or_stored(
         await at_row(s, "pw")
         screens.append(screen_text(s.app))
         # AND shown in every view
-        for key, seen in (("enter", "available to tasks only"), ("y", "Spec:")):
+        for key, seen in (("enter", "hidden: only tasks can read it"), ("y", "Spec:")):
             await s.pilot.press(key)
             await s.see(seen)
             screens.append(screen_text(s.app))

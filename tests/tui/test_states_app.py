@@ -58,7 +58,7 @@ async def test_stale_data_stays_and_is_marked() -> None:
         # WHEN the engine goes away
         cluster.link(state=LinkState.STALE, since=NOW - 5, fresh=NOW - 5, problem="There is no socket x.")
         # THEN the rows stay, their rule says as of when, and the key that helps comes first
-        await until(pilot, shows(app, "engine lost for 5 s"))
+        await until(pilot, shows(app, "disconnected for 5 s"))
         assert "shop/web:1" in screen_text(app)
         assert "▲ as of" in screen_text(app)
         assert "▲ stream ended" in screen_text(app)

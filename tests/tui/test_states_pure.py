@@ -66,7 +66,7 @@ def test_partly_failing_engine_is_shown_in_the_header(width: int) -> None:
     # GIVEN an engine that responds, but fails some requests
     snapshot = linked(LinkState.LIVE, problem="The engine does not list its services: it broke.")
     # THEN the header does not claim that all is live, and says what is not
-    assert "▲ partly live" in header_text(snapshot, width)
+    assert "▲ partly stale" in header_text(snapshot, width)
     assert "▲ the engine does not list its services: it broke" in header_text(snapshot, width)
 
 
@@ -235,7 +235,7 @@ def test_stale_header_shows_duration_reason_and_retry() -> None:
     )
     shown = header_text(gone)
     # THEN all of it is in the header
-    assert "✗ engine lost for 14 s; there is no socket /x; retry in 3 s, 5th attempt" in shown
+    assert "✗ disconnected for 14 s; there is no socket /x; retry in 3 s, 5th attempt" in shown
     assert "▲ stale 14 s" in shown
 
 

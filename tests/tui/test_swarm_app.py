@@ -102,7 +102,7 @@ async def test_overlapping_address_pool_warns_and_suggests_a_free_one() -> None:
         await s.pilot.press("ctrl+n")
         # THEN there is a warning: the default pool contains the machine's network
         await s.see("overlaps 10.20.0.0/16")
-        await s.see("Free: 10.0.0.0/12")
+        await s.see("Free pools: 10.0.0.0/12")
         # WHEN the suggestion is taken at that field
         for _ in range(4):
             await s.pilot.press("tab")

@@ -69,7 +69,7 @@ def test_create_edit_with_conflict_and_duplicate_a_service(app: Tmux, lab: Lab, 
     # WHEN it is edited, and another client changes the same variable meanwhile
     app.keys("E")
     app.wait("formed › edit › Essentials")
-    app.wait("^f finds the other flags of docker service update")
+    app.wait("Press ^f for the other flags of docker service update")
     for _ in range(5):
         app.keys("Tab")
     app.type("COLOUR=red")

@@ -97,7 +97,7 @@ def _quorum(change: QuorumChange, cells: int) -> list[Line]:
         return (label, count, str(votes.needed), ((spare, tone),))
 
     rows = [row("now", change.before), row("after", change.after)]
-    return [BLANK, *grid(("", "MANAGERS", "NEEDED", "CAN LOSE"), rows, cells, "llll")]
+    return [BLANK, *grid(("", "MANAGERS", "NEEDED", "TOLERANCE"), rows, cells, "llll")]
 
 
 _EFFECTS = {Effect.NONE: ("nothing restarts", "muted"), Effect.MOVES: ("may move", "warn")}
@@ -240,7 +240,7 @@ def request_rows(steps: Sequence[ApiCall], cells: int) -> list[Line]:
     if reads:
         out += section("Read", "", cells)
         out += [cut_line(line(("GET    ", "muted"), step.path), cells) for step in reads]
-    out += section("Would send, in this order" if writes else "Nothing to send", "", cells)
+    out += section("Requests to send, in order" if writes else "No requests to send", "", cells)
     for step in writes:
         out.append(cut_line(line((f"{step.method:<7}", "muted"), step.path), cells))
         if step.body is not None:

@@ -172,5 +172,5 @@ def failure_policy_text(service: Service, key: str) -> str:
         return f"continues when tasks fail; {key} rolls back"
     action = "rolls back" if config.failure_action == "rollback" else "pauses"
     ratio = config.max_failure_ratio
-    when = f"once more than {ratio:.0%} fail" if ratio else "after the first failure"
+    when = f"if more than {ratio:.0%} fail" if ratio else "after the first failure"
     return f"{action} {when}; {key} rolls back" if action == "pauses" else f"{action} {when}"

@@ -151,16 +151,19 @@ def unknown_key_rows(question: Question, ctx: RenderContext, cells: int) -> list
     sheet.fact("server", (question.server, "muted"))
     sheet.gap()
     sheet.text(
-        ("To verify, run this on its console or in an open session; it must print the same fingerprint:", "muted")
+        (
+            "To verify, run this on the host's console or in an open session; it must print the same fingerprint:",
+            "muted",
+        )
     )
     sheet.text(compare_command(question.algorithm), indent=2)
     sheet.gap()
     files = [short_path(path) for path in question.files]
     sheet.fact("searched", ", ".join(files) + ": no entry found" if files else "no file")
     if question.known_as:
-        sheet.fact("same key", (f"{sym('look')} ", "warn"), f"also used by {listing(question.known_as, max_items=3)}")
+        sheet.fact("key reuse", (f"{sym('look')} ", "warn"), f"also used by {listing(question.known_as, max_items=3)}")
     else:
-        sheet.fact("same key", (f"{sym('check')} ", "ok"), "not used by any other known host")
+        sheet.fact("key reuse", (f"{sym('check')} ", "ok"), "no other known host uses this key")
     if files:
         sheet.gap()
         sheet.text(
@@ -208,8 +211,10 @@ def changed_key_rows(
     sheet.text("dnet-tui cannot tell which it is, so it does not connect.")
     sheet.head("Evidence")
     if node.state == "ready":
-        id_age = "" if node.created is None else f" it has had for {duration(int(ctx.now - node.created))}"
-        sheet.fact("swarm", f"{node.name} is ready with the node ID{id_age}: it was probably not reinstalled")
+        id_age = "" if node.created is None else f" (joined {duration(int(ctx.now - node.created))} ago)"
+        sheet.fact(
+            "swarm", f"{node.name} is ready and has kept its node ID{id_age}, so it was probably not reinstalled"
+        )
     else:
         sheet.fact("swarm", f"{node.name} is {node.state}")
     if target is not None and node.address:
@@ -219,12 +224,12 @@ def changed_key_rows(
         )
     if error.known_as:
         sheet.fact(
-            "same key",
+            "key reuse",
             (f"{sym('look')} ", "warn"),
             f"the new key is also used by {listing(error.known_as, max_items=3)}",
         )
     else:
-        sheet.fact("same key", "the new key is not used by any other known host")
+        sheet.fact("key reuse", "no other known host uses the new key")
     sheet.head("Manual steps")
     for number, (text, command, after) in enumerate(_steps(error, target.key_name if target else node.name, ctx), 1):
         sheet.text((f"{number}  ", "muted"), text, (command, "strong bold"), after, hang=3)
@@ -233,10 +238,10 @@ def changed_key_rows(
 
 def _steps(error: HostKeyChanged, name: str, ctx: RenderContext) -> list[tuple[str, str, str]]:
     return [
-        ("On its console: ", compare_command(error.algorithm), "   must print the new key"),
-        ("If it does, locally: ", forget_command(error, name), "   removes the old key"),
+        ("On the host's console: ", compare_command(error.algorithm), "   must print the new key"),
+        ("If the keys match, run locally: ", forget_command(error, name), "   removes the old key"),
         (f"Then press {ctx.hint('t')} to be prompted for the new key, as for any unknown key", "", ""),
-        ("If it does not: do not connect, and tell your network administrator", "", ""),
+        ("If the keys differ: do not connect, and tell your network administrator", "", ""),
     ]
 
 
@@ -283,5 +288,5 @@ def known_key_rows(node: Node, access_status: NodeAccessStatus | None, ctx: Rend
     if isinstance(error, HostKeyRefused) or report.fingerprint:
         sheet.gap()
         algorithm = error.algorithm if isinstance(error, HostKeyRefused) else "ssh-ed25519"
-        sheet.text(("To verify, on its console: ", "muted"), compare_command(algorithm))
+        sheet.text(("To verify, run on the host: ", "muted"), compare_command(algorithm))
     return list(sheet.lines)

@@ -150,7 +150,7 @@ def _drift(sheet: Sheet, services: tuple[Service, ...], stack: str) -> None:
     ]
     if not changed:
         return
-    sheet.head("Changed since deployment", "compared with the deployed image")
+    sheet.head("Changed since deployment", "deployed vs. current image")
     for service, image in changed:
         sheet.text(_short(service.name, stack), ("   image ", "muted"), image_change(image, service.image), hang=2)
 

@@ -136,7 +136,7 @@ def data_detail(item: Config | Secret, ctx: RenderContext, cells: int, *, full: 
         sheet.fact("driver", item.driver)
     sheet.fact("templating", item.templating)
     if isinstance(item, Secret):
-        sheet.fact("data", ("available to tasks only", "muted"))
+        sheet.fact("data", ("hidden: only tasks can read it", "muted"))
     _users(sheet, item.key)
     _pairs(sheet, "Labels", item.labels)
     command = command_line("docker", item.key.kind.value, "inspect", "--pretty", item.name)

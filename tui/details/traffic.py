@@ -176,7 +176,7 @@ def _idle_neighbours(
         flow = Flow(
             caller=FlowEndpoint(name=service.name), called=other, port=number, protocol=protocol, network=network
         )
-        yield _pair((3, "Reachable, no traffic seen"), flow, other, "" if port else "no port seen")
+        yield _pair((3, "Reachable, no traffic seen"), flow, other, "" if port else "port unknown")
 
 
 # Descriptions

@@ -40,15 +40,19 @@ _KNOWN: tuple[tuple[str, str, str], ...] = (
         "memory limits of containers and services are ignored",
         "boot the kernel with cgroup_enable=memory",
     ),
-    ("No pids limit", "limits on processes are ignored", "a kernel with CONFIG_CGROUP_PIDS"),
-    ("No kernel memory limit", "limits on kernel memory are ignored; newer engines have none", ""),
+    ("No pids limit", "limits on processes are ignored", "use a kernel with CONFIG_CGROUP_PIDS"),
+    ("No kernel memory limit", "kernel memory limits are ignored; newer engines no longer support them", ""),
     ("No oom kill disable", "--oom-kill-disable is ignored, as on all machines with cgroups v2", ""),
-    ("No cpu cfs quota", "--cpus and --limit-cpu are ignored", "a kernel with CONFIG_CFS_BANDWIDTH"),
-    ("No cpu cfs period", "--cpu-period is ignored", "a kernel with CONFIG_CFS_BANDWIDTH"),
-    ("No cpu shares", "--cpu-shares is ignored", "a kernel with CONFIG_FAIR_GROUP_SCHED"),
-    ("No cpuset", "--cpuset-cpus is ignored", "a kernel with CONFIG_CPUSETS"),
-    ("No blkio", "limits on disk throughput are ignored", "a kernel with CONFIG_BLK_DEV_THROTTLING, cgroups with io"),
-    ("No io.", "limits on disk throughput are ignored", "a kernel and cgroups with the io controller"),
+    ("No cpu cfs quota", "--cpus and --limit-cpu are ignored", "use a kernel with CONFIG_CFS_BANDWIDTH"),
+    ("No cpu cfs period", "--cpu-period is ignored", "use a kernel with CONFIG_CFS_BANDWIDTH"),
+    ("No cpu shares", "--cpu-shares is ignored", "use a kernel with CONFIG_FAIR_GROUP_SCHED"),
+    ("No cpuset", "--cpuset-cpus is ignored", "use a kernel with CONFIG_CPUSETS"),
+    (
+        "No blkio",
+        "limits on disk throughput are ignored",
+        "use a kernel with CONFIG_BLK_DEV_THROTTLING and the io cgroup controller",
+    ),
+    ("No io.", "limits on disk throughput are ignored", "use a kernel and cgroups with the io controller"),
     (
         "IPv4 forwarding is disabled",
         "containers cannot reach other hosts, and published ports do not work",
@@ -71,9 +75,13 @@ _KNOWN: tuple[tuple[str, str, str], ...] = (
         "move to overlay2 and pull the images again",
     ),
     ("userspace storage driver", "slow, and not intended for production", "use overlay2"),
-    ("d_type", "the file system does not support images properly", "recreate it with ftype=1"),
+    (
+        "d_type",
+        "the backing file system lacks d_type, which overlay2 needs",
+        "back up the data, then reformat XFS with ftype=1",
+    ),
     ("cgroup v1", "future engines will not support it", "boot the system with cgroups v2"),
-    ("Running in rootless-mode without cgroups", "limits are ignored", "cgroups v2 with systemd delegation"),
+    ("Running in rootless-mode without cgroups", "limits are ignored", "use cgroups v2 with systemd delegation"),
 )
 
 

@@ -71,7 +71,7 @@ def _pending(name: str, placement: Placement, task: Task | None, ctx: RenderCont
     schedulable = bool(placement.fitting) and not placement.unknown
     verdict = "A node can run it now." if schedulable else "No node meets all requirements."
     if placement.unknown:
-        verdict = f"Only the swarm knows which nodes have {placement.unknown}."
+        verdict = f"dnet-tui cannot check which nodes have {placement.unknown}."
     tone, symbol = ("ok", sym("ok")) if schedulable else ("warn", sym("look"))
     sheet.text(
         (f"{symbol} {verdict}", f"{tone} bold"), "  ", _as_sentence(placement.summary), (f"   {for_}", "muted"), hang=2
@@ -260,7 +260,7 @@ def _node(node: Node, ctx: RenderContext, cells: int) -> Detail:
         for index, text in enumerate(_CHECKS, 1):
             sheet.text((f"{index}  ", "muted"), text.format_map(ports), hang=3)
         sheet.head("Tasks")
-        sheet.text("The swarm reschedules them on other nodes; data in local volumes stays on this node.")
+        sheet.text("The swarm reschedules the tasks on other nodes; data in local volumes stays on this node.")
     elif node.availability != "active":
         sheet.head("To fix it")
         sheet.text(command_line("docker node update --availability active", node.name))

@@ -232,7 +232,7 @@ def _suggestion_rows(suggestions: Suggestions, size: _Size) -> list[Line]:
         rows.append(line(pad, bar, *((t, s or base) for t, s in (*name, *detail))))
     more = f"{len(items)} total   " if len(items) > len(shown) else ""
     chosen = suggestions.chosen
-    tab = "tab next field" if chosen is None else "tab open its form" if chosen.creates else "tab accept"
+    tab = "tab next field" if chosen is None else "tab create new" if chosen.creates else "tab accept"
     rows.append(line(pad, (f" {more}↓ ↑ choose   {tab}   esc close", "faint")))
     return rows
 
@@ -263,7 +263,7 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
         and field.input_type is InputType.LIST
         and any(map(_TWO_IN_ONE, form.values.get(field.name, ())))
     ):
-        rows += _text(size, "this is one value: separate two with a comma and a space", "muted", 2)
+        rows += _text(size, "read as one value: separate values with a comma and a space", "muted", 2)
     if form.changed(field.name) and not field.spec.lines:
         old = form.saved.get(field.name, ())
         was = field.syntax.join(old) if field.input_type is InputType.LIST else (old[0] if old else "")
@@ -344,7 +344,7 @@ def foot_row(form: Form) -> Line:
     """Renders the note below a form's fields: what ``*`` means, and how to find the other docker flags."""
     star = "* required. " if any(field.required for field in form.group.fields) else ""
     find, flags = form.keys.shown("form.find"), f"other flags of docker {sent_as(form.spec)}"
-    rest = f"{find} finds the {flags}." if find else f"The sections have the {flags}."
+    rest = f"Press {find} for the {flags}." if find else f"See the sections for the {flags}."
     rest = rest if form.page == 0 and len(form.groups) > 1 else ""
     return ((f" {star}{rest}", "faint"),)
 

@@ -125,7 +125,7 @@ def connection_status(ctx: RenderContext, session: Session | Banner, state: Scre
     link = ctx.snapshot.link
     match state:
         case ScreenState.LIVE if link.problem:
-            return line((f"{sym('look')} partly live", "warn bold"))
+            return line((f"{sym('look')} partly stale", "warn bold"))
         case ScreenState.LIVE if session.demo:
             return line((sym("ok"), "accent"), " simulated")
         case ScreenState.LIVE:
@@ -161,7 +161,7 @@ def _connection_problem(ctx: RenderContext, session: Session | Banner, state: Sc
         text += f"; retry in {duration(int(left))}" if left >= 1 else "; retrying now"
         if link.attempt > 1:
             text += f", {ordinal(link.attempt)} attempt"
-    return line((f" {fail} ", "err"), ("engine lost", "err bold"), (text, "muted"))
+    return line((f" {fail} ", "err"), ("disconnected", "err bold"), (text, "muted"))
 
 
 def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Counts, wide: bool) -> list[BarItem]:

@@ -122,7 +122,7 @@ def entry_lines(draft: MappingDraft, *, unchanged: bool = False) -> list[str]:
         rows.append(f"{key} = {shown}")
     if len(rows) > 1:
         return rows
-    return ["no entry" if unchanged else f'empty: [nodes."{draft.name}"] is removed']
+    return ["no entry" if unchanged else f'no settings: saving removes [nodes."{draft.name}"]']
 
 
 def ssh_line(draft: MappingDraft, target: SshTarget | None, hostname: str) -> str:

@@ -191,7 +191,7 @@ def not_a_manager(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]
         key = ctx.hint("^n")
         rest = [
             "Its containers, networks, volumes and images are listed.",
-            f"{key} initializes a swarm (docker swarm init). To join one, open Nodes on a manager and press n.",
+            f"Press {key} to create a swarm (docker swarm init). To join one, open Nodes on a manager and press n.",
         ]
     else:
         head = f"This node is a worker: it can list its own containers, but not {view_title.lower()}."
@@ -203,7 +203,9 @@ def not_a_manager(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]
         )
     if engine.swarm.state == "locked":
         head = "The swarm is locked on this manager."
-        rest = [f"{ctx.hint('^n')} unlocks it with the unlock key; until then it is not a manager and runs no tasks."]
+        rest = [
+            f"Press {ctx.hint('^n')} to enter the unlock key; until then this node is not a manager and runs no tasks."
+        ]
     lines: list[Line] = [BLANK, *_with_sign(sign, head, room)]
     lines += [line("    ", (text, "")) for part in rest for text in wrap(part, room)]
     hints: tuple[tuple[str, str], ...] = (("6", "containers"), ("5", "networks"), (":ctx", "switch context"))

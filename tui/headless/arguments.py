@@ -8,7 +8,12 @@ from dataclasses import dataclass
 from tui import cli
 from tui.cli import Option, StartOptions, UsageError
 
-_YES: Option = ("--yes", "", "", "in the container image: continue even if it cannot see your configuration")
+_YES: Option = (
+    "--yes",
+    "",
+    "",
+    "when dnet-tui runs in a container: continue even if your configuration is not mounted",
+)
 _TIMEOUT: Option = ("--timeout", "", "SECONDS", "how long to wait for responses; 10 by default")
 _ONE_JSON: Option = ("--json", "", "", "one JSON object with every problem; see docs/headless.md for the fields")
 _JSON: Option = ("--json", "", "", "one JSON object per line; see docs/headless.md for the fields")
@@ -32,7 +37,7 @@ _ALLOW_HELPER: Option = (
     "--allow-helper",
     "",
     "",
-    "start a helper container if the login is not root; this is equivalent to root access on the node",
+    "start a helper container if your user on the node is not root; equivalent to root access there",
 )
 _LIST = (_FILTER, _JSON, _WIDE, _TIMEOUT)
 
@@ -54,7 +59,7 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
     "capture": (
         ("--port", "", "PORT", "only packets from or to this port: 3306, 53/udp"),
         ("--write", "-w", "FILE", "write a file for tcpdump and Wireshark instead; - is stdout"),
-        ("--size", "", "MIB", "stop at this file size; 50 by default"),
+        ("--size", "", "MIB", "stop when the file reaches this size in MiB; 50 by default"),
         ("--bytes", "", "N", "bytes to capture per packet; 96 by default"),
         ("--all", "-a", "", "also print bare ACKs"),
         _ALLOW_HELPER,
@@ -79,7 +84,12 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
         ("--env", "-e", "NAME=VALUE", "environment variable; NAME alone takes the local value"),
         ("--privileged", "", "", "with all capabilities"),
         _YES,
-        ("--tools", "", "", "debug shell in its network namespace, with the node's tools or tools_image"),
+        (
+            "--tools",
+            "",
+            "",
+            "debug shell in the container's network namespace, with tools from the node or from tools_image",
+        ),
         _ALLOW_HELPER,
         ("--all", "", "", "on all replicas of a service; identical output is shown once"),
         ("--nodes", "", "", "on the nodes themselves over SSH, not in containers; add --node to select one"),
@@ -98,7 +108,12 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
         ),
         ("--quiet", "-q", "", "print no progress and no summary"),
         ("--yes", "-y", "", "do not ask before a file is overwritten in place"),
-        ("--confirm", "", "NAME", "the container's name as given, to overwrite files in a context marked production"),
+        (
+            "--confirm",
+            "",
+            "NAME",
+            "repeat the NAME of NAME:PATH; required to overwrite files in a context marked production",
+        ),
         _TIMEOUT,
     ),
     "forward": (
@@ -121,7 +136,12 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
     "do": (
         _NODE,
         ("--yes", "-y", "", "do not ask; a context marked production still requires --confirm for risky changes"),
-        ("--confirm", "", "NAME", "confirm by name; required for production or loss of quorum"),
+        (
+            "--confirm",
+            "",
+            "NAME",
+            "the name the prompt asks for; required for risky changes in production, or if quorum would be lost",
+        ),
         ("--without-journal", "", "", "send it even if the journal cannot be written, with a warning"),
         ("--json", "", "", "the outcome as one JSON object: outcome, text, seconds, ids"),
         _TIMEOUT,
@@ -188,10 +208,10 @@ _NOTES = {
         "2 usage or not confirmed.\n"
     ),
     "forward": (
-        "Forwards TCP ports of a container on any node to this machine, until ctrl-c. The image needs no "
-        "tools.\nWithout LOCAL, the local port is the same number (80 becomes 8080), or a free one.\nThe "
-        "container's port comes first, unlike in docker and kubectl: 80:8080 is --port 80 --local 8080.\nExit code: "
-        "130 stopped by ctrl-c, 1 the port is unreachable, 2 usage.\n"
+        "Forwards TCP ports of a container on any node to this machine, until ctrl-c. The image needs no tools.\n"
+        "Without LOCAL, the local port is PORT (plus 8000 if below 1024), or any free port if that one is in use.\n"
+        "The container's port comes first, unlike in docker and kubectl: 80:8080 is --port 80 --local 8080.\n"
+        "Exit code: 130 stopped by ctrl-c, 1 the port is unreachable, 2 usage.\n"
     ),
     "completion": (
         "The .deb sets this up. Otherwise, add one of these lines to your shell's startup file:\n"
@@ -224,8 +244,8 @@ _NOTES = {
     "capture": (
         "Captures the traffic of the named object's running containers, until ctrl-c or the file is full. "
         "With\nseveral names, captures the traffic between them; with a network, the traffic on it. A packet "
-        "captured at\nboth ends is shown once, with its arrival status: yes, lost, or missed because the buffer was "
-        "full.\nExit code: 130 stopped by ctrl-c, 0 the file is full, 1 nothing can be captured, 2 usage, "
+        "captured at\nboth ends is shown once, with its arrival status: yes, lost, or missed (the capture dropped "
+        "packets).\nExit code: 130 stopped by ctrl-c, 0 the file is full, 1 nothing can be captured, 2 usage, "
         "3 the file is\nfull, but some containers were not captured (see stderr).\n"
     ),
     "doctor": (

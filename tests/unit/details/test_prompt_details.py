@@ -103,7 +103,7 @@ def test_rollout_estimate_and_failure_policy() -> None:
     # AND what happens where it fails
     assert failure_policy_text(service, "^l") == "pauses after the first failure; ^l rolls back"
     rolls = RolloutConfig(failure_action="rollback", max_failure_ratio=0.25)
-    assert failure_policy_text(web(update_config=rolls)[0], "^l") == "rolls back once more than 25% fail"
+    assert failure_policy_text(web(update_config=rolls)[0], "^l") == "rolls back if more than 25% fail"
     goes = RolloutConfig(failure_action="continue")
     assert failure_policy_text(web(update_config=goes)[0], "^l") == "continues when tasks fail; ^l rolls back"
     assert failure_policy_text(web(mode=Mode.REPLICATED_JOB)[0], "^l") == "a job is not rolled back"

@@ -169,7 +169,7 @@ def test_attempt_detail_shows_last_log_lines_and_policy() -> None:
     assert detail.title == "Slot 2, first attempt"
     for part in ("✗ failed, after 2 s", REJECTED, "no route to db", "1 at a time, 1 s apart", "If it rolls back"):
         assert part in text
-    assert "rolls back once more than 30% fail" in text
+    assert "rolls back if more than 30% fail" in text
     assert detail.command == "docker service update --image shop/api:2 api"
     # AND a log that cannot be read says why
     assert "cannot be read" in joined(described(LastLogLines(problem="its log cannot be read: gone")).lines)

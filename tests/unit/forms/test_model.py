@@ -119,7 +119,7 @@ def test_comma_separated_variables_get_a_hint() -> None:
     type_in(form, "A=1,B=2")
     # THEN a hint explains the separator, and the typed value is kept
     text = joined(field_rows(form, 90, roomy=False).lines)
-    assert "separate two with a comma and a space" in text
+    assert "separate values with a comma and a space" in text
     assert form.values["env"] == ("A=1,B=2",)
     # WHEN they are separate values THEN there is no hint
     form.set("env", ("A=1", "B=2"))

@@ -287,7 +287,7 @@ def compact_summary(ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     q = quorum(s)
     parts: list[Line] = []
     if q.word != "unknown":
-        spare = f"can lose {q.survives}" if q.held and q.survives else fault_tolerance(ctx)
+        spare = f"tolerates {q.survives} down" if q.held and q.survives else fault_tolerance(ctx)
         parts.append(line(health_state(q.word, f"{q.reachable} of {q.managers}, {spare}")))
     if q.leader is not None:
         leader = line(("leader ", "muted"), (sym("leader"), "accent"), f" {q.leader.name}")

@@ -142,7 +142,7 @@ def _on_failure(run: Rollout) -> str:
         return "continues"
     verb = "rolls back" if run.action == "rollback" else "pauses"
     ratio = config.max_failure_ratio
-    return f"{verb} once more than {ratio:.0%} fail" if ratio else f"{verb} at the first failure"
+    return f"{verb} if more than {ratio:.0%} fail" if ratio else f"{verb} at the first failure"
 
 
 def _rollback_preview(run: Rollout) -> tuple[Line, ...]:

@@ -61,17 +61,17 @@ class Scale:
 
 
 def format_unit(scale: Scale) -> str:
-    """Formats the time between two tick marks on the timeline, such as ``10 s per tick``."""
+    """Formats the time between two tick marks on the timeline, such as ``ticks 10 s apart``."""
     unit = scale.unit
     if unit < 60:
-        return f"{unit} s per tick"
-    return f"{unit // 60} min per tick" if unit < 3600 else f"{unit // 3600} h per tick"
+        return f"ticks {unit} s apart"
+    return f"ticks {unit // 60} min apart" if unit < 3600 else f"ticks {unit // 3600} h apart"
 
 
 def timeline(
     run: Rollout, ctx: RenderContext, cells: int, height: int, cursor: tuple[int, str] | None = None
 ) -> tuple[tuple[Line, ...], str]:
-    """Renders a rollout's timeline, one row per replica. Returns the rows and a label such as ``10 s per tick``.
+    """Renders a rollout's timeline, one row per replica. Returns the rows and a label such as ``ticks 10 s apart``.
 
     ``cursor`` is the (slot, node ID) of the replica to keep visible.
     """

@@ -240,7 +240,9 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
         rows.append(pair("image", good("present") if image == "has the image" else quiet("will be pulled"), cells))
     rows += [(), *_peers(view, cells), (), *_addresses(view, cells)]
     if node is not None:
-        text = f"If {where} goes down, the container is not rescheduled. A service would be: press n in Services."
+        text = (
+            f"If {where} goes down, the container is not rescheduled. To create a service instead, press n in Services."
+        )
         rows += [(), heading("Not managed by the swarm", (), cells), *wrapped(text, cells)]
     return rows
 

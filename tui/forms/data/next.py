@@ -71,7 +71,7 @@ async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     stack = str(nested(inspected, "Spec", "Labels", "com.docker.stack.namespace") or "")
     note = f"{name} is not modified: a {noun} is immutable."
     if noun == "secret":
-        note += " Its content cannot be read back, so type the new one in full."
+        note += " Its content cannot be read back, so type the new content in full."
     return FormData(original=Original(name, values, Stored(name, stack, by_service), note=note))
 
 
@@ -124,7 +124,7 @@ def _side(view: FormView, cells: int) -> Sequence[Line]:
         rows += [BLANK, *_difference(view, cells)]
     if chosen:
         key = view.ctx.hint("^l")
-        back = f"{key} in Services rolls each back to {stored.name}, as long as it exists."
+        back = f"Press {key} in Services to roll a service back to {stored.name}, as long as that version exists."
         rows += [BLANK, heading("Undo", (), cells), *wrapped(back, cells)]
     if stored.stack:
         back = f"The compose file of stack {stored.stack} still references {stored.name}: the next deploy reverts this."
@@ -176,7 +176,7 @@ def _next(spec: FormSpec) -> FormSpec:
     return replace(
         spec,
         id=spec.id.replace("create", "next"),
-        title="next version",
+        title="new version",
         essentials=(name, "text", "service", "label", "FILE"),
         fields={**spec.fields, "service": services},
         extra=replace(spec.extra, flags=(*spec.extra.flags, _SERVICES)),

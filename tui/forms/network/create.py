@@ -67,7 +67,9 @@ FIELDS = MappingProxyType(
             about="Each node creates the swarm network from its config-only network.", suggest=facts.config_list
         ),
         "ingress": FieldSpec("Routing mesh", "Carries published ports to every node; a swarm has one."),
-        "scope": FieldSpec(about="swarm lets services use a macvlan or ipvlan; each node needs a config-only network."),
+        "scope": FieldSpec(
+            about="Scope swarm lets services use a macvlan or ipvlan; each node needs a config-only network."
+        ),
     }
 )
 
@@ -146,7 +148,7 @@ SPEC = FormSpec(
         "node",
     ),
     fields=FIELDS,
-    sections=MappingProxyType({Section.BASIC: "Access, config", Section.OPTIONS: "Driver options"}),
+    sections=MappingProxyType({Section.BASIC: "Other settings", Section.OPTIONS: "Driver options"}),
     defaults=lambda snapshot: {"driver": ("overlay",)} if snapshot.is_manager else {},
     extra=ExtraFields(EXTRA, to_flags, from_flags, locate),
     engine=TargetEngine(facts.node_id),

@@ -159,7 +159,7 @@ def subnet_verdict(view: FormView) -> Line | None:
     texts = view.list("subnet")
     if not texts:
         if driver(view) not in ("bridge", "overlay") or view.text("config-from"):
-            return quiet("any") if driver(view) not in ("macvlan", "ipvlan") else quiet("the LAN's")
+            return quiet("any") if driver(view) not in ("macvlan", "ipvlan") else quiet("LAN subnet")
         first = free_subnets(view)
         return quiet(f"{first[0]} if empty" if first else "")
     if not view.is_valid("subnet"):
@@ -541,9 +541,9 @@ def _capacity(view: FormView, cells: int) -> list[Line]:
     nodes = max(1, len(view.snapshot.nodes))
     available = max(0, count - nodes)
     text = (
-        f"{number(count)} IPs, one per service, task and node: "
-        f"about {number(available // 2)} services with one replica, or "
-        f"{number(max(0, available // 11))} with ten, on {plural(nodes, 'node')}"
+        f"{number(count)} IPs; each service, task and node uses one. "
+        f"Enough for about {number(available // 2)} services with 1 replica, or "
+        f"{number(max(0, available // 11))} with 10, on {plural(nodes, 'node')}"
     )
     return [*rows, *wrapped(text, cells, limit=4)]
 

@@ -36,7 +36,11 @@ async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     first = [str(subnet[1]) for subnet in map(read, values.get("subnet", ())) if subnet is not None]
     if list(values.get("gateway", ())) == first:
         del values["gateway"]  # so that it follows a changed subnet
-    note = f"Restarted twice, with their ports unpublished in between: {listing(names, 8)}." if names else ""
+    note = (
+        f"These services restart twice, and their ports are unpublished in between: {listing(names, 8)}."
+        if names
+        else ""
+    )
     return altered(await create.gather(cluster, scope), values=values, note=note)
 
 

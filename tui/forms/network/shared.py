@@ -175,7 +175,9 @@ def _checks(view: FormView) -> Sequence[Diagnostic]:
         and all(row.allocation is not None and row.allocation.skip_reason for row in rows)
         and view.gathered.extra is not None
     ):
-        errors.append(error("No node is left to create it on.", rows[0].field, "use an interface, such as eth0"))
+        errors.append(
+            error("Cannot create the network: every node is skipped.", rows[0].field, "use an interface, such as eth0")
+        )
     return errors
 
 
@@ -250,7 +252,7 @@ _FIELDS = {
     "opt": FieldSpec("Other options", "Such as macvlan_mode=bridge or ipvlan_mode=l2."),
     "kind": FieldSpec("Kind", "Use ipvlan if a switch or hypervisor drops unknown MAC addresses."),
     "vlan": FieldSpec(
-        "VLAN", "Docker adds it to the interface: eth0.130.", verdict=_default_hint("vlan", lambda _: "none")
+        "VLAN", "Docker creates a subinterface: eth0.130 for VLAN 130.", verdict=_default_hint("vlan", lambda _: "none")
     ),
     "subnet": FieldSpec(about="The subnet of the LAN.", verdict=_default_hint("subnet", _subnet)),
     "gateway": FieldSpec(

@@ -304,7 +304,7 @@ def impact(view: FormView) -> Line | None:
         text = f"{sym('look')} {plural(count, 'task')} restart{'s' if count == 1 else ''}"
         return line((text, "warn"), (f", {order}" if count > 1 else "", "muted"))
     if strongest is Effect.MOVES:
-        return line((f"{sym('look')} tasks on unsuitable nodes move", "warn"))
+        return line((f"{sym('look')} tasks may move to other nodes", "warn"))
     send = view.ctx.keys.get("form.send", "^s")
     return line(("no task restarts", "muted"), (f"   {send}", "strong bold"), (" update", "muted"))
 
@@ -318,7 +318,7 @@ def original_of(stored: StoredService) -> Original:
     values = values_of(create.SPEC, as_create(stored.spec, stored.names))
     note = (
         "Only your changes are applied; all other settings are kept, including those without a field.\n"
-        "Name and mode cannot be changed; D duplicates the service."
+        "Name and mode cannot be changed; press D in Services to duplicate it."
     )
     return Original(stored.name, values, stored, stored.version, note, stored.spec)
 

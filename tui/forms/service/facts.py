@@ -167,7 +167,7 @@ def replicas_verdict(view: FormView) -> Line | None:
         return ((f"{sym('look')} no node can run it", "warn"),)
     desired = svc.replicas if svc.replicas is not None else 1
     if svc.max_per_node and desired > fitting * svc.max_per_node:
-        return ((f"{sym('look')} room for {fitting * svc.max_per_node}", "warn"),)
+        return ((f"{sym('look')} at most {fitting * svc.max_per_node} can run", "warn"),)
     return quiet(f"on up to {plural(fitting, 'node')}" if view.text("replicas") else f"{desired} if empty")
 
 

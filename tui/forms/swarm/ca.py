@@ -65,7 +65,7 @@ SPEC = FormSpec(
             "cert-expiry": FieldSpec("Certificate expiry"),
             "ca-cert": FieldSpec("Root certificate", "PEM file with the new root; generated if empty."),
             "ca-key": FieldSpec(
-                "Root key", "PEM file with its key, which is sent to the managers but never journaled."
+                "Root key", "PEM file with the root's private key. Sent to the managers, never written to the journal."
             ),
             "external-ca": FieldSpec("External CA", "External signing endpoint: protocol=cfssl,url=https://…"),
         }

@@ -226,7 +226,7 @@ def availability_verdict(view: FormView) -> Line | None:
 
 def autolock_verdict(view: FormView) -> Line | None:
     if view.text("autolock") == "true":
-        return caution("store the key shown next")
+        return caution("save the unlock key")
     return quiet("no unlock key")
 
 
@@ -279,7 +279,7 @@ def _machine(view: FormView, cells: int) -> list[Line]:
         if engine.rootless:
             out.append(caution("a rootless engine: overlay networks do not work"))
     if facts is None:
-        return [*out, quiet("? modules and ports unknown")]
+        return [*out, quiet("? kernel, ports not checked")]
     if facts.missing:
         out += [cut_line(caution(f"the kernel lacks {listing(facts.missing, 3)}"), cells)]
     else:
@@ -309,11 +309,15 @@ def _pool(view: FormView, cells: int) -> list[Line]:
     overlap = overlapped(view)
     if not overlap:
         return []
-    text = f"It contains {overlap}: an overlay network may reuse its addresses and cut this machine off."
+    text = f"The pool contains {overlap}: an overlay network may reuse its addresses and cut this machine off."
     free = listing(free_pools(view), 3)
     offer = view.ctx.keys.get("form.offer", "^o")
     rows = wrapped(text, cells, indent=2)
-    rows += wrapped(f"Free: {free}. Press {offer} in the field to use the first.", cells, indent=2) if free else []
+    rows += (
+        wrapped(f"Free pools: {free}. Press {offer} in the Address pools field to use the first one.", cells, indent=2)
+        if free
+        else []
+    )
     return [caution("address pool"), *rows, BLANK]
 
 
@@ -322,7 +326,7 @@ def _changes(view: FormView, cells: int) -> list[Line]:
     texts = ["The networks ingress and docker_gwbridge are created."]
     if run:
         texts.append(f"{'The running container keeps' if run == 1 else f'The {run} running containers keep'} running.")
-    texts.append("One manager tolerates no failure, three tolerate one, five two.")
+    texts.append("One manager tolerates no failure; three tolerate one, and five tolerate two.")
     if view.text("autolock") == "true":
         texts.append("With autolock, a restarted manager needs the unlock key, which is shown afterwards.")
     return [(("Effects", "strong bold"),), *(row for text in texts for row in wrapped(text, cells))]

@@ -54,7 +54,7 @@ FIELDS = MappingProxyType(
         ),
         "data-path-port": FieldSpec(
             "Data path port",
-            "The UDP port of that traffic on all nodes. It cannot be changed later.",
+            "The UDP port for container traffic on all nodes. It cannot be changed later.",
             verdict=facts.port_verdict,
         ),
         "default-addr-pool": FieldSpec(
@@ -65,7 +65,7 @@ FIELDS = MappingProxyType(
             suggest=facts.pool_list,
         ),
         "default-addr-pool-mask-length": FieldSpec(
-            "Subnet size", "Prefix length of these subnets: 24 has about 250 addresses.", verdict=facts.size_verdict
+            "Subnet size", "Prefix length of overlay subnets: 24 gives about 250 addresses.", verdict=facts.size_verdict
         ),
         "availability": FieldSpec(
             about="active accepts tasks, pause accepts no new ones, drain runs none.",
