@@ -34,7 +34,7 @@ async def test_packets_are_listed_and_the_pcap_file_is_kept(app: DnetApp, tmp_pa
         # WHEN the list is paused THEN the capture continues
         (file,) = tmp_path.glob("webapp1-*.pcap")
         await pilot.press("space")
-        await until(pilot, lambda: bool(re.search(r"paused, [1-9]\d* newer", screen_text(app))))
+        await until(pilot, lambda: bool(re.search(r"paused, \+[1-9]\d* packets", screen_text(app))))
         await pilot.press("escape")
         await until(pilot, lambda: f"in {file}" in screen_text(app))
         assert "Services" in screen_text(app)

@@ -309,7 +309,7 @@ async def test_fatal_change_requires_a_typed_override() -> None:
         # WHEN all managers are to be demoted
         await s.line("docker node demote manager-1 manager-2 manager-3")
         # THEN it is refused unless overridden, with safe alternatives
-        await s.see("refused unless overridden")
+        await s.see("needs typed confirmation")
         await s.see("Safe alternatives")
         await s.see("Type demote to continue")
 
@@ -713,7 +713,7 @@ async def test_entry_without_a_swarm_id_requires_confirmation(tmp_path: Path, ke
         # WHEN it is to be undone, or repeated THEN the question names the swarm
         await s.pilot.press(key)
         await s.see("This entry is from an older dnet-tui")
-        await s.see(f"the swarm {str(s.server.world.cluster['ID'])[:12]} of manager-1, context lab")
+        await s.see(f"run on swarm {str(s.server.world.cluster['ID'])[:12]} (via manager-1), context lab")
         # and the same key again does not answer it
         await s.pilot.press(key)
         assert s.replicas("webapp1") == 3

@@ -288,7 +288,7 @@ async def test_last_manager_leaves_only_after_typed_confirmation() -> None:
         await s.pilot.press("ctrl+s")
         await s.see("leader")
         await s.line("leave")
-        await s.see("refused unless overridden")
+        await s.see("needs typed confirmation")
         await s.see("This is the last manager")
         # WHEN the word is typed THEN the button opens
         await s.pilot.press(*"leave", "tab", "tab", "enter")

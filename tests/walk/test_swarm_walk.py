@@ -169,14 +169,14 @@ def test_last_manager_leaves_only_after_typed_confirmation(standalone: Lab, app:
     # WHEN the only manager is to leave
     run_command(app, "leave")
     # THEN it is refused unless overridden, and the plan lists what would be lost
-    app.wait("refused unless overridden", 60)
+    app.wait("needs typed confirmation", 60)
     app.wait("This is the last manager", 30)
     app.answer("Tab", "Enter")
-    app.gone("refused unless overridden", 30)
+    app.gone("needs typed confirmation", 30)
     assert "Swarm: active" in run_on(one, "docker", "info")
     # WHEN the word is typed
     run_command(app, "leave")
-    app.wait("refused unless overridden", 60)
+    app.wait("needs typed confirmation", 60)
     app.answer(*"leave", "Tab", "Tab", "Enter")
     # THEN it has left, and the screen shows that
     app.wait("one is not part of a swarm", 60)

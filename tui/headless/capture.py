@@ -62,7 +62,8 @@ async def run(connection: ConnectedCluster, args: Arguments, style: plain.Style)
         if capture.ended:
             plain.print_message(capture.ended)
         plain.print_message(
-            f"{capture.packet_log.total:,} packets, {missed:,} missed" + (f"; {args.write}" if file else "")
+            f"{capture.packet_log.total:,} packets, {missed:,} missed by the capture"
+            + (f"; {args.write}" if file else "")
         )
         for id, why in capture.problems.items():
             name = capture.packet_log.containers.get(id) or result.snapshot.node_name(id)

@@ -120,7 +120,7 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
     elif verb_of(plan.request).fetch_output is None:
         _show_result(replace(result, status=ChangeStatus.DONE, message=plan.message.rstrip(".")), args)
     if result.ok and isinstance(plan.request, ContainerRun):
-        progress("It runs in the background; its exit code is not checked.")
+        progress("The container runs in the background; its exit code is not checked.")
     _show_secrets(result.outcome)
     return _CODES.get(result.status, FAILED)
 

@@ -34,7 +34,7 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
     """
     machines = cluster.nodes
     if machines is None:
-        raise UsageError("--nodes needs SSH to the nodes: this is a demo, or ssh is off")
+        raise UsageError("--nodes needs SSH to the nodes, which is not available in a demo or when SSH is turned off")
     with ClusterWatch(cluster) as watch:
         snapshot = (await watch.settle(_NEED, args.timeout)).snapshot
     nodes = _chosen(snapshot, args.node)

@@ -21,7 +21,7 @@ async def run(cluster: Cluster, args: Arguments) -> int:
         raise UsageError("forward needs a container and a port: dnet-tui forward web --port 80 --local 8080")
     name, *texts = args.positionals
     if args.local and len(texts) > 1:
-        raise UsageError("--local is for one port; give several as PORT:LOCAL")
+        raise UsageError("--local is for one port; to forward several, give each as PORT:LOCAL")
     try:
         port_pairs = [explicit_ports(text, args.port, args.local) for text in texts or [""]]
     except ValueError as problem:

@@ -16,8 +16,8 @@ _ABOUT = (
 _ENVIRONMENT = (
     ("DOCKER_HOST, DOCKER_CONTEXT, DOCKER_TLS_VERIFY, DOCKER_CERT_PATH", "the engine, as for the docker CLI"),
     ("DNET_TUI_CONFIG", "path of the configuration file"),
-    ("DNET_TUI_READONLY", "true refuses every change"),
-    ("DNET_TUI_NO_CONFIG", "1 tells the container image that there is no configuration to mount"),
+    ("DNET_TUI_READONLY", "set to true to refuse every change"),
+    ("DNET_TUI_NO_CONFIG", "in a container, set to 1 to skip the missing-configuration warning"),
     ("XDG_CONFIG_HOME, XDG_STATE_HOME, XDG_CACHE_HOME", "base directories for the files below"),
 )
 _FILES = (

@@ -131,7 +131,7 @@ async def _with_signal_handlers(work: Coroutine[None, None, int], caught: list[i
                 finishing[0].add_done_callback(lambda _: task.cancel())
                 with contextlib.suppress(OSError):
                     plain.print_message(
-                        f"{titles[0]}: sending its remaining steps first, for at most {shutdown.LIMIT:g} s"
+                        f"{titles[0]}: sending the remaining steps before exiting (up to {shutdown.LIMIT:g} s)"
                     )
 
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
@@ -288,7 +288,7 @@ def _confirm_without_config(args: Arguments) -> None:
         return
     if not (os.isatty(0) and os.isatty(2)):
         raise UsageError(f"{own_container.NO_GUARDS} {own_container.CONFIG_HINT} Use --yes to continue anyway.")
-    sys.stderr.write(f"{own_container.NO_GUARDS}\n{own_container.CONFIG_HINT}\nContinue without them? [y/N] ")
+    sys.stderr.write(f"{own_container.NO_GUARDS}\n{own_container.CONFIG_HINT}\nContinue without safeguards? [y/N] ")
     sys.stderr.flush()
     if sys.stdin.readline().strip().lower() not in ("y", "yes"):
         raise UsageError("cancelled; nothing was changed")

@@ -128,7 +128,7 @@ class LogBuffer:
         """
         if batch.skipped:
             self.skipped += batch.skipped
-            self.add_note(f"▲ {batch.skipped:,} lines skipped: the log is too fast", "warn")
+            self.add_note(f"▲ {batch.skipped:,} lines skipped: they arrived too fast", "warn")
         self.received += len(batch.lines)
         self._bytes += sum(getsizeof(line.text) for line in batch.lines)
         for line in batch.lines:

@@ -183,7 +183,7 @@ class LogFeed:
                     await self._until(self._is_running)
                 else:
                     # A followed log of a service or task never ends by itself, not even on removal.
-                    raise Disconnected(self._engine_message or "The engine ended the log.")
+                    raise Disconnected(self._engine_message or "The engine closed the log stream.")
             except TimeoutError:
                 if self._end_reason:
                     return self._end(self._end_reason)

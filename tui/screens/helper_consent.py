@@ -124,7 +124,7 @@ class HelperConsentDialog(Dialog):
         tests = " It only reads state and sends test packets." if self._optional else ""
         sheet.text((f"{sym('look')} ", "warn"), (root, "warn bold"), scope, tests, hang=2)
         sheet.gap()
-        sheet.fact("image", "built on the node and uses the node's programs; ", ("nothing is pulled", "strong bold"))
+        sheet.fact("image", "empty, built on the node (uses the node's tools); ", ("nothing is pulled", "strong bold"))
         sheet.fact("privileges", f"{', '.join(CAPABILITIES)}; runs without --privileged")
         sheet.fact("lifetime", "removed when dnet-tui exits, even if it is killed")
         sheet.fact("command", cut_text(self._command, cells - _LABEL))

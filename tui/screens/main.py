@@ -847,7 +847,7 @@ class MainScreen(Screen[None]):
         if allowed is not True:
             loading = self.ctx.snapshot.listed.keys() - context.snapshot.listed.keys()
             if any(target.kind in loading for target in context.targets):
-                allowed = "the list is still loading; press it again"
+                allowed = "the list is still loading; press the key again"
             if action.changes:
                 self.show_message(f"{action.title}: {allowed}", bad=True)
             else:

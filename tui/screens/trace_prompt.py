@@ -50,7 +50,7 @@ def suggest_targets(snapshot: Snapshot, key: Key) -> list[TraceSuggestion]:
         ]
     suggestions = {
         candidate.service.id: TraceSuggestion(
-            _format_target(candidate.service, candidate.host.port), f"named in {candidate.host.variable}"
+            _format_target(candidate.service, candidate.host.port), f"from env {candidate.host.variable}"
         )
         for candidate in mentioned(service, snapshot)
     }

@@ -76,7 +76,7 @@ def _detail(use: DiskUse, ctx: RenderContext, cells: int) -> Detail:
     if count:
         sheet.gap()
         sheet.text(f"{plural(count, 'unused volume')} ({size(amount)}) {'is' if count == 1 else 'are'} not pruned: ")
-        sheet.text(("check the data in Volumes before removing it.", "muted"))
+        sheet.text(("check the contents before removing a volume.", "muted"))
     largest = [(item.what, size(item.size), item.used_by or "none") for item in use.largest[:12]]
     sheet.grid(("Largest", "size", "used by"), largest, "lrl", "m")
     retained = [item for item in use.largest if item.keep_reason]
@@ -106,7 +106,7 @@ def _footer(uses: Sequence[DiskUse], cells: int) -> list[Line]:
         frees = f"Pruning frees {size(sum(usage.frees for usage in measured))} on {plural(len(measured), 'node')}"
         out.append(line("  ", f"{frees}, of {size(sum(usage.total for usage in measured))} used by Docker."))
     if filters := next((use.clean_up.filters for use in measured if use.clean_up.filters), ()):
-        text = f"Docker's pruneFilters apply: {', '.join(filters)}."
+        text = f"pruneFilters in config.json: {', '.join(filters)}."
         out.append(line("  ", (wrap(text, max(20, cells - 4), limit=1)[0], "muted")))
     for refusal in dict.fromkeys(use.clean_up.refusal for use in measured if use.clean_up.refusal):
         out += [line("  ", (row, "warn")) for row in wrap(f"Cannot prune: {refusal}.", max(20, cells - 4), limit=2)]

@@ -90,7 +90,7 @@ class DoctorResult(Value, frozen=True, kw_only=True):
         new = [fault for fault in self.report.faults if fault.message not in self.runs[0].findings]
         resolved = set(self.runs[0].findings) - {fault.message for fault in self.report.faults}
         changes = f"{len(new)} new, {len(resolved)} resolved" if new or resolved else "nothing new"
-        return f"{changes} since the last of {plural(len(self.runs), 'run')}"
+        return f"{changes} since the last run ({len(self.runs)} saved)"
 
 
 def _since(row: DoctorRow, result: DoctorResult, ctx: RenderContext) -> Line:

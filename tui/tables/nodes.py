@@ -179,6 +179,6 @@ NODES: TableSpec[Node] = TableSpec(
     record=_record,
     cli_columns="id name role state availability engine address cpus+ os+ labels+ reached by",
     detail=node_detail,
-    empty=("No nodes.", "Swarm managers list them; docker swarm init creates a swarm."),
+    empty=("No nodes.", "Only managers list nodes; docker swarm init creates a swarm."),
     needs=frozenset({Kind.NODE, Kind.TASK, Kind.SERVICE}),
 )

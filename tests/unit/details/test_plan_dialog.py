@@ -92,7 +92,7 @@ def test_quorum_loss_always_requires_typed_confirmation() -> None:
     for line, snapshot in (("node demote mgr", world()), ("node demote m2", managers(True, True, False))):
         dialog = plan_dialog(line, [], production=False, snapshot=snapshot)
         # THEN it is refused unless overridden
-        assert dialog.note() == "refused unless overridden"
+        assert dialog.note() == "needs typed confirmation"
         assert dialog.fields == 1
         assert dialog.buttons()[1].act == "closed"
 

@@ -52,7 +52,7 @@ def test_skipped_lines_are_counted_where_they_are_missing() -> None:
     buffer.append(batch("before"))
     buffer.append(batch("after", skipped=1204))
     # THEN a mark between says how many
-    assert shown(buffer) == ["before", "▲ 1,204 lines skipped: the log is too fast", "after"]
+    assert shown(buffer) == ["before", "▲ 1,204 lines skipped: they arrived too fast", "after"]
     assert buffer.skipped == 1204
 
 
@@ -301,7 +301,7 @@ async def test_service_log_resumes_after_manager_stops() -> None:
     assert [options.since for options in log.requests] == [None, 14]
     # AND both the loss and the reconnect are noted
     assert [entry.text for entry in (buffer[at] for at in range(len(buffer))) if isinstance(entry, LogNote)] == [
-        "▲ connection lost: The engine ended the log.",
+        "▲ connection lost: The engine closed the log stream.",
         "reconnected",
     ]
 

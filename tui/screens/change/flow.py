@@ -210,7 +210,7 @@ class ChangeFlow:
             if batch.whole.compiled.ignored:
                 screen.toast.add(" ".join((f"{plan.title}:", *plan.all_warnings)), "warn")
         else:
-            self._refused(f"{plan.title}: to print it, run dnet-tui do -- {plan.redacted_command}", change)
+            self._refused(f"{plan.title}: to see the output, run dnet-tui do -- {plan.redacted_command}", change)
         return None
 
     async def _prepare(self, change: _Change) -> Batch | tuple[FlagError, ...]:

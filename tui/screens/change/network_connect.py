@@ -69,7 +69,7 @@ class ConnectDialog(Dialog):
         screen, key = self._screen, self._key
         snapshot = screen.ctx.snapshot
         container = key.kind is Kind.CONTAINER
-        spec = spec_for(key.kind, f"selected in the list; to change it, press esc, then a on another {key.kind.value}")
+        spec = spec_for(key.kind, f"to change it, press esc, select another {key.kind.value} and press 'a'")
         form = new_form(spec, screen.ctx, screen.cluster.engine, screen.keymap.mode_keys)
         if container and key.id in snapshot.containers:
             form.fill({"CONTAINER": (container_text(snapshot.containers[key.id], snapshot),)}, undo=False)

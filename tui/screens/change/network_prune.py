@@ -199,7 +199,7 @@ class PruneDialog(Dialog):
         screen = self._screen
         if act == "closed":
             if not self.selected:
-                screen.hint("nothing is marked: space marks a network")
+                screen.hint("press space to mark a network first")
             else:
                 screen.hint("type prune first")
                 self.at = 0

@@ -78,7 +78,7 @@ class PlanDialog(Dialog):
         return self._title
 
     def note(self) -> str:
-        return "refused unless overridden" if self._plan.fatal else "not applied yet"
+        return "needs typed confirmation" if self._plan.fatal else "not applied yet"
 
     @property
     def _can_confirm(self) -> bool:

@@ -306,7 +306,7 @@ class ImagePrompt(_ServicePrompt):
         return out
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("enter", "review and set"), ("↓ ↑", "tag"), ("tab", "accept"), ("^u", "clear"), ("^e", "form"))
+        return (("enter", "review change"), ("↓ ↑", "tag"), ("tab", "accept"), ("^u", "clear"), ("^e", "form"))
 
     def press(self, key: str, character: str | None) -> None:
         candidates = self._candidates()

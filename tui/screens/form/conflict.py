@@ -118,7 +118,7 @@ class ConflictDialog(Dialog):
         if self._unresolved:
             note = f"{plural(self._unresolved, 'choice')} left"
         elif not text:
-            note = "nothing to send: it already has these values"
+            note = "nothing to send: these values are already set"
         else:
             note = ""
         rows += [BLANK, _heading("Result", note if text else "", cells)]
@@ -136,7 +136,7 @@ class ConflictDialog(Dialog):
         base = line((sym("cursor") if selected else " ", "accent"), " ", shown)
         lines = [tuple((t, f"{s} on_sel") for t, s in cut_line(base, cells)) if selected else base]
         if row.renamed:
-            text = f"{row.key} is used twice: {self._key('both')} keeps both, yours as {row.renamed}"
+            text = f"{row.key} is used twice: press {self._key('both')} to keep both; yours becomes {row.renamed}"
             lines.append(cut_line(((" " * (2 + widths[0]) + text, "muted"),), cells))
         return lines
 

@@ -420,7 +420,7 @@ class FormPage(OwnKeysPage):
         request = pasted.request
         commands = separate_commands(text)
         if isinstance(commands, tuple) and len(commands) > 1:
-            refused = f"A form takes one command, not {len(commands)}; the command line runs them in order."
+            refused = f"A form takes one command, not {len(commands)}; use the command line to run several."
             screen.command.open(text, refused=refused)
         elif request is None:
             screen.show_message(f"{pasted.errors[0].message} {pasted.errors[0].suggestion}".strip(), bad=True)
@@ -430,7 +430,9 @@ class FormPage(OwnKeysPage):
             current.fill_request(request)
             self._hint_undo("filled in from the command")
         elif (name := BY_SUBCOMMAND.get(pasted.words)) is None:
-            screen.show_message(f"docker {' '.join(pasted.words)} has no form: paste it at the : line.", bad=True)
+            screen.show_message(
+                f"docker {' '.join(pasted.words)} has no form: press ':' and paste it on the command line.", bad=True
+            )
         else:
             key_of = form(name).key_of
             key = key_of(request, screen.cluster.snapshot) if key_of is not None else None

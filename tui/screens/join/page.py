@@ -128,7 +128,7 @@ class JoinPage(OwnKeysPage, FactsPage):
         elif row.status == "failed":
             screen.show_message(f"{row.name} did not join: {message} {hint}".strip(), bad=True)
         elif row.status in ("pending", "gave up"):
-            screen.show_message(f"{row.name}: {message} :join shows the options.", bad=True)
+            screen.show_message(f"{row.name}: {message} Open :join to see the options.", bad=True)
 
     # Queried by the screen
 

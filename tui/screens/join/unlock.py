@@ -140,6 +140,6 @@ class UnlockPage(OwnKeysPage, FactsPage):
 
 
 _LOST_KEY_HELP = (
-    "Lost the key? Run docker swarm unlock-key on another manager that is up. Without one this node can only leave "
-    "(docker swarm leave --force), and the state of the swarm is lost with it."
+    "Lost the key? Run docker swarm unlock-key on another manager that is up. Without the key, this node can only "
+    "leave (docker swarm leave --force), and the state of the swarm is lost with it."
 )

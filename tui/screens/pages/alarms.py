@@ -117,7 +117,7 @@ class AlarmsPage(ListPage):
         alarms = self.ui.alarms.state
         if alarms.rule_of(alarm).excludes(alarm.name):
             self.ui.hint(
-                f"listed in [alarms.{alarm.rule}] off: remove it from {folders.abbreviate(folders.config_file())}"
+                f"to unmute, edit 'off' under [alarms.{alarm.rule}] in {folders.abbreviate(folders.config_file())}"
             )
         elif alarms.is_muted(alarm, self.ctx.now):
             self.silence([alarm], 0.0, f"{alarm.name} is unmuted")

@@ -212,7 +212,7 @@ class CapturePage(ListPage):
         if self._frozen is not None:
             newer = total - (self._frozen[-1].number + 1 if self._frozen else 0)
             resume_hint = titles.keys((key("capture.pause") if self._paused else key("move.last"), "resume"))
-            return line((f"paused, {newer:,} newer   ", "warn"), resume_hint)
+            return line((f"paused, +{newer:,} packets   ", "warn"), resume_hint)
         return line((f"{plural(total, 'packet')} in {duration(max(1.0, ctx.now - capture.since))}", "muted"))
 
     # Actions
@@ -247,7 +247,7 @@ class CapturePage(ListPage):
         task = next((one for one in snapshot.tasks.values() if caller and one.container_id == caller), None)
         source = task or snapshot.containers.get(caller)
         if source is None:
-            self.ui.hint("the client is not one of these containers")
+            self.ui.hint("the client is not a captured container")
         else:
             udp = "/udp" if head.protocol == "udp" else ""
             self.ui.go(Location("trace", (source.key,), argument=f"{to}:{port}{udp}"))

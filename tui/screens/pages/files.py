@@ -268,7 +268,7 @@ class FilesPage(ListPage):
             return
         if not old.is_text or not old.is_complete:
             why = "is not a text file" if old.is_complete else "is too large to edit"
-            screen.show_message(f"{path} {why}; o copies it to this machine.", bad=True)
+            screen.show_message(f"{path} {why}; press 'o' to copy it to this machine.", bad=True)
             return
         try:
             text = await edit_text(screen.dnet, old.data, Path(path).name)

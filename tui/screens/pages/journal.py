@@ -110,11 +110,11 @@ class JournalPage(ListPage):
         if entry is None:
             return
         if entry.partial:
-            self.ui.hint("it was only partly applied: undo those parts manually")
+            self.ui.hint("this change was only partly applied: undo it manually")
         elif entry.outcome in ("refused", "cancelled", "dry run", "conflict"):
-            self.ui.hint("it was never applied: there is nothing to undo")
+            self.ui.hint("this change was never applied: nothing to undo")
         elif not entry.undo:
-            self.ui.hint(entry.lost or "it cannot be undone")
+            self.ui.hint(entry.lost or "this change cannot be undone")
         else:
             self._run_if_same_cluster(entry, entry.undo, "undo it", lambda: self._plan(entry, entry.undo, entry.keys))
 
@@ -165,7 +165,7 @@ class JournalPage(ListPage):
 
 
 def _describe_cluster(snapshot: Snapshot) -> str:
-    """Names the connected cluster for a message: ``the swarm 3xk2… of mgr-1``, or ``the engine of host-1``."""
+    """Names the connected cluster for a message: ``swarm 3xk2… (via mgr-1)``, or ``the engine of host-1``."""
     swarm, engine = cluster_ids(snapshot)
     name = snapshot.engine.name if snapshot.engine is not None else ""
-    return f"the swarm {swarm[:12]} of {name}" if swarm else f"the engine of {name or engine[:12]}"
+    return f"swarm {swarm[:12]} (via {name})" if swarm else f"the engine of {name or engine[:12]}"

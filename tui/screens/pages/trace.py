@@ -157,7 +157,7 @@ class TracePage(FactsPage):
         if node_id is not None:
             self.ui.run_shell(Key(Kind.NODE, node_id), ExecRequest())
         else:
-            self.ui.hint("nothing to fix on another node")
+            self.ui.hint("no shell opened: no node has a suggested fix")
 
     def _reverse(self) -> None:
         """Runs the connectivity test again in the opposite direction, from the destination to the source."""
