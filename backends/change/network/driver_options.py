@@ -130,5 +130,5 @@ def value_problem(option: DriverOption, value: str) -> str:
             "" if len(value) <= 15 and "/" not in value and " " not in value else f"{value} is not an interface name."
         )
     if option.values and value not in option.values and not (option.key == ENCRYPTED and value in ("", "1", "0")):
-        return f"{option.key.rpartition('.')[2]} takes {option.accepts}, not {value or 'An empty value'}."
+        return f"{option.key.rpartition('.')[2]} takes {option.accepts}, not {value or 'an empty value'}."
     return ""
