@@ -177,4 +177,4 @@ def _icmp(head: PacketHeaders) -> tuple[str, str]:
     if kind == (3 if is_ipv6 else 11):
         return "expired", f"in transit to {destination}"
     reason = {0: 0, 3: 1, 4: 3}.get(code, code + 9) if is_ipv6 else code
-    return "refused", f"{destination}: {_UNREACHABLE.get(reason, 'blocked in transit')}"
+    return "refused", f"{destination}: {_UNREACHABLE.get(reason, 'rejected by a firewall or router')}"

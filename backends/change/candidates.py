@@ -216,7 +216,7 @@ def _removable(name: str, subject: Service | Node, context: CompletionContext) -
     values: Mapping[str, Iterable[tuple[str, str]]] = {
         "container-label": subject.container_labels.items(),
         "env": ((text.partition("=")[0], "") for text in subject.env),
-        "publish": ((str(p.target), f"published as {p.published}, {p.protocol}") for p in subject.ports),
+        "publish": ((str(p.target), f"published as {p.published}/{p.protocol}") for p in subject.ports),
         "mount": ((m.target, f"{m.type} {m.source}".strip()) for m in subject.mounts),
         "network": (
             (networks[n.target].name if n.target in networks else n.target, ", ".join(n.aliases))
@@ -255,8 +255,6 @@ _SOURCES: Mapping[Source, Callable[[CompletionContext], Iterator[Candidate]]] = 
         Source.SIGNAL: _fixed(f"SIG{name}" for name in SIGNALS),
         Source.ADDRESS: lambda known: (Candidate(address, interface) for address, interface in known.addresses),
         Source.SUBNET: _subnets,
-        Source.ENVIRONMENT: lambda known: (
-            Candidate(name, "taken from the environment") for name in sorted(known.environ)
-        ),
+        Source.ENVIRONMENT: lambda known: (Candidate(name, "value from your shell") for name in sorted(known.environ)),
     }
 )

@@ -86,7 +86,7 @@ def _prunable_images(snapshot: Snapshot) -> set[str]:
     request = with_default_filters(_ALL_IMAGES, os.environ)
     request.validate(snapshot)
     if images.needs_engine(request, snapshot):
-        reason = "unused images cannot be listed: pruneFilters in docker's config.json has an until filter"
+        reason = "cannot tell which images would be pruned: pruneFilters in docker's config.json has an until filter"
         raise refuse(reason, "filter", "use :docker image prune --all")
     specs = images.service_images(snapshot)
     return {image.id for image in images.selected(request, snapshot) if not images.reason_to_keep(image, specs)}

@@ -59,7 +59,7 @@ async def read_equivalent(cluster: Cluster, key: Key, *, addresses: bool = True)
         try:
             inspected = as_object(await engine.call("GET", f"/v{version}/containers/{segment(key.id)}/json"))
         except ApiError:  # the engine no longer accepts that version
-            unknown = ("MAC address (if it was set)",)
+            unknown = ("MAC address (if set with --mac-address)",)
     image = await _image_config(engine, str(inspected.get("Image", "")))
     info = as_object(await engine.call("GET", "/info"))
     request = reconstruct.as_run(inspected, image, ingress, local, info=info, mac_address=addresses)

@@ -74,7 +74,11 @@ def _entries(noun: str, existing: Spec, wanted: Spec, removable: set[str]) -> It
         elif existing[key] != wanted[key]:
             old, new = (redacted_value(key, str(entries[key])) for entries in (existing, wanted))
             old, new = truncate_at_difference(old, new, _VALUE_WIDTH)
-            yield f'{noun} {key} "{old}" instead of "{new}"' if old != new else f"a different secret in {noun} {key}"
+            yield (
+                f'{noun} {key} "{old}" instead of "{new}"'
+                if old != new
+                else f"a different value (hidden) for {noun} {key}"
+            )
 
 
 def _subnets(network: Spec) -> Sequence[str]:

@@ -159,7 +159,7 @@ def docker_words(words: tuple[Word, ...]) -> tuple[Word, ...] | FlagError:
     if rest and re.fullmatch(r"[A-Za-z_]\w*=.*", rest[0].text, re.DOTALL):
         name = rest[0].text.partition("=")[0]
         return FlagError(
-            f"Setting {name} before a command is not supported.",
+            f"The prefix {name}=VALUE is not supported.",
             "",
             rest[0].start,
             rest[0].end,

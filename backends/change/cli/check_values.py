@@ -60,7 +60,7 @@ def check_values(options: OptionSet, table: FlagTable, api_version: str) -> Iter
         for text in options.values(flag):
             name, _, value = text.partition("=")
             if not SYSCTLS.match(name):
-                message = f"sysctl '{name}' is not namespaced: tasks may not start."
+                message = f"sysctl '{name}' cannot be set per container: tasks may not start."
                 yield warning(message, flag, "use net.*, fs.mqueue.*, kernel.msg* or kernel.shm*")
             elif not value:
                 yield error(f"sysctl '{name}' has no value.", flag, f"{name}=1")
@@ -138,7 +138,7 @@ def _ranges(options: OptionSet, table: FlagTable) -> Iterator[Diagnostic]:
         elif name == "limit-pids" and value < 0:
             yield error("PidsLimit cannot be negative", name, "1 or more, or 0 for no limit")
         elif name == "replicas" and value > 10_000:
-            yield warning(f"{value:.0f} replicas is more than a swarm can usually handle.", name, "start with fewer")
+            yield warning(f"{value:.0f} replicas is more than a swarm can usually handle.", name, "use fewer replicas")
     for resource in ("memory", "cpu"):
         limit, reservation = values.get(f"limit-{resource}"), values.get(f"reserve-{resource}")
         if limit and reservation and reservation > limit:

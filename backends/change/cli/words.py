@@ -352,7 +352,7 @@ class _Splitter:
                 try:
                     return value(), match.end()
                 except (OSError, KeyError):
-                    message = f"{match[0]} has no value: the directory or user no longer exists."
+                    message = f"{match[0]} cannot be expanded: your current directory or user account no longer exists."
                     raise _error_at(message, self._at, match.end(), "enter the value itself") from None
         if match := _REPLACED.match(self._text, self._at):
             suggestion = "enter its value, or put it in single quotes to pass it literally"

@@ -68,7 +68,7 @@ def rename(request: ContainerRename, snapshot: Snapshot, context: CheckContext) 
         [a.network for a in container.networks if _is_overlay(a.network_id, snapshot)] if container is not None else []
     )
     if overlays:
-        message = f"Engines refuse to rename a container on an overlay network: {listing(overlays)}."
+        message = f"Docker cannot rename a container that is on an overlay network: {listing(overlays)}."
         yield warning(message, "CONTAINER", "disconnect it first, then reconnect it")
     own = (other for other in snapshot.containers.values() if other.node_id in ("", snapshot.node_id))
     if any(other.name == request.new_name.removeprefix("/") for other in own):

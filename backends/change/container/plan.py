@@ -214,7 +214,7 @@ def undo_kill(request: ContainerKill, compiled: Compiled, snapshot: Snapshot) ->
     """
     if _terminates(request):
         return Undo(ContainerStart(names=request.names))
-    return Undo(note="none: the signal was delivered")
+    return Undo(note="none: a signal cannot be taken back")
 
 
 def undo_rename(request: ContainerRename, compiled: Compiled, snapshot: Snapshot) -> Undo:

@@ -139,7 +139,7 @@ def unreproduced_fields(
     ]
     test = nested(body, "Healthcheck", "Test")
     if test and test != nested(inspected, "Config", "Healthcheck", "Test"):
-        names.append("health check without a shell")
+        names.append("health check in exec form (CMD)")
     return (*names, *_unreproduced_endpoints(inspected, body, skipped_networks))
 
 
@@ -166,7 +166,7 @@ def _unreproduced_endpoints(inspected: Spec, body: Spec, skipped: Collection[str
         # unless it has the prefix of addresses derived from the IP address.
         mac, is_first = endpoint.get("MacAddress"), name == ("bridge" if mode == "default" else mode)
         if mac and mac != own_mac and not is_first and not mac.startswith("02:42:"):
-            yield f"MAC address {mac} on {name} (if it was set)"
+            yield f"MAC address {mac} on {name} (may be auto-assigned)"
         if endpoint.get("GwPriority"):
             yield f"gateway priority on {name}"
 

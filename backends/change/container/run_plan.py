@@ -48,6 +48,6 @@ def undo(request: ContainerCreate, compiled: Compiled, snapshot: Snapshot) -> Un
     """
     name = request.options.text("name")
     if not name:
-        return Undo(note="docker rm --force with its generated name")
+        return Undo(note="run docker rm --force NAME, using the name that Docker assigns")
     options = OptionSet.of(ContainerRemove.flags, {"force": ("true",), "volumes": ("true",)})
     return Undo(ContainerRemove(names=(name,), options=options))

@@ -61,7 +61,7 @@ def undo_pull(request: ImagePull, compiled: Compiled, snapshot: Snapshot) -> Und
     # The pull may merely tag an image that was pulled by digest, and removing the last tag removes the image.
     pinned = (image for image in own_images(snapshot) if all("@" in name for name in image.tags))
     if any(repository(digest) == repository(with_tag(request.name)) for image in pinned for digest in image.digests):
-        return Undo(note="none: the image may have been pulled by digest before")
+        return Undo(note="none: the image may already be on the node, untagged, so removing it is not safe")
     return Undo(ImageRemove(names=(with_tag(request.name),)))
 
 
@@ -132,7 +132,7 @@ def remove(request: ImageRemove, snapshot: Snapshot, compiled: Compiled | None) 
     if _variants(request, snapshot):
         return _remove_platforms(title, request, snapshot)
     removal = _removal(request, snapshot)
-    lines = [f"Nothing is removed unless the image is for {request.platforms[0]}."] if request.platforms else []
+    lines = [f"Removes the image only if its platform is {request.platforms[0]}."] if request.platforms else []
     for image in _losing_names(removal, snapshot):
         lost = listing([name for name in image.tags if name in removal.untagged]) or image.name
         if reason := removal.kept.get(image.image_id):
@@ -222,7 +222,7 @@ def undo_remove(request: ImageRemove, compiled: Compiled, snapshot: Snapshot) ->
     if not source:
         return Undo(note="none: it has to be built or loaded again, unless a registry has it")
     others = [name for name in deleted[0].tags if name != source]
-    without = f", without the tag {listing(others)}" if others else ""
+    without = f", but does not restore {listing(others)}" if others else ""
     return Undo(ImagePull(name=source), f"pulls the registry's current version{without}")
 
 
@@ -270,7 +270,7 @@ def prune(request: ImagePrune, snapshot: Snapshot, compiled: Compiled | None) ->
 
 def prune_builds(request: BuilderPrune, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     scope = (
-        "all build cache that no build uses"
+        "all build cache that no running build uses"
         if request.options.flag("all")
         else "build cache that no build or image uses"
     )

@@ -70,7 +70,7 @@ VERBS = (
         fetch_inputs=prune.fetch_inputs,
         steps=prune.steps,
         **_COMMON,
-        done=lambda _, compiled: f"pruned: {plural(len(compiled.writes), 'reference')} removed",
+        done=lambda _, compiled: f"pruned: {plural(len(compiled.writes), 'image reference')} removed",
         since="1.25",
     ),
     Verb(

@@ -79,7 +79,7 @@ def _name(name: str, swarm_scope: bool, snapshot: Snapshot) -> Iterator[Diagnost
 def _driver(driver: str, swarm_scope: bool, snapshot: Snapshot) -> Iterator[Diagnostic]:
     engine = snapshot.engine
     if engine is not None and driver not in (*BUILT_IN, *SINGLE, *engine.network_plugins):
-        message = f'plugin "{driver}" not found: the engine would look for it for 15 s.'
+        message = f'plugin "{driver}" not found: the command would hang for 15 s, then fail.'
         yield error(message, "driver", listing(sorted(set(engine.network_plugins) - set(SINGLE)), 8))
     if driver in SINGLE:
         yield error(f'only one instance of "{driver}" network is allowed', "driver", "use the existing one")
@@ -366,7 +366,7 @@ def _addresses(request: NetworkConnect, network: Network, snapshot: Snapshot) ->
             suggestion = (
                 f"{following[0]}, the next free address" if following else "omit it to get the next free address"
             )
-            yield error(f"Address already in use: {text} is {held[text]}.", flag, suggestion)
+            yield error(f"Address already in use: {text} ({held[text]}).", flag, suggestion)
         elif default:
             yield error("On the default bridge network, the engine assigns the addresses.", flag, "leave it empty")
     for text in list_values(options, "link-local-ip"):
@@ -420,7 +420,7 @@ def disconnect(request: NetworkDisconnect, snapshot: Snapshot, context: CheckCon
         message = f"container {container.name} is not connected to network {network.name}"
         yield error(message, "CONTAINER", listing([a.network for a in container.networks]))
     elif len(container.networks) == 1:
-        yield note(f"{container.name} is on no other network: it would have none left.", "CONTAINER")
+        yield note(f"{container.name} would lose all network access: this is its only network.", "CONTAINER")
 
 
 def remove(request: NetworkRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:

@@ -70,7 +70,7 @@ OPTIONS: Mapping[str, tuple[DriverOption, ...]] = MappingProxyType(
             _IFNAMES,
         ),
         "overlay": (
-            DriverOption(ENCRYPTED, "true, false or no value", "IPsec between the nodes, protocol 50; slower", _BOOL),
+            DriverOption(ENCRYPTED, "true, false or no value", "IPsec, slower; needs ESP (IP protocol 50)", _BOOL),
             _MTU,
             DriverOption(VXLAN, "numbers from 256, separated by commas", "the VXLAN IDs, one for each subnet"),
         ),
@@ -79,15 +79,15 @@ OPTIONS: Mapping[str, tuple[DriverOption, ...]] = MappingProxyType(
             DriverOption(
                 "macvlan_mode",
                 "bridge, vepa, private or passthru",
-                "default bridge",
+                "default: bridge",
                 ("bridge", "vepa", "private", "passthru"),
             ),
             _MTU,
         ),
         "ipvlan": (
             DriverOption(PARENT, "an interface of the node", "the parent interface"),
-            DriverOption("ipvlan_mode", "l2, l3 or l3s", "default l2; l3 routes via the node", ("l2", "l3", "l3s")),
-            DriverOption("ipvlan_flag", "bridge, private or vepa", "default bridge", ("bridge", "private", "vepa")),
+            DriverOption("ipvlan_mode", "l2, l3 or l3s", "default: l2 (layer 2); l3 is routed", ("l2", "l3", "l3s")),
+            DriverOption("ipvlan_flag", "bridge, private or vepa", "default: bridge", ("bridge", "private", "vepa")),
             _MTU,
         ),
     }

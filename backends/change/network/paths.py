@@ -124,7 +124,7 @@ def disconnect_facts(container: Container, network: Network, snapshot: Snapshot)
             "used by",
             f"{listing(users, 3)} (in environment variables)"
             if users
-            else "no service, based on environment variables",
+            else "no service (none names it in environment variables)",
         )
     )
     attached = index.attachment(container, network)

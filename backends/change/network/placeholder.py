@@ -35,8 +35,8 @@ def with_placeholder(change: AtomicSequence, manager: EngineInfo | None) -> Atom
         return change
     name = network.options.text("config-from")
     note = (
-        f"Docker requires {name} on the manager too, so {manager.name} gets a placeholder with no interface. "
-        f"To use the network on {manager.name} later, remove the placeholder first."
+        f"Docker requires {name} on the manager too, so {manager.name} gets a dummy config-only network of that name. "
+        f"To use the real network on {manager.name} later, first remove {name} from that node."
     )
     return replace(
         change,

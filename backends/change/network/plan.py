@@ -152,11 +152,11 @@ def _removed(names: Sequence[str], snapshot: Snapshot) -> tuple[str, ...]:
         node = snapshot.node_name(network.node_id) if network.node_id else ""
         if network.ingress:
             lines.append("Ports published through the routing mesh stop responding on every node.")
-            lines.append("No service can publish one until docker network create --ingress creates another.")
+            lines.append("No service can publish such a port until you run docker network create --ingress.")
         elif network.name == GATEWAY:
-            theirs = f"their containers on {node}" if node else "their containers"
-            lines.append(f"Overlay networks need it: {theirs} use it for external traffic.")
-            lines.append("The engine refuses to remove it while they use it, and recreates it when needed.")
+            theirs = f"Containers on {node}" if node else "Containers"
+            lines.append(f"{theirs} that are on overlay networks use {GATEWAY} for external traffic.")
+            lines.append("Docker refuses to remove this network while it is in use, and recreates it when needed.")
         elif node and len(snapshot.nodes) > 1:
             lines.append(f"It is local to {node}: networks with the same name on other nodes are not affected.")
     return tuple(lines)

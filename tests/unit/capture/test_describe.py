@@ -41,7 +41,7 @@ def _unreachable(about: bytes, code: int = 3, kind: int = 3, mtu: int = 0) -> by
         (udp(("10.0.1.2", 53), WEB, question("bd", 1, 0x8183)), ("answer", "bd A: no such name")),
         (ip("10.0.1.5", "10.0.1.6", 1, b"\x08\0\0\0\0\0\0\0"), ("ping", "")),
         (_unreachable(udp(WEB, ("10.0.1.6", 53), b"")), ("refused", "10.0.1.6:53: port unreachable")),
-        (_unreachable(tcp(WEB, DB, ACK), 13), ("refused", "10.0.1.6:3306: blocked in transit")),
+        (_unreachable(tcp(WEB, DB, ACK), 13), ("refused", "10.0.1.6:3306: rejected by a firewall or router")),
         (_unreachable(tcp(WEB, DB, ACK), 4, 3, 1400), ("too big", "to 10.0.1.6:3306: the MTU is 1400 bytes")),
         (tcp(("fd00::5", 40000), ("fd00::6", 80), SYN), ("connect", "SYN")),
     ],

@@ -189,7 +189,7 @@ def test_request_the_engine_accepts_has_no_errors(line: str) -> None:
         ("service create --replicas 300 --network app nginx", "network", "free addresses"),
         ("service create -p published=9100,target=1,mode=host --mode global nginx", "publish", "by agent in host mode"),
         ("service create --log-opt a=b nginx", "log-opt", "has no effect without --log-driver"),
-        ("service create --sysctl kernel.hostname=x nginx", "sysctl", "is not namespaced"),
+        ("service create --sysctl kernel.hostname=x nginx", "sysctl", "cannot be set per container"),
         ("service create --replicas 99999 nginx", "replicas", "more than a swarm can usually handle"),
         ("network create --subnet 10.77.4.0/24 n", "subnet", "the route of eth0 on w1"),
         ("network create -d macvlan n", "opt", "Without a parent interface"),

@@ -62,7 +62,7 @@ def test_fields_without_a_flag_are_reported() -> None:
     container["HostConfig"] |= {"SecurityOpt": ['seccomp={"defaultAction":"SCMP_ACT_LOG"}'], "KernelMemoryTCP": 9}
     container["Config"]["Healthcheck"] = {"Test": ["CMD", "/probe"]}
     names = unreproduced_fields(container, as_run(container, {}))
-    assert names == ("SecurityOpt", "KernelMemoryTCP", "health check without a shell")
+    assert names == ("SecurityOpt", "KernelMemoryTCP", "health check in exec form (CMD)")
 
 
 @pytest.mark.parametrize(
@@ -95,6 +95,6 @@ def test_lost_endpoint_settings_are_reported() -> None:
     container = inspected(f"docker run {networks} img")
     assert unreproduced_fields(container, as_run(container, {})) == (
         "address 10.0.0.5 on a",
-        "MAC address 92:d0:c6:0a:29:33 on b (if it was set)",
+        "MAC address 92:d0:c6:0a:29:33 on b (may be auto-assigned)",
         "gateway priority on b",
     )

@@ -31,5 +31,5 @@ async def test_mac_address_is_read_with_an_older_api_version(monkeypatch: pytest
         monkeypatch.setattr(SdkEngine, "api_version", "1.52")
         equivalent = await read_equivalent(connection.cluster, container.key)
     assert ("--mac-address 92:d0:c6:0a:29:33" in render(equivalent.request)) == accepted
-    assert ("MAC address (if it was set)" in equivalent.omitted) != accepted
+    assert ("MAC address (if set with --mac-address)" in equivalent.omitted) != accepted
     assert "--cgroupns" not in render(equivalent.request)

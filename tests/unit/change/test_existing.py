@@ -63,7 +63,7 @@ def _options(value: str) -> dict[str, Any]:
         (
             {"Options": {"o": "user=a,password=old"}},
             _options("user=a,password=new"),
-            ["a different secret in option o"],
+            ["a different value (hidden) for option o"],
         ),
     ],
 )

@@ -118,7 +118,7 @@ def _findings(line: str, snapshot: Snapshot) -> list[tuple[str, str, str, str]]:
             "connect --ip 10.0.1.3 app lone",
             "ERROR",
             "ip",
-            "10.0.1.3 is web.1 on mgr",
+            "10.0.1.3 (web.1 on mgr)",
             "10.0.1.7, the next free address",
         ),
         ("connect --ip 10.0.1.255 app lone", "ERROR", "ip", "the broadcast address", "an IPv4 address in 10.0.1.0/24"),

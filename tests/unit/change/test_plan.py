@@ -223,7 +223,9 @@ def test_network_rm_plan_shows_purpose_and_node() -> None:
     # WHEN their removal is planned THEN the plan shows what needs them and where they are
     change_plan = planned("network rm docker_gwbridge", snapshot)
     assert change_plan.title == "Remove network docker_gwbridge on mgr"
-    assert "Overlay networks need it: their containers on mgr use it for external traffic." in change_plan.lines
+    assert (
+        "Containers on mgr that are on overlay networks use docker_gwbridge for external traffic." in change_plan.lines
+    )
     assert (
         "Ports published through the routing mesh stop responding on every node."
         in planned("network rm ingress", snapshot).lines

@@ -348,7 +348,7 @@ def test_filter_that_keeps_unlabelled_images_has_a_shorter_warning() -> None:
 def test_builder_prune_describes_what_it_removes() -> None:
     assert planned("builder prune").lines[0].startswith("Removes build cache that no build or image uses.")
     change_plan = planned("builder prune -a --filter until=1h --filter label!=keep")
-    assert "all build cache that no build uses, if it matches until=1h." in change_plan.message
+    assert "all build cache that no running build uses, if it matches until=1h." in change_plan.message
     assert "protect nothing" in change_plan.all_warnings[0]
     for version, refused in (("1.41", True), ("1.51", False)):
         dated = preview(request_of("builder prune --filter until=2020-01-01"), node_with(api_version=version))
