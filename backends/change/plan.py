@@ -300,4 +300,4 @@ def _redacted_secrets(request: Request) -> Iterator[Diagnostic]:
     values = [(name, value, table[name]) for name, texts in request.options.items for value in texts]
     for name, value, flag in (*values, ("args", " ".join(request.arguments), None)):
         if has_redacted_secret(value, flag, request.options.text("entrypoint")):
-            yield Diagnostic("The secret was not saved: replace *** with its value.", name, Severity.ERROR)
+            yield Diagnostic("Sensitive values are not saved: replace *** with the value.", name, Severity.ERROR)

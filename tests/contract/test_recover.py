@@ -213,7 +213,7 @@ async def test_step_with_a_secret_cannot_be_finished(services: ChangerHarness, m
     await Interruption(services, monkeypatch, 2, arrives=False).kill(batch.apply(lambda _: None))
     assert not any(secret in _files(services)[0].read_text() for secret in (CONTENT, PASSWORD))
     change = await _unfinished(services)
-    assert "update service two needs a secret" in str(change.request(undo=False))
+    assert "update service two needs a sensitive value" in str(change.request(undo=False))
     assert [c.line for c in change.commands(undo=True)[0]] == ["docker service rollback one"]
 
 

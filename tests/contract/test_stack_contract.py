@@ -215,7 +215,10 @@ async def test_registry_credentials_are_sent_to_a_failing_service(tmp_path: Path
         prepared = await project.planned(options)
         (write,) = prepared.compiled.writes
         assert (write.body, bool(write.headers["X-Registry-Auth"])) == (project.spec("neu_private"), True)
-        assert any("credentials of neu_idle are not updated" in text for text in prepared.plan.all_warnings)
+        assert any(
+            "does not change neu_idle, so the stored registry credentials are not updated" in text
+            for text in prepared.plan.all_warnings
+        )
 
 
 @pytest.fixture
@@ -269,7 +272,10 @@ async def test_deploying_an_exported_file_changes_nothing(tmp_path: Path) -> Non
             assert secrets or name == "edge"
             assert (changed, tuple(text for text in written.not_exported if text not in secrets)) in (
                 ([], ()),
-                (["network edge_public"], ("web having no alias web on edge_public (a deploy adds the alias)",)),
+                (
+                    ["network edge_public"],
+                    ("the absence of alias web on network edge_public (a deploy adds it to web)",),
+                ),
             )
 
 
@@ -290,7 +296,7 @@ volumes: {data: {driver_opts: {o: size=1m}}}
         for writes in (1, 0):
             prepared = await project.planned(text=text)
             network, volume, unknown = prepared.plan.warnings
-            assert unknown.startswith("Unknown: manager-2")  # the other simulated nodes are not connected
+            assert unknown.startswith("Volumes not checked: manager-2")  # the other simulated nodes are not connected
             assert "it has internal false instead of true, no option encrypted." in network
             assert 'it has option o "size=1m" instead of "size=9m".' in volume
             assert len(prepared.compiled.writes) == writes

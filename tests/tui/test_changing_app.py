@@ -204,7 +204,7 @@ async def test_unresolved_image_and_restart_share_one_prompt() -> None:
         text = " ".join(screen_text(s.app).split())
         assert "Restarts the 3 tasks of webapp1" in text
         assert "could not be accessed on a registry" in text
-        assert "Unknown: worker-1 and worker-2 cannot be queried" in text
+        assert "Volumes not checked: worker-1 and worker-2 cannot be queried" in text
         await s.see("versions of the image")
         # AND no second confirmation is needed
         await s.pilot.press("y")

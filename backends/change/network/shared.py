@@ -128,8 +128,8 @@ def shared_network(
         ),
         cautions=tuple(notes),
         facts=(
-            ("use it", f"{command_line('docker service create --network', name)} …; there is no port to publish"),
-            ("undo", f"in Networks, mark {name} and {source} of every node, then remove them together"),
+            ("usage", f"{command_line('docker service create --network', name)} …; there is no port to publish"),
+            ("undo", f"in Networks, mark {name} and each node's {source}, then remove them together"),
             *(("later", render(configuration(replace(s, parent=s.parent or used[0].parent)))) for s in skipped),
         ),
     )

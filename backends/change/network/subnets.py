@@ -39,7 +39,7 @@ class UsedSubnet:
 
     subnet: Subnet
     used_by: str
-    """A description such as ``network app`` or ``the route of eth0 on worker-1``."""
+    """A description such as ``network app`` or ``the route via eth0 on worker-1``."""
     network: Network | None = None
     routes: tuple[SubnetRoute, ...] = ()
     """The routes to this subnet in the nodes' routing tables; empty if the subnet is used by a Docker network."""
@@ -92,7 +92,7 @@ def _routed(routes: Iterable[SubnetRoute], snapshot: Snapshot) -> list[UsedSubne
         if subnet is None or subnet.prefixlen == 0:
             continue
         nodes = list(dict.fromkeys(route.node for route in group))
-        via = f"the route of {interface}" if interface else "a route"
+        via = f"the route via {interface}" if interface else "a route"
         on = nodes[0] if len(nodes) == 1 else plural(len(nodes), "node")
         used.append(UsedSubnet(subnet, f"{via} on {on}", None, tuple(group)))
     return used

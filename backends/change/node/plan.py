@@ -49,7 +49,9 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
         elif not availability:
             actions = {effect.action for effect in compiled.effects if effect.kind == "task"}
             cause = (
-                "placement constraints or outdated task specs" if Action.REPLACE in actions else "placement constraints"
+                "placement constraints or tasks with old service settings"
+                if Action.REPLACE in actions
+                else "placement constraints"
             )
             unaffected = "Tasks may start or be replaced." if actions else "No task is affected."
             lines.append(f"Because of {cause}, {summary}." if summary else unaffected)

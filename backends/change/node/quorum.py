@@ -41,7 +41,7 @@ class ManagerCounts:
             return "no manager"
         if not self.has_quorum:
             return f"{up}, {self.needed} needed: no quorum"
-        return f"{up}, quorum is {self.needed}, {self.fault_tolerance or 'none'} can fail"
+        return f"{up}, quorum is {self.needed}, tolerates {self.fault_tolerance} down"
 
 
 @dataclass(frozen=True, slots=True)
@@ -149,6 +149,6 @@ def _alternatives(
         return precautions
     if after.managers % 2 == 0 and after.managers != before.managers:
         return (
-            f"{after.managers} managers tolerate no more failures than {after.managers - 1}: an odd number is better",
+            f"{after.managers} managers are no more fault-tolerant than {after.managers - 1}: an odd number is better",
         )
     return ()

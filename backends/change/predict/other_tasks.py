@@ -125,7 +125,7 @@ def unsettled(
     if service is not None and _reserves(service.resources):
         nodes = (node for node in crowded if matches(service, node) and not is_too_small(node, service.resources))
         if names := [node.name for node in nodes if effect.node == node.name or not service.mode.is_global]:
-            reason = effect.note or f"too much is reserved on {listing(names, 3)}"
+            reason = effect.note or f"reservations exceed the resources of {listing(names, 3)}"
             effect = replace(effect, action=Action.REPLACE, note="") if effect.action is Action.EVICT else effect
             yield from (effect, *may_stay_pending((effect,), reason))
             return

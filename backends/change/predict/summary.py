@@ -58,10 +58,10 @@ def mounted_at(volume: PredictedEffect) -> str:
 def when_deleted(volume: PredictedEffect) -> str:
     """Describes whether and when a docker command will delete ``volume``.
 
-    The result is ``deleted``, ``may be deleted`` or ``left unused, deleted later``.
+    The result is ``deleted``, ``may be deleted`` or ``Swarm deletes it later``.
     """
     if volume.delayed:
-        return "left unused, deleted later"
+        return "Swarm deletes it later"
     return "deleted" if volume.certain else "may be deleted"
 
 
@@ -86,8 +86,8 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
             yield f"{effect.name} is removed {'when' if effect.certain else 'if'} it stops: {effect.note}."
         elif effect.kind == "previous spec":
             yield (
-                f"The last update of {effect.name} is paused: after this change, "
-                "a rollback restores the spec of the paused update, not the spec from before that update."
+                f"The last update of {effect.name} is paused. After this change, "
+                "a rollback returns to that unfinished update, not to the version before it."
             )
         elif (effect.action, effect.kind) == (Action.RESTART, "container") and task_counts(effects):
             yield (
@@ -113,24 +113,30 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
         elif effect.action is Action.UNKNOWN and effect.kind != "volume":
             yield f"Unknown effect: {effect.note}."
     if waiting := sorted({effect.owner for effect in effects if effect.resumed and effect.kind == "task"}):
-        yield f"An update of {listing(waiting, 3)} is waiting for a node. It may continue, and replace older tasks."
+        yield (
+            f"An update of {listing(waiting, 3)} is waiting for a node. "
+            "This change may let the update resume and replace older tasks."
+        )
     overcommitted = [effect for effect in effects if effect.action is Action.OVERCOMMIT]
     for causes in dict.fromkeys(effect.note for effect in overcommitted):
         crowded = [effect for effect in overcommitted if effect.note == causes]
         nodes, owners = (listing(sorted({getattr(e, part) for e in crowded}), 3) for part in ("name", "owner"))
         yield (
-            f"More resources are reserved on {nodes} than are available, including reservations by pending or "
-            f"completed tasks of {causes}. The swarm may repeatedly stop and replace tasks of {owners}, now or "
-            "after any later change there. To prevent this, lower a reservation."
+            f"Reservations exceed the resources of {nodes} (Swarm also counts pending or "
+            f"completed tasks of {causes}). Swarm may repeatedly stop and replace tasks of {owners}, now or "
+            "after a later change. To prevent this, lower a reservation."
         )
     if unchecked := [e for e in effects if (e.action, e.kind) == (Action.CREATE, "volume") and e.note]:
         owners, names = (listing(sorted({getattr(e, part) for e in unchecked})) for part in ("owner", "name"))
-        yield f"Unknown: {unchecked[0].note}. If {names} has data there, {owners} may start without it."
+        yield (
+            f"Volumes not checked: {unchecked[0].note}. "
+            f"If {names} has data there, {owners} may start without that data."
+        )
     if unknown := [effect for effect in effects if (effect.action, effect.kind) == (Action.UNKNOWN, "volume")]:
         nodes = listing(sorted({effect.node for effect in unknown}))
         yield (
-            f"Unknown: {nodes} cannot be queried. If the image declares a VOLUME that the service does not mount, "
-            "the data in that anonymous volume is lost."
+            f"Volumes not checked: {nodes} cannot be queried. If the image declares a VOLUME that the service "
+            "does not mount, the data in that anonymous volume is lost."
         )
     if moves:
         yield from _left_behind(effects)

@@ -53,7 +53,7 @@ async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compile
         f"The existing volume {name} on {listing(sorted(nodes))} keeps its settings: it has {text}. {_REMEDY}"
         if text
         else (
-            f"Unknown: {listing(sorted(nodes))} cannot be queried. If volume {name} exists there, "
+            f"Volumes not checked: {listing(sorted(nodes))} cannot be queried. If volume {name} exists there, "
             "it keeps its settings."
         )
         for (name, text), nodes in groups.items()

@@ -230,6 +230,6 @@ async def _derived(effect: PredictedEffect, inspector: Inspector) -> list[Predic
     paths = anonymous_paths(service.mounts if service is not None else (), declared or ())
     volumes = [_deleted(effect, "", path) for path in paths]
     if declared is None and effect.action is not Action.REMOVE:
-        note = f"{effect.node} cannot be queried, and its image is not on this node"
+        note = f"{effect.node} cannot be queried, and the task's image is not on the connected node"
         volumes.append(replace(_deleted(effect, "", ""), action=Action.UNKNOWN, certain=False, note=note))
     return volumes

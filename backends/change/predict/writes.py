@@ -128,7 +128,9 @@ class _Predictor:
             case _:
                 effects = [
                     PredictedEffect(
-                        Action.UNKNOWN, collection, note=f"dnet-tui cannot predict what {step.method} {step.path} does"
+                        Action.UNKNOWN,
+                        collection,
+                        note=f"dnet-tui cannot preview the Docker API call {step.method} {step.path}",
                     )
                 ]
         return await self._with_volumes(effects, self._starting(effects))

@@ -359,7 +359,7 @@ class Changer:
             sent=tuple(f"{step.method} {step.path}" for step in compiled.steps),
             # A line without its secrets cannot be run.
             undo=undo if has_no_redactions(undo) else "",
-            lost=planned.undo.note if has_no_redactions(undo) else "the previous values are secrets and are not stored",
+            lost=planned.undo.note if has_no_redactions(undo) else "the previous values are sensitive and not saved",
             node=snapshot.node_id if verb.is_node_local(planned.request, snapshot) else "",
             objects=tuple(f"{key.kind}/{key.id}" for key in keys_of(bound)),
         )

@@ -88,7 +88,7 @@ class Unfinished:
         left = listing([*dict.fromkeys(step.what for step in steps if step.state is not StepState.DONE)], 4)
         unknown = sum(step.state in (StepState.SENT, StepState.UNDOING) for step in steps)
         count = f"{sum(step.state is StepState.DONE for step in steps)} of {plural(len(steps), 'step')} done"
-        return f"{count}{f', {unknown} unknown' if unknown else ''}; remaining: {left}."
+        return f"{count}{f', {unknown} with an unknown result' if unknown else ''}; remaining: {left}."
 
     def commands(self, *, undo: bool) -> tuple[list[RecoveryCommand], list[str]]:
         """Returns the docker commands that finish an interrupted change or, with ``undo``, revert it.
@@ -110,15 +110,15 @@ class Unfinished:
         commands, impossible = self.commands(undo=undo)
         if impossible and not undo:
             return (
-                f"It cannot be finished from here: {listing(impossible)} needs a secret or standard input, which is"
-                " never stored. Undo it, or run the original command again."
+                f"dnet-tui cannot finish this change: {listing(impossible)} needs a sensitive value or standard"
+                " input, which is never stored. Undo the change, or run the original command again."
             )
         foreign = listing([*dict.fromkeys(step.name for step in self.record.steps if step.foreign)], 8)
         note = f"Someone else has probably changed or created {foreign} since the interruption." if foreign else ""
         if not commands and not undo:
             return f"Nothing is left to finish. {note}"
         if not commands:
-            return f"It cannot be undone: {listing(impossible)} cannot be reversed. {note}".strip()
+            return f"This change cannot be undone: there is no undo command for {listing(impossible)}. {note}".strip()
         parts = [parse_line(command.line) for command in commands]
         if errors := next((part for part in parts if not isinstance(part, Request)), None):
             return f"The record of the interrupted change contains an invalid command: {format_diagnostic(errors[0])}"
@@ -336,7 +336,7 @@ async def prepare_recovery(changer: Changer, recovery: Recovery) -> RecoveryPlan
         return (FlagError(f"{recovery.summary.title}: {first}"),)
     whole, summary = merge_plans([prepared for _, prepared in parts]), recovery.summary
     later = [
-        f"{command.line} cannot be planned now ({part.rstrip('.')}); it is retried after the earlier steps."
+        f"{command.line} cannot be previewed yet ({part.rstrip('.')}); it is tried after the earlier steps."
         for command, part in zip(commands, planned, strict=True)
         if isinstance(part, str)
     ]

@@ -279,7 +279,7 @@ class _Sender:
             self._responses.append(response)
             return None
         return self._outcome(
-            OutcomeState.CONFLICT, "Another client keeps updating the object.", hint="Try again in a moment."
+            OutcomeState.CONFLICT, "Someone else keeps changing the same resource.", hint="Try again in a moment."
         )
 
     async def _call(self, step: ApiCall) -> Json:
@@ -382,7 +382,7 @@ class _Sender:
             self._mark_done(step, await recover_response(step, self._engine), _FOUND)
             return None
         explanations = {
-            WriteResult.NOT_YET: "The change has not been applied so far, and was not resent.",
+            WriteResult.NOT_YET: "The change has not been applied so far, but still may be; it was not resent.",
             WriteResult.UNSURE: "It is unknown whether the change was applied; it was not resent.",
         }
         name = nested(step.body, "Name")

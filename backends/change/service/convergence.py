@@ -261,8 +261,8 @@ def _one_shot(
     if any(not t.is_over for t in tasks) and (count == desired or count < sum(not t.failed for t in tasks)):
         return Convergence(ConvergenceState.WORKING, f"{done} of {desired} completed.", *facts, completed=done)
     message = (
-        f"The update of {service.name} paused after {count} of {desired} tasks: Swarm counts a task that completes as a"
-        " failure. With --update-failure-action continue, all of them run."
+        f"The update of {service.name} paused after {count} of {desired} tasks: during an update, Swarm counts even a"
+        " successful exit as a failure. Use --update-failure-action continue to run every task."
     )
     return Convergence(ConvergenceState.PAUSED, message, *facts, completed=done)
 

@@ -407,7 +407,9 @@ _DECLARED: tuple[_Declared, ...] = (
         add_since="1.32",
     ),
     _both(
-        _log("log-driver", types.STRING, "Logging driver for service", default="the node's", source=Source.LOG_DRIVER),
+        _log(
+            "log-driver", types.STRING, "Logging driver for service", default="node default", source=Source.LOG_DRIVER
+        ),
         _log("log-opt", types.ENV, "Logging driver options", repeatable=True),
     ),
     _listed(

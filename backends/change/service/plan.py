@@ -280,13 +280,13 @@ def rollback(
         image = f": image {image_change(service.image, service.previous_image)}"
     lines, facts = [f"Rolls {name} back to its previous spec{image}."], []
     if compiled is None:
-        lines.append("Tasks that differ restart.")
+        lines.append("Tasks that do not match that spec restart.")
     else:
         lines += _task_lines(service, name, compiled, snapshot) or ["No task restarts."]
         counts = task_counts(compiled.effects)
         if service is not None and service.mode is Mode.REPLICATED and (counts[Action.STOP] or counts[Action.START]):
             scaled = Counter({action: counts[action] for action in (Action.STOP, Action.START)})
-            lines.append(f"To reach that spec's replica count, {task_summary(scaled)}.")
+            lines.append(f"To restore the previous replica count, {task_summary(scaled)}.")
         if changed_labels := [
             path_label(tuple(path.split("."))) for effect in compiled.effects for path in effect.fields
         ]:
@@ -306,7 +306,7 @@ def remove(request: ServiceRemove, snapshot: Snapshot, compiled: Compiled | None
     facts = []
     volumes = sorted({m.source for service in services for m in service.mounts if m.type == "volume"} - {""})
     if volumes:
-        facts.append(("keeps", f"volume {listing(volumes)}, on its nodes"))
+        facts.append(("keeps", f"volume {listing(volumes)} (on any node)"))
     notes = [
         f"{service.name} belongs to stack {service.stack}: the next deploy recreates it."
         for service in services
@@ -326,7 +326,7 @@ def undo_create(request: ServiceCreate, compiled: Compiled, snapshot: Snapshot) 
     Without ``--name``, the service's name is not known in advance, so only a note for the user is returned.
     """
     name = request.options.text("name")
-    return Undo(ServiceRemove(names=(name,))) if name else Undo(note="docker service rm, by its ID")
+    return Undo(ServiceRemove(names=(name,))) if name else Undo(note="run docker service rm with the new service's ID")
 
 
 def undo_scale(request: ServiceScale, compiled: Compiled, snapshot: Snapshot) -> Undo:

@@ -83,7 +83,9 @@ class _CliResponder:
             return response if response is not None else []
         if collection not in _ORDER:
             raise ApiError(
-                "", status=501, original=f"dnet-tui cannot plan the docker CLI's request {call.method} {path}"
+                "",
+                status=501,
+                original=f"dnet-tui cannot preview the API call {call.method} {path}: use the docker CLI",
             )
         if path == "/networks/create" and (existing := self._networks.get(nested(call.body, "Name"))):
             self.kept_networks[existing["Name"]] = network_differences(existing, as_object(call.body))
@@ -234,9 +236,9 @@ async def _record_writes(
             recorder.update(kind, existing or {}, after, name, extra_params, call.headers, by_hand)
     if without_credentials:
         recorder.warnings.append(
-            f"The stored registry credentials of {listing(without_credentials)} are not updated, "
-            "since nothing else changes: "
-            "docker service update --with-registry-auth replaces them."
+            f"The deploy does not change {listing(without_credentials)}, "
+            "so the stored registry credentials are not updated. "
+            "To update them, run docker service update --with-registry-auth."
         )
 
 

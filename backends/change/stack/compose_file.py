@@ -177,7 +177,10 @@ def _unquoted_secret(position: FilePosition) -> tuple[str, str] | None:
     keys = [key[1] for key in _KEY.finditer(redacted_text(f"{before}x"))]
     subject = f"The value of {keys[-1]}" if keys else "This value"
     if line.startswith("*", position.column):
-        return f"{subject} starts with *, but no anchor has that name", "put it in single quotes if it is not an alias"
+        return (
+            f"{subject} starts with *, but no anchor has that name",
+            "put it in single quotes unless it is a YAML alias",
+        )
     return f"{subject} is not valid YAML", "put it in single quotes"
 
 
@@ -266,7 +269,7 @@ def _hint(named: Mapping[str, str], text: str) -> str:
         near = did_you_mean(named["key"], _SERVICE_KEYS if "path" in named else _TOP_KEYS)
         return near if near.startswith("did") else "remove it: docker stack does not support it"
     if "undefined" in text:
-        return f"declare {named['value']} at the end of the file"
+        return f"declare {named['value']} in the top-level networks, volumes, secrets or configs"
     if "no image specified" in text:
         return "image: NAME"
     if "top-level object" in text:

@@ -299,13 +299,13 @@ class _Writer:
         if not any(variable == f"{name}=" for name, variable in last.items()):
             return list(last.values())
         # The CLI replaces an empty value with the caller's variable of that name, but no variable is named ``NAME=``.
-        self.comments.append('"NAME=: null" sets NAME to an empty string; to set a value, write "NAME: value"')
+        self.comments.append('Empty variables are written as "NAME=: null". To set a value, write "NAME: value".')
         parts = (variable.partition("=") for variable in last.values())
         return {name if value else name + equals: value or None for name, equals, value in parts}
 
     def _hosts(self, lines: Sequence[str], service: str) -> list[str]:
         hosts = [f"{name}:{words[0]}" for words in map(str.split, lines) for name in words[1:]]
-        self.lost += [f"which host names share a line in /etc/hosts of {service}"] if len(hosts) != len(lines) else []
+        self.lost += [f"the grouping of host names in /etc/hosts of {service}"] if len(hosts) != len(lines) else []
         return self._unique(hosts, f"hosts of {service}")
 
     def _healthcheck(self, check: Spec | None) -> Spec:
@@ -325,7 +325,7 @@ class _Writer:
 
     def _attachments(self, attachments: Sequence[Spec], service: str) -> Spec:
         if not attachments:
-            self.lost.append(f"{service} having no network (a deploy adds the default network)")
+            self.lost.append(f"the absence of networks on {service} (a deploy adds the default network)")
         result: Spec = {}
         for attached in attachments:
             target = attached.pop("Target")
@@ -337,7 +337,7 @@ class _Writer:
                 self.lost.append(f"the second attachment of {service} to {name}")
             if service not in aliases and name not in _PREDEFINED:
                 # ``docker service update --network-add`` adds no alias; a deploy always does.
-                self.lost.append(f"{service} having no alias {service} on {name} (a deploy adds the alias)")
+                self.lost.append(f"the absence of alias {service} on network {name} (a deploy adds it to {service})")
             options = _take(attached, driver_opts="DriverOpts")
             self.version = max(self.version, 13 if options else 0)
             others = [alias for alias in dict.fromkeys(aliases) if alias != service or name in _PREDEFINED]
@@ -423,7 +423,7 @@ class _Writer:
             definition = _take(options.get("DriverConfig"), driver="Name", driver_opts="Options")
             definition |= _without_empty({"labels": _labels(options.pop("Labels", None))})
             if definition and not own:
-                self.lost.append(f"volume {source} of {service} having no stack label (a deploy adds the label)")
+                self.lost.append(f"the absence of a stack label on volume {source} of {service} (a deploy adds it)")
             result["source"] = self._declare("volumes", source, definition if own or definition else None)
         return _without_empty(result)
 

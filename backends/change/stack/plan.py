@@ -165,7 +165,7 @@ def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None =
     facts = [(label, listing(sorted(object_names), 8)) for label, object_names in removed if object_names]
     volumes = sorted({m.source for service in services for m in service.mounts if m.type == "volume"} - {""})
     facts.append(
-        ("keeps", f"volume {listing(volumes)}, on its nodes" if volumes else "objects created outside this stack")
+        ("keeps", f"volume {listing(volumes)} (on any node)" if volumes else "objects created outside this stack")
     )
     notes = ("The content of its secrets cannot be read back.",) if dict(removed)["secrets"] else ()
     return PlanSummary(f"Remove {names}", tuple(lines), cautions=notes, facts=tuple(facts))

@@ -191,7 +191,7 @@ def test_request_the_engine_accepts_has_no_errors(line: str) -> None:
         ("service create --log-opt a=b nginx", "log-opt", "has no effect without --log-driver"),
         ("service create --sysctl kernel.hostname=x nginx", "sysctl", "cannot be set per container"),
         ("service create --replicas 99999 nginx", "replicas", "more than a swarm can usually handle"),
-        ("network create --subnet 10.77.4.0/24 n", "subnet", "the route of eth0 on w1"),
+        ("network create --subnet 10.77.4.0/24 n", "subnet", "the route via eth0 on w1"),
         ("network create -d macvlan n", "opt", "Without a parent interface"),
         ("network create -d overlay --subnet 10.99.0.0/30 n", "subnet", "has room for only 1 address"),
         ("network create --subnet 10.0.1.0/24 n", "subnet", "attached to both networks could reach only one"),

@@ -110,7 +110,7 @@ async def test_update_warns_only_if_mounts_change() -> None:
     small, large, path = _spec("1m"), _spec("9m"), "/services/s-db/update?version=1"
     expected = [
         "The existing volume data on mgr and w1",
-        "Unknown: w2 cannot be queried. If volume data exists there, it",
+        "Volumes not checked: w2 cannot be queried. If volume data exists there, it",
     ]
     assert await _warnings(ApiCall("POST", path), SpecChange("service", "s-db", "db", 1, small, large)) == expected
     assert await _warnings(ApiCall("POST", path), SpecChange("service", "s-db", "db", 1, large, large)) == []

@@ -42,7 +42,7 @@ def test_line_with_a_redacted_password_is_rejected() -> None:
     line = redacted_line(parse_line("run --entrypoint redis-cli nginx:1.27 -a LEAK ping"))
     assert line.endswith("-a '***' ping")  # a shell would expand it without the quotes
     assert [error.message for error in preview(parse_line(line), EMPTY).errors] == [
-        "The secret was not saved: replace *** with its value."
+        "Sensitive values are not saved: replace *** with the value."
     ]
 
 

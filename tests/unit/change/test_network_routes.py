@@ -201,7 +201,7 @@ def test_shared_routes_are_merged_and_docker_bridges_omitted() -> None:
     # WHEN they are put together with the networks
     result = [t for t in subnets.used_subnets(world(), routes) if t.network is None]
     # THEN the bridge of this node is there once, as a network
-    assert [t.used_by for t in result] == ["the route of eth0 on 3 nodes", "the route of eth1 on w1"]
+    assert [t.used_by for t in result] == ["the route via eth0 on 3 nodes", "the route via eth1 on w1"]
     assert result[0].interface == "eth0"
 
 
@@ -222,7 +222,7 @@ def test_overlay_overlapping_the_node_network_is_refused() -> None:
     # WHEN an overlay overlaps it THEN it is refused, with free subnets suggested
     over = findings("-d overlay --subnet 10.20.3.0/24 n")
     assert len(over) == 1
-    assert over[0].startswith("ERROR 10.20.3.0/24 overlaps 10.20.0.0/16 of the route of eth0 on w1: nodes would lose")
+    assert over[0].startswith("ERROR 10.20.3.0/24 overlaps 10.20.0.0/16 of the route via eth0 on w1: nodes would lose")
     assert "10.20." not in over[0].partition("each other.")[2]
     # WHEN a local bridge overlaps it THEN the other node's route is only a warning
     assert findings("--subnet 10.20.3.0/24 n")[0].startswith("WARNING")

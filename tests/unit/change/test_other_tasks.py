@@ -163,5 +163,5 @@ def test_new_capacity_resumes_a_waiting_update() -> None:
     effects = _after(snapshot, *tasks.node_changed(activated, snapshot))
     assert {(effect.action, effect.id) for effect in effects} == {(Action.STOP, "old1"), (Action.REPLACE, "old2")}
     assert list(warnings(effects)) == [
-        "An update of web is waiting for a node. It may continue, and replace older tasks."
+        "An update of web is waiting for a node. This change may let the update resume and replace older tasks."
     ]

@@ -81,7 +81,7 @@ def test_volumes_on_an_unreachable_node_come_from_spec_and_image() -> None:
 def test_without_node_and_image_the_volumes_are_unknown() -> None:
     effects, _ = _removal_of_db(None)
     assert not lost_volumes(effects)
-    assert [text.partition(".")[0] for text in warnings(effects)] == ["Unknown: w1 cannot be queried"]
+    assert [text.partition(".")[0] for text in warnings(effects)] == ["Volumes not checked: w1 cannot be queried"]
 
 
 @pytest.mark.parametrize(("image", "queried"), [("mysql:8", ["w1"]), ("mysql:8@sha256:" + "a" * 64, [])])
@@ -223,7 +223,12 @@ def _with_dbdata(holders, *, on="", tasks=(), unreadable="", mode=None, options=
         ("w1", {"on": "w2"}, MISSES, RiskLevel.LOSES),
         ("w1", {"on": "w2", "mode": {"Global": {}}}, MISSES, RiskLevel.LOSES),
         ("w1", {"on": "w2", "unreadable": "w2"}, f"{MAY_MISS}on w1:", RiskLevel.STOPS),
-        ("", {"unreadable": "w1 w2"}, "Unknown: w1 and w2 cannot be queried. If dbdata has data there", RiskLevel.NONE),
+        (
+            "",
+            {"unreadable": "w1 w2"},
+            "Volumes not checked: w1 and w2 cannot be queried. If dbdata has data there",
+            RiskLevel.NONE,
+        ),
         ("", {"unreadable": "w1", "on": "w1"}, "", RiskLevel.NONE),
     ],
 )
@@ -248,7 +253,7 @@ def test_a_write_during_a_paused_update_names_the_lost_rollback() -> None:
     web = changed(snapshot.services["s-web"], update=UpdateStatus(state="paused"))
     plan = planned("service scale web=3", replace(snapshot, services=by_id(web)))
     assert plan.verdict is ConfirmationLevel.ASK
-    assert "a rollback restores the spec of the paused update" in plan.cautions[0]
+    assert "a rollback returns to that unfinished update" in plan.cautions[0]
 
 
 def test_stopping_a_task_container_has_no_undo() -> None:

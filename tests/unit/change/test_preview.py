@@ -35,7 +35,7 @@ from tui.actions.changing import preview_line
         ),
         (
             "docker service rollback web",
-            "Rolls web back to its previous spec: image shop/web:1 → 0. Tasks that differ restart.",
+            "Rolls web back to its previous spec: image shop/web:1 → 0. Tasks that do not match that spec restart.",
         ),
         (
             "docker service rm web",

@@ -42,7 +42,11 @@ secrets:
     [
         ("services.web.eu Additional property comand is not allowed", 4, "did you mean command?"),
         ("(root) Additional property secrets is not allowed", 13, "did you mean secrets?"),
-        ('service web.eu: undefined network "nosuch"', 5, "declare nosuch at the end of the file"),
+        (
+            'service web.eu: undefined network "nosuch"',
+            5,
+            "declare nosuch in the top-level networks, volumes, secrets or configs",
+        ),
         ("open /srv/shop/x.env: no such file or directory", 6, ""),
         ("error decoding 'Deploy.Resources.Limits.memory': invalid size: 'lots'", 7, ""),
         ("services.db.ports must be a list", 11, ""),

@@ -106,7 +106,7 @@ def test_subnet_is_checked_against_networks_and_routes() -> None:
     # THEN the field has exactly one error
     result = [f for f in form.findings if f.flag == "subnet" and f.severity > Severity.NOTE]
     assert [f.severity for f in result] == [Severity.ERROR]
-    assert result[0].message.endswith("the route of eth0 on 3 nodes: nodes would lose contact with each other.")
+    assert result[0].message.endswith("the route via eth0 on 3 nodes: nodes would lose contact with each other.")
     assert form.validation.errors
     # THEN the side panel lists each subnet and the skipped nodes
     side = _side(form)
