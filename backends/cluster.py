@@ -272,7 +272,7 @@ class EngineCluster:
             return await engine.exec(id, request)
         except (TimedOut, Disconnected) as error:
             # The engine client knows only the path of its request.
-            message = re.sub(r"(GET|POST) /\S*[^\s.]", lambda _: f"the exec in {self._describe(key)}", str(error))
+            message = re.sub(r"(GET|POST) /\S*[^\s.]", lambda _: f"docker exec in {self._describe(key)}", str(error))
             raise type(error)(message, hint=error.hint, original=error.original) from error
 
     def _describe(self, key: Key) -> str:

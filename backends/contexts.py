@@ -131,7 +131,7 @@ def list_contexts(env: Mapping[str, str], home: Path) -> tuple[ContextEntry, ...
     chosen = DEFAULT_CONTEXT if env.get("DOCKER_HOST") or not named else named
     try:
         default = ContextEntry(
-            DEFAULT_CONTEXT, _default(env, home).url, "Engine from the environment", chosen == DEFAULT_CONTEXT
+            DEFAULT_CONTEXT, _default(env, home).url, "DOCKER_HOST or local engine", chosen == DEFAULT_CONTEXT
         )
     except BadAddress as error:
         default = ContextEntry(DEFAULT_CONTEXT, problem=str(error), current=chosen == DEFAULT_CONTEXT)
@@ -277,7 +277,7 @@ def _from_name(name: str, origin: str, env: Mapping[str, str], home: Path) -> En
     try:
         data = _read_meta(store / "meta" / digest / "meta.json")
     except FileNotFoundError as error:
-        known = ", ".join(_names(store)) or "only default"
+        known = ", ".join(_names(store)) or "default (no others are defined)"
         raise BadAddress(
             f"There is no docker context {name!r}.", hint=f"Known contexts: {known}.", original=str(error)
         ) from error

@@ -202,7 +202,10 @@ def _custom(text: str, problems: list[str]) -> dict[str, str]:
         pairs = [("", "", str(error))]
     if all(name.strip() and equals for name, equals, _ in pairs):
         return {name.strip(): header_value for name, _, header_value in pairs}
-    problems.append('DOCKER_CUSTOM_HEADERS is not sent: it must be name=value,"name=a value, with a comma".')
+    problems.append(
+        "DOCKER_CUSTOM_HEADERS is ignored: use comma-separated name=value pairs, "
+        "and put double quotes around any pair that contains a comma."
+    )
     return {}
 
 

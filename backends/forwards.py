@@ -124,7 +124,7 @@ class Dialer:
         if open_ports is not None and self._port not in open_ports and local in open_ports:
             raise PortsSwapped(
                 f"Nothing in the container listens on TCP port {self._port}, but something listens on port {local}.",
-                hint=f"The container's port comes first. To swap them: --port {local} --local {self._port}",
+                hint=f"Give the container's port before the local port. Try: --port {local} --local {self._port}",
             )
         bound = ("0.0.0.0",) if open_ports is None else open_ports.get(self._port, ())
         addresses = await self._addresses(inspected)
@@ -235,7 +235,7 @@ class Dialer:
         where = f" is open on {address} only" if ports_known else " is unreachable from outside"
         raise Unreachable(
             f"TCP port {self._port}{where}, and the image has none of {listing(_TOOLS)} to reach it from inside.",
-            hint="Log in to its node as root, so that dnet-tui can enter the container's network namespace.",
+            hint="Have dnet-tui connect to the node as root, so that it can enter the container's network namespace.",
         )
 
     async def _output(self, *command: str) -> str:

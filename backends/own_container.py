@@ -15,7 +15,10 @@ _VARIABLE = "DNET_TUI_CONTAINER"
 #: The image's nsenter, which keeps the current user, targeting the namespaces of the host's PID 1.
 _ENTER = ("/usr/libexec/dnet-tui-nsenter", "--all", "--no-fork", "--target", "1")
 
-NO_GUARDS = "This container cannot see your configuration, so its read-only and production safeguards do not apply."
+NO_GUARDS = (
+    "dnet-tui runs in a container that cannot see your configuration, "
+    "so your read-only and production safeguards do not apply."
+)
 CONFIG_HINT = (
     'To mount your configuration, add -v "$HOME:$HOME" -e HOME to docker run; '
     "if you have no configuration file, add -e DNET_TUI_NO_CONFIG=1."

@@ -66,7 +66,7 @@ def grouped(bad: set[Pair], pairs: Iterable[Pair]) -> Iterator[tuple[str, str, l
 
 def _names(view: NetworkState, source: str, target: str) -> tuple[str, str]:
     if not source and not target:
-        return "any node", "any other"
+        return "any node", "any other node"
     others = "the other nodes"
     return (view.name(source) if source else others), (view.name(target) if target else others)
 
@@ -221,7 +221,7 @@ def _no_traffic_fault(view: NetworkState, cause: FaultCause, source: str, target
         _where(view, source, target),
         "",
         "",
-        ("a small overlay packet was lost", f"a filter on VXLAN traffic (UDP {view.data_port}) may be dropping it"),
+        ("even a small test packet was lost", f"a filter on VXLAN traffic (UDP {view.data_port}) may be dropping it"),
     )
 
 

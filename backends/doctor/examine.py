@@ -70,13 +70,13 @@ _CHECKS: dict[str, tuple[tuple[str, frozenset[FaultCause]], ...]] = {
         ),
     ),
     "pings": (
-        ("VXLAN on all pairs", frozenset({FaultCause.VXLAN_BLOCKED})),
-        ("MTU on all pairs", frozenset({FaultCause.MTU})),
+        ("VXLAN between nodes", frozenset({FaultCause.VXLAN_BLOCKED})),
+        ("MTU between nodes", frozenset({FaultCause.MTU})),
     ),
     "encrypted": (("encrypted networks", frozenset({FaultCause.ENCRYPTION})),),
     "overlays": (
         ("gossip peer lists", frozenset({FaultCause.GOSSIP_BLOCKED})),
-        ("ARP and FDB entries", frozenset({FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR})),
+        ("ARP and MAC tables", frozenset({FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR})),
     ),
     "nodes": (
         ("kernel modules", frozenset({FaultCause.KERNEL_MODULE})),
@@ -95,7 +95,7 @@ _CHECKS: dict[str, tuple[tuple[str, frozenset[FaultCause]], ...]] = {
     ),
     "names": (
         (
-            "DNS matches the swarm",
+            "service DNS records",
             frozenset(
                 {FaultCause.NAME_NOT_FOUND, FaultCause.DNS_BROKEN, FaultCause.AMBIGUOUS_NAME, FaultCause.FOREIGN_NAME}
             ),
@@ -104,7 +104,7 @@ _CHECKS: dict[str, tuple[tuple[str, frozenset[FaultCause]], ...]] = {
     "services": (
         ("no subnets overlap", frozenset({FaultCause.SUBNET_OVERLAP})),
         ("free addresses", frozenset({FaultCause.NO_ADDRESSES})),
-        ("service dependency networks", frozenset({FaultCause.NO_COMMON_NETWORK})),
+        ("dependencies share a network", frozenset({FaultCause.NO_COMMON_NETWORK})),
     ),
 }
 

@@ -43,7 +43,7 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
             FaultCause.DNS_BROKEN: f"Docker's DNS server does not respond in {text} on {node_names}.",
             FaultCause.NAME_NOT_FOUND: f"{name} does not resolve on {node_names}, although its tasks are running.",
             FaultCause.AMBIGUOUS_NAME: (
-                f"{name} also resolves to {text} on {node_names}: both services use that name on one network."
+                f"{name} also resolves to {text} on {node_names}: another service on the same network uses that name."
             ),
             FaultCause.STALE_ENDPOINT: (
                 f"{name} still resolves to {text} on {node_names}, but no task has that address any more."
@@ -102,7 +102,7 @@ def missing_network_faults(view: NetworkState) -> Iterator[NetworkFault]:
                 continue
             yield NetworkFault(
                 FaultCause.NO_COMMON_NETWORK,
-                f"{caller.name} refers to {called.name} in {host.variable}, but they share no network.",
+                f"{caller.name} refers to {called.name} in the variable {host.variable}, but they share no network.",
                 FaultLocation("", caller.name, called.name),
                 command_line("docker service update --network-add", theirs[0].name, caller.name) if theirs else "",
                 "",

@@ -174,7 +174,7 @@ async def _in_thread(engine: Caller, work: Callable[[_ArchiveConnection], _T]) -
         except (HTTPException, ConnectionError, TimeoutError, ValueError) as error:
             raise Disconnected("The connection to the engine was lost.", original=str(error)) from error
         except tarfile.TarError as error:
-            raise Disconnected("The engine's archive is incomplete.", original=str(error)) from error
+            raise Disconnected("The file transfer from the engine is incomplete.", original=str(error)) from error
         finally:
             connection.close()
 

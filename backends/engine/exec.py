@@ -82,7 +82,7 @@ _PRESERVED_ENV = re.compile(r"(?!PS\d=|IFS=|BASH|SHELLOPTS=)[A-Za-z_]\w*=", re.A
 _DETACH_KEYS = "ctrl-@,ctrl-],ctrl-@,ctrl-]"
 _START_LIMIT = 15.0
 _PROBE_LIMIT = 10.0
-_PROBE_TIMED_OUT = "The container did not respond while searching for a shell."
+_PROBE_TIMED_OUT = "The container did not respond while dnet-tui was looking for a shell in it."
 #: Seconds within which a command normally exits after its output ends: its pipes stay open while it runs.
 _EXIT_TIMEOUT = 5.0
 #: Seconds between attempts to resize the terminal of a command that is still starting.
@@ -400,7 +400,7 @@ async def find_shell(engine: Caller, container_id: str, *, user: str = "") -> st
             return name
     raise NoShell(
         f"There is no shell in this container: none of {', '.join(SHELLS)} is in its PATH.",
-        hint="Open a debug shell (X, or exec --tools), or specify a program that is in the image.",
+        hint="Open a debug shell (press X, or use exec --tools), or specify a program that is in the image.",
     )
 
 

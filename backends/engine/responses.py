@@ -182,7 +182,7 @@ def _not_a_manager(text: str, status: int, message: str) -> NotManager | None:
 
 def _hint(text: str) -> str:
     if "does not support reading" in text:
-        return "Its log driver stores nothing locally: logs can be read with json-file, local and journald."
+        return "The log driver stores nothing locally. To read logs here, use the json-file, local or journald driver."
     if "is not running" in text:
         return "Start the container first."
     if "is paused" in text:

@@ -419,7 +419,7 @@ class Reader(Generic[_T]):
     def _finish(self) -> bool:
         self._channel.put(self._parser.finish())
         if self._endless:
-            raise Disconnected(f"The engine ended the {self._what}.")
+            raise Disconnected(f"The engine stopped sending the {self._what}.")
         return False
 
     def _call_in_loop(self, callback: Callable[..., object], *arguments: object) -> None:

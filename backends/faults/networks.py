@@ -127,7 +127,7 @@ def duplicate(network: Network, address: str, nodes: list[str]) -> NetworkFault:
         FaultLocation(nodes[0] if len(set(nodes)) == 1 else ""),
         "",
         "",
-        ("the swarm does not track manually set addresses", "restart the container with the static IP"),
+        ("the swarm does not track manually set addresses", "restart the container that has a static IP"),
         frozenset({network.id}),
         address,
     )

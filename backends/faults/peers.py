@@ -118,7 +118,7 @@ def wrong_advertise_address(view: NetworkState, node_id: str, callers: str, evid
             "docker swarm leave; docker swarm join --advertise-addr", observed, "--token", "TOKEN", "MANAGER:2377"
         ),
         name,
-        (f"the managers see it at {observed}", evidence),
+        (f"it connects to the managers from {observed}", evidence),
     )
 
 
@@ -168,8 +168,8 @@ def stale_entries(
         yield NetworkFault(
             FaultCause.STALE_FORWARDING,
             (
-                f"{name} sends packets for {address} to {sent or 'no node'}; that container is on {other}, "
-                f"{other_address}."
+                f"{name} sends packets for {address} to {sent or 'no node'}, "
+                f"but the container with that address is on {other} ({other_address})."
             ),
             FaultLocation(name, name, other),
             _in_overlay(

@@ -80,7 +80,7 @@ async def copy_out(
         raise BackendError(f"Nothing was copied: {local_failure(error)}", original=str(error)) from error
     if not files.is_runtime_mount(path):
         hidden = (point for point in files.mounts if files.is_runtime_mount(point) and is_below(point, path))
-        progress.skipped += [f"{point} is kept in memory and must be copied separately" for point in hidden]
+        progress.skipped += [f"{point} is a tmpfs or kernel mount; copy it separately" for point in hidden]
     return destination
 
 

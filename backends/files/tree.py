@@ -184,7 +184,7 @@ def _follow(path: Path) -> Path:
             ("/proc/", "/dev/")
         ):
             raise Conflict(
-                f"{path} is a stream, not a file.",
+                f"{path} is a file descriptor, not a regular file.",
                 status=409,
                 hint="To print a file, use dnet-tui exec NAME -- cat PATH.",
             )
@@ -370,7 +370,8 @@ def _moves(part: Path, target: Path, *, merge: bool) -> list[tuple[Path, Path]]:
         raise not_replaced(target, old, new)
     if target.parent.stat().st_dev != part.parent.stat().st_dev:
         raise BackendError(
-            f"Nothing was copied: {target.parent} is on another file system.", hint="Copy it separately."
+            f"Nothing was copied: {target.parent} is a separate mount in the destination.",
+            hint="Copy that directory separately.",
         )
     if not os.access(target.parent, os.W_OK | os.X_OK):
         raise BackendError(f"Nothing was copied: {target.parent}: Permission denied.")

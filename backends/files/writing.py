@@ -158,9 +158,9 @@ class _Upload:
             # The engine regenerates its own files, such as /etc/hosts, at each start, so nothing in them can be lost.
             risky = [path for path in self._mounted if self._files.mount_of(path).type != "generated"]
             risk = (
-                f"{listing(risky)} {'is' if len(risky) == 1 else 'are each'} mounted from the node, and can only be "
-                "written in place. Programs may read it half written; after a failure the old contents are "
-                "written back, if that is possible."
+                f"{listing(risky)} {'is' if len(risky) == 1 else 'are'} mounted from the node and can only be "
+                "written in place. Programs may see a partly written file. If the write fails, dnet-tui tries to "
+                "restore the old contents."
             )
             paths = (*self._mounted, *self._replaced)
             await self._confirm(Overwrite(paths, risk if risky else "", self._permissions(done=False)))
@@ -344,7 +344,7 @@ class _Upload:
             self._stages = set()  # not cleaned up from here on: they may hold the only complete files
             staged_dirs = listing([f"{stage}/new" for stage in sorted(stages)])
             self._state = (
-                f"{before} Old files may be replaced or missing; the complete copy is kept in {staged_dirs}.".strip()
+                f"{before} Old files may be replaced or missing; all the new files are in {staged_dirs}.".strip()
             )
         else:
             self._state = f"{before} A partial copy may be in {self._path}.".strip()
@@ -370,7 +370,7 @@ class _Upload:
         """
         files, path, staged = self._files, self._path, self._staged(self._path)
         kind = self._items[path].kind
-        self._state = f"It is unknown whether {path} is the old version or the complete copy."
+        self._state = f"It is unknown whether {path} is still the old version or already the new one."
         try:
             code, _, errors = await files.run("mv", "-fT" if kind == FOLDER else "-f", staged, path)
         except ApiError:

@@ -303,10 +303,10 @@ def _describe_failures(
             if len(inbound_failures) == tested and tested > 1
             else listing([p.node for p in inbound_failures], 3)
         )
-        yield f"{verb} from {sources} to this machine ({inbound_failures[0].note})."
+        yield f"{verb} from {sources} to the new node ({inbound_failures[0].note})."
     if outbound_failures:
         yield (
-            f"{verb} from this machine to {listing([p.node for p in outbound_failures], 3)} "
+            f"{verb} from the new node to {listing([p.node for p in outbound_failures], 3)} "
             f"({outbound_failures[0].note})."
         )
     if (
@@ -314,10 +314,10 @@ def _describe_failures(
         and not outbound_failures
         and any(p.result is Reachability.YES for p in probes if not p.inbound)
     ):
-        yield "The other direction works: check the firewall on or in front of this machine."
+        yield "The other direction works: check the firewall on or in front of the new node."
     elif outbound_failures and not inbound_failures:
         where = outbound_failures[0].node if len(outbound_failures) == 1 else "the nodes"
-        yield f"Check the firewall on {where}, or the outbound rules on this machine."
+        yield f"Check the firewall on {where}, or the outbound rules on the new node."
 
 
 def _allow_command(port: int, protocol: str) -> str:
@@ -330,8 +330,8 @@ def _managers(snapshot: Snapshot, other_managers: int) -> Iterator[Check]:
     if after % 2:
         return
     message = (
-        f"{after} managers tolerate no more failures than {after - 1}. An odd number is better: "
-        f"add one more manager to make {after + 1}, or join this machine as a worker."
+        f"{after} managers tolerate no more failures than {after - 1} do. An odd number is better: "
+        f"add one more manager to make {after + 1}, or join the new node as a worker."
     )
     yield Check("managers", CheckState.WARN, f"{after}", message)
 

@@ -170,7 +170,7 @@ class JoinOperation:
                     phase=JoinPhase.ENDED, message="The join attempt has ended; the engine is standalone.", hint=""
                 )
             elif member.state == "error":
-                message = f"{self.target.login} has not joined, and its engine has given up."
+                message = f"{self.target.login} has not joined, and its engine has stopped trying."
                 self._update(phase=JoinPhase.GAVE_UP, message=message, hint="", engine_error=member.error)
             elif self.progress.phase is JoinPhase.RUNNING:
                 self._update(

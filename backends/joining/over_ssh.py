@@ -143,7 +143,7 @@ class SshJoinTarget:
 
     async def _resolve(self) -> Resolution:
         hop = names.parse_hop(self._text)
-        target = await self._machines.resolver.host(self._text, "your input")
+        target = await self._machines.resolver.host(self._text, "the host you entered")
         jump_host = self._machines.primary_target()
         self._target = target
         targets = [target]

@@ -97,7 +97,9 @@ class EngineAccessFinder:
         if reason is None:
             why = f"Its sshd does not forward {engine if other else 'the socket'}"
             if not engine.startswith("/"):
-                why = "The remote docker CLI relays to its engine" + (f", {engine}" if "://" in engine else "")
+                why = "The engine is reached through the remote docker CLI" + (
+                    f", at {engine}" if "://" in engine else ""
+                )
             note = f"{why}: each connection uses docker system dial-stdio and takes 100 to 200 ms."
             return EngineAccess("ssh, dial-stdio", command=command, note=note)
         if self._sudo:
@@ -158,7 +160,7 @@ class EngineAccessFinder:
             if sudo_reason:
                 hint += f" sudo failed: {sudo_reason}."
             elif not self._sudo:
-                hint += " If sudo needs no password there, allow it in the SSH settings."
+                hint += " If this user has passwordless sudo, turn on sudo in dnet-tui's SSH settings."
             hint += f" To join the docker group (equivalent to root): {command_line('sudo usermod -aG docker', user)}"
             return PermissionRefused(
                 f"The login works, but {user} has no permission to use the engine on {where}.",

@@ -248,7 +248,7 @@ def remember(target: SshTarget, key: str) -> str:
     path = target.known_hosts[0]
     fields = key.split()
     if len(fields) < 2 or any(c.isspace() or c in ",*?!|#@" for c in name):
-        raise Unreachable(f"{name!r} cannot be written to {path}.")
+        raise Unreachable(f"Cannot save the key: {name!r} or its host key is not valid in {path}.")
     line = f"{hash_name(name) if target.hash_known_hosts else name} {fields[0]} {fields[1]}\n"
     try:
         folder = os.path.dirname(path)
@@ -258,7 +258,7 @@ def remember(target: SshTarget, key: str) -> str:
             status = os.fstat(file.fileno())
             if not stat.S_ISREG(status.st_mode):
                 raise Unreachable(
-                    f"Cannot save the key: the SSH config stores known hosts in {path}.",
+                    f"Cannot save the key: UserKnownHostsFile is {path}, which is not a regular file.",
                     hint="Correct UserKnownHostsFile for this host.",
                 )
             if status.st_size:
@@ -330,7 +330,7 @@ def _cannot_verify_message(target: SshTarget, unread: Iterable[str]) -> str:
 
 def _unreadable_error(what: str, affected: str) -> HostKeyRefused:
     return HostKeyRefused(
-        f"{what} that cannot be read, so {affected} can be trusted until that line is corrected.",
+        f"{what} that cannot be read. Until you correct that line, {affected} is trusted.",
         hint="Write the key as its type, a space, and its base64 text.",
     )
 

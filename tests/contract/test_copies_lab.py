@@ -320,7 +320,7 @@ async def test_tmpfs_is_read_by_the_container_or_refused(
         await bench.cp("copy-box:/proc/1/status", str(tmp_path))
     # THEN copying a parent directory reports the skipped mount
     await bench.cp("copy-bare:/", str(tmp_path))
-    assert "skipped: /mem is kept in memory" in capsys.readouterr().err
+    assert "skipped: /mem is a tmpfs or kernel mount" in capsys.readouterr().err
 
 
 async def test_non_utf8_name_round_trips(bench: Bench, tmp_path: Path) -> None:

@@ -123,7 +123,7 @@ async def test_an_exec_that_times_out_names_the_container_and_node(monkeypatch) 
     monkeypatch.setattr(EngineCluster, "snapshot", live())
     monkeypatch.setattr(EngineCluster, "_container", lambda self, key: (SimpleNamespace(exec=hang), key.id))
     # WHEN a shell is opened THEN the error has names instead of the request's path
-    with pytest.raises(TimedOut, match=r"respond to the exec in web\.2 on worker-1 within 15 s\."):
+    with pytest.raises(TimedOut, match=r"respond to docker exec in web\.2 on worker-1 within 15 s\."):
         await object.__new__(EngineCluster).exec(Key(Kind.TASK, "task-web-2"), ExecRequest())
 
 

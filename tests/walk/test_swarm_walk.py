@@ -138,9 +138,9 @@ def test_firewall_is_detected_and_pending_join_can_be_aborted(standalone: Lab, a
     app.keys("Enter")
     # THEN both are reported with their direction, and the join does not start
     app.wait("2 to fix", 120)
-    screen = app.wait("No connection from this machine to one", 30)
+    screen = app.wait("No connection from the new node to one", 30)
     text = re.sub(r"\s+", " ", screen.replace("▕", ""))
-    assert "No packets arrive from one to this machine (sent, but not received)." in text
+    assert "No packets arrive from one to the new node (sent, but not received)." in text
     # WHEN it is joined anyway
     app.keys("C-s")
     app.wait("Join three anyway?", 30)

@@ -306,7 +306,7 @@ def remove(request: ServiceRemove, snapshot: Snapshot, compiled: Compiled | None
     facts = []
     volumes = sorted({m.source for service in services for m in service.mounts if m.type == "volume"} - {""})
     if volumes:
-        facts.append(("keeps", f"volume {listing(volumes)} (on any node)"))
+        facts.append(("keeps", f"volume {listing(volumes)}, on the nodes"))
     notes = [
         f"{service.name} belongs to stack {service.stack}: the next deploy recreates it."
         for service in services

@@ -120,7 +120,7 @@ def _check_totals(file: ComposeFile, event: yaml.Event, total: _Extent, depth: i
         raise _refusal(file, event.start_mark, *_TOO_DEEP)
     if total.nodes > MAX_NODES or total.size > MAX_EXPANDED_BYTES:
         limit = f"{MAX_NODES:,} keys and values" if total.nodes > MAX_NODES else f"{MAX_EXPANDED_BYTES >> 20} MiB"
-        message = f"With its aliases expanded, the file has more than {limit}"
+        message = f"With YAML aliases expanded, the file has more than {limit}"
         raise _refusal(file, event.start_mark, message, "use fewer aliases, or split the stack")
 
 

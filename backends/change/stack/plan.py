@@ -140,7 +140,7 @@ def undo_deploy(request: StackDeploy, compiled: Compiled, snapshot: Snapshot) ->
     removes = any(step.method == "DELETE" for step in compiled.writes)
     note = "to restore removed services, deploy the previous file" if removes else ""
     if not undo_requests:
-        return Undo(note="none: deploy the previous file")
+        return Undo(note="none built in: deploy the previous compose file")
     return Undo(undo_requests[0] if len(undo_requests) == 1 else RequestSequence(parts=tuple(undo_requests)), note)
 
 
@@ -165,7 +165,7 @@ def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None =
     facts = [(label, listing(sorted(object_names), 8)) for label, object_names in removed if object_names]
     volumes = sorted({m.source for service in services for m in service.mounts if m.type == "volume"} - {""})
     facts.append(
-        ("keeps", f"volume {listing(volumes)} (on any node)" if volumes else "objects created outside this stack")
+        ("keeps", f"volume {listing(volumes)}, on the nodes" if volumes else "objects created outside this stack")
     )
-    notes = ("The content of its secrets cannot be read back.",) if dict(removed)["secrets"] else ()
+    notes = ("To recreate the stack's secrets, you need their original values.",) if dict(removed)["secrets"] else ()
     return PlanSummary(f"Remove {names}", tuple(lines), cautions=notes, facts=tuple(facts))

@@ -57,7 +57,7 @@ def _pools(request: SwarmInit, routes: Sequence[SubnetRoute]) -> Iterator[Diagno
         pool = subnets.read(text)
         if pool is not None and (length < pool.prefixlen or length > 29):
             message = f"invalid default-addr-pool-mask-length {length}: subnets of {text} cannot be that size"
-            yield error(message, "default-addr-pool-mask-length", f"use {pool.prefixlen} to 29")
+            yield error(message, "default-addr-pool-mask-length", f"use a mask length from {pool.prefixlen} to 29")
     used = subnets.used_subnets(Snapshot(), routes)
     for text in requested or [subnets.SWARM_POOL[0]]:
         pool = subnets.read(text)
@@ -65,7 +65,7 @@ def _pools(request: SwarmInit, routes: Sequence[SubnetRoute]) -> Iterator[Diagno
             free = listing(subnets.free_subnets(used, (("10.0.0.0/8", 16), ("172.16.0.0/12", 16)), 2))
             which = "The default pool" if not requested else "The pool"
             yield warning(
-                f"{which} {text} contains {other.subnet}, {other.used_by}: overlays may conflict with it.",
+                f"{which} {text} overlaps {other.subnet} ({other.used_by}): overlay networks may conflict.",
                 "default-addr-pool",
                 f"--default-addr-pool {free}" if free else "use a pool that does not overlap",
             )

@@ -63,11 +63,11 @@ _TOKEN = (
 )
 _KEY = (
     "Creates a new key; managers adopt it within minutes.",
-    ("keep", "both keys for now: a manager that restarts before it gets the new key needs the old key"),
+    ("keep", "the old key too: a manager that restarts before it gets the new key needs the old one"),
 )
 _AUTHORITY = (
     "Issues a new certificate to every node in turn; everything keeps running.",
-    ("revokes", "both join tokens: they contain the CA's digest"),
+    ("revokes", "the worker and manager join tokens: they change with the CA"),
 )
 
 
@@ -162,11 +162,11 @@ def _force_new_cluster(snapshot: Snapshot) -> PlanSummary:
     if others:
         lines.append(f"{listing(others)} {'is' if len(others) == 1 else 'are'} permanently dropped from the managers.")
     cautions = ["If the other managers can still be started, start them instead: then nothing is lost."]
-    then = "to rejoin: run docker swarm leave --force on each, then docker node rm and :join HOST manager here"
+    then = "to rejoin one, run docker swarm leave --force on it; then run docker node rm and :join HOST manager here"
     facts = (
         ("others", then),
         ("workers", "reconnect to this manager automatically"),
-        ("managers", "3 are needed to tolerate one failure"),
+        ("managers", "3 managers are needed to tolerate one failure"),
     )
     return PlanSummary("Force a new cluster", tuple(lines), cautions=tuple(cautions), facts=facts)
 

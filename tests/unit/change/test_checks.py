@@ -196,7 +196,7 @@ def test_request_the_engine_accepts_has_no_errors(line: str) -> None:
         ("network create -d overlay --subnet 10.99.0.0/30 n", "subnet", "has room for only 1 address"),
         ("network create --subnet 10.0.1.0/24 n", "subnet", "attached to both networks could reach only one"),
         ("network connect blog old", "CONTAINER", "old is exited"),
-        ("swarm init --force-new-cluster", "default-addr-pool", "The default pool 10.0.0.0/8 contains 10.77.0.0/16"),
+        ("swarm init --force-new-cluster", "default-addr-pool", "The default pool 10.0.0.0/8 overlaps 10.77.0.0/16"),
     ],
 )
 def test_suspicious_request_is_a_warning(line: str, flag: str, words: str) -> None:

@@ -46,11 +46,11 @@ def _aliases(levels: int, width: int) -> str:
 
 CASES = {
     "large": ("#" * (1 << 20) + "\n", "is larger than 1 MiB"),
-    "bomb": (_aliases(10, 9), "6: With its aliases expanded, the file has more than 100,000 keys and values"),
-    "wide": (f"x-a: [{'a,' * 200_000}]\n", "1: With its aliases expanded, the file has more than 100,000"),
+    "bomb": (_aliases(10, 9), "6: With YAML aliases expanded, the file has more than 100,000 keys and values"),
+    "wide": (f"x-a: [{'a,' * 200_000}]\n", "1: With YAML aliases expanded, the file has more than 100,000"),
     "copies": (
         f"x-a: &a {'a' * 100_000}\nx-b: [{'*a,' * 100}]\n",
-        "2: With its aliases expanded, the file has more than 8 MiB",
+        "2: With YAML aliases expanded, the file has more than 8 MiB",
     ),
     "loop": ("x-a: &a\n  <<: *a\n", "2: The anchor a contains itself"),
     "deep": (f"x-d: {'[' * 600}{']' * 600}\n", "1: Values are nested more than 64 levels deep"),

@@ -269,7 +269,7 @@ class ScriptedEngine:
             while True:
                 batch = await queue.get()
                 if batch is None:
-                    raise Disconnected("The engine ended the events.")
+                    raise Disconnected("The engine stopped sending the events.")
                 yield batch
 
         try:

@@ -168,7 +168,7 @@ def test_target_link_is_followed_except_to_device_or_stream(tmp_path: Path) -> N
     os.mkfifo(tmp_path / "real")
     with pytest.raises(Conflict, match="a device, pipe or socket cannot be replaced"):
         destination_for("x", str(tmp_path / "link"), is_folder=False)
-    with (tmp_path / "log").open("w") as log, pytest.raises(Conflict, match="is a stream"):
+    with (tmp_path / "log").open("w") as log, pytest.raises(Conflict, match="is a file descriptor"):
         destination_for("x", f"/dev/fd/{log.fileno()}", is_folder=False)
 
 

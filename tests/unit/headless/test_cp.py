@@ -176,7 +176,7 @@ async def test_failure_after_staging_reports_possible_loss(
         assert await text_of(connection, name, "/etc/passwd") == old
         if failing == "the link":
             # THEN the complete copy is not removed
-            kept = re.search(r"may be replaced or missing; the complete copy is kept in (\S+)\.$", str(caught.value))
+            kept = re.search(r"may be replaced or missing; all the new files are in (\S+)\.$", str(caught.value))
             assert kept is not None
             assert await text_of(connection, name, f"{kept[1]}/passwd") == b"new"
             return

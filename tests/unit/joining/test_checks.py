@@ -132,8 +132,8 @@ def test_blocked_port_shows_direction() -> None:
     check = check_of(preflight(ports=PortResults(probes(u7946="in"))), "7946/udp")
     # THEN the arrow points to the machine, and its firewall is suspected
     assert (check.state, check.short) == (CheckState.FAIL, "→")
-    assert check.message.startswith("No packets arrive from any of 2 nodes to this machine (sent, but not received).")
-    assert "firewall on or in front of this machine" in check.message
+    assert check.message.startswith("No packets arrive from any of 2 nodes to the new node (sent, but not received).")
+    assert "firewall on or in front of the new node" in check.message
     assert "--dport 7946" in check.fix
     # GIVEN the other direction THEN there is no fix to run on the machine
     other = check_of(preflight(ports=PortResults(probes(t7946="out"))), "7946/tcp")
@@ -173,7 +173,7 @@ def test_even_manager_count_is_a_warning() -> None:
     three = managers(True, True, True)
     even_check = check_of(preflight(), "managers", role="manager", snapshot=three)
     # THEN four tolerate no more failures than three; with another joining there are five
-    assert even_check.message.startswith("4 managers tolerate no more failures than 3.")
+    assert even_check.message.startswith("4 managers tolerate no more failures than 3 do.")
     checks = evaluate(preflight(), "manager", three, other_managers=1)
     assert not [check for check in checks if check.id == "managers"]
 

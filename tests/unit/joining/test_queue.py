@@ -167,7 +167,7 @@ async def test_engine_that_gave_up_needs_an_abort(tmp_path: Path) -> None:
         assert row.progress is not None
         assert row.progress.engine_error == "context deadline exceeded"
         page = " ".join(joined(joining_rows(row, RenderContext(EMPTY, 0.0), 120)).split())
-        assert "its engine has given up" in page
+        assert "its engine has stopped trying" in page
         assert "Engine: context deadline exceeded" in page
         assert "docker swarm leave --force on slow" in page
         assert "by itself" not in page

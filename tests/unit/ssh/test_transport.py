@@ -294,8 +294,12 @@ async def test_socket_of_the_remote_cli_is_used(tmp_path: Path, engine: str) -> 
         ("unix:///var/run/docker.sock", "ssh", ""),
         ("unix:///run/user/1000/docker.sock", "ssh", "The remote docker CLI uses /run/user/1000/docker.sock."),
         ("unix:///closed.sock", "ssh, dial-stdio", "Its sshd does not forward /closed.sock: "),
-        ("tcp://inner:2376", "ssh, dial-stdio", "The remote docker CLI relays to its engine, tcp://inner:2376: "),
-        ("?", "ssh, dial-stdio", "The remote docker CLI relays to its engine: "),
+        (
+            "tcp://inner:2376",
+            "ssh, dial-stdio",
+            "The engine is reached through the remote docker CLI, at tcp://inner:2376: ",
+        ),
+        ("?", "ssh, dial-stdio", "The engine is reached through the remote docker CLI: "),
         ("", "ssh", ""),
     ],
 )
