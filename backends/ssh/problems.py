@@ -142,7 +142,7 @@ def _auth_error(target: SshTarget, login: Login | None, original: str) -> AuthRe
     else:
         message += ": no key available."
     if offered and not tried and not locked:
-        hints.append(f"The server accepts {offered}.")
+        hints.append(f"Login methods that the server allows: {offered}.")
     if "publickey" in (login.offered if login else ()) and not any(
         "passphrase" in hint or "chmod" in hint for hint in hints
     ):

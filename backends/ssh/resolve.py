@@ -143,7 +143,9 @@ class TargetResolver:
         if not names.is_host(host):
             raise Unreachable(f"{host!r} is not a valid host name or address.")
         requested = NodeMapping(host=host, user=user, port=port)
-        return await self._target(host, requested, origin or "as given", origin or "as given")
+        return await self._target(
+            host, requested, origin or "the address you entered", origin or "the address you entered"
+        )
 
     async def _from_mapping(self, name: str, mapping: NodeMapping) -> SshTarget:
         if not names.is_host(mapping.host):
@@ -360,5 +362,5 @@ def through(via: SshTarget, target: SshTarget) -> SshTarget:
     facts = tuple(fact for fact in target.facts if fact.field != "jump")
     hops = (replace(via, jump=()), *target.jump)
     also = ", ".join(str(hop) for hop in target.jump) or "directly"
-    jump_fact = SettingSource("jump", ", ".join(str(hop) for hop in hops), "the connection to the swarm", also)
+    jump_fact = SettingSource("jump", ", ".join(str(hop) for hop in hops), "the swarm's SSH address", also)
     return replace(target, jump=(*via.jump, *hops), facts=(*facts, jump_fact))

@@ -198,7 +198,7 @@ def _swarm_findings(s: Snapshot, now: float) -> Iterator[Finding]:
         lost = [n.name for n in s.nodes.values() if n.manager and n.manager.reachability != "reachable"]
         message = (
             f"{q.reachable} of {plural(q.managers, 'manager')} reachable, {listing(lost)} unreachable; "
-            f"survives the loss of {q.survives} more"
+            f"losing {q.survives + 1} more would break quorum"
         )
         yield Finding("quorum", key, "swarm", "warn", "degraded", message, "", None, ("nodes",))
     if s.swarm is not None and s.swarm.ca_expires is not None and s.swarm.ca_expires - now < _CA_SOON:

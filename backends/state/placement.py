@@ -300,7 +300,7 @@ def _summary(verdicts: Sequence[NodeVerdict], constraints: Sequence[Constraint])
         prefix = f"{subject} and " if subject and groups else ""
         parts.append(f"{v.node.name} {prefix}{listing([_reason(t) for t in v.tests if t.passed is False])}")
     if len(eligible) > 3:
-        parts.append(f"{len(eligible) - 3} more match but cannot run it now")
+        parts.append(f"{len(eligible) - 3} more of the matching nodes cannot run the task now")
     return "; ".join(parts)
 
 

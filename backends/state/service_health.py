@@ -264,7 +264,7 @@ def exit_loop(
     if not looping:
         return None
     return ExitLoop(
-        f"{_slots_subject(looping, nodes)} exited with 0 soon after starting, {needed} times in a row", min(ends)
+        f"{_slots_subject(looping, nodes)} exited with code 0 soon after starting, {needed} times in a row", min(ends)
     )
 
 
@@ -387,14 +387,16 @@ def _describe_failures(
 def _slots_subject(slots: Sequence[SlotHealth], nodes: Mapping[str, Node]) -> str:
     """Returns the start of a sentence about failing replicas, such as ``slots 1 and 2 have``.
 
-    A global service has no slot numbers, so its nodes are named instead: ``on worker-1 it has``.
+    A global service has no slot numbers, so its nodes are named instead: ``on worker-1 the task has``.
     """
     if not slots:
-        return "it has"
+        return "tasks have"
     if slots[0].slot:
         names = listing([str(s.slot) for s in slots], max_items=6)
         return f"slot {names} has" if len(slots) == 1 else f"slots {names} have"
-    return f"on {listing([nodes[s.node_id].name if s.node_id in nodes else s.node_id[:12] for s in slots])} it has"
+    return (
+        f"on {listing([nodes[s.node_id].name if s.node_id in nodes else s.node_id[:12] for s in slots])} the task has"
+    )
 
 
 def _rollout(base: ServiceHealth, service: Service, tasks: Sequence[Task] | None, now: float) -> ServiceHealth:
@@ -421,7 +423,7 @@ def _rollout(base: ServiceHealth, service: Service, tasks: Sequence[Task] | None
     failures = sum(1 for t in tasks if t.failed and _failed_at(t) >= start)
     if config is not None and config.max_failure_ratio:
         allowed = int(config.max_failure_ratio * base.wanted)
-        parts.append(f"{plural(failures, 'failure')} of {allowed} allowed")
+        parts.append(f"{plural(failures, 'failure')} ({allowed} allowed)")
     elif failures:
         parts.append(f"{plural(failures, 'failure')} so far")
     elapsed = now - start if start else 0.0

@@ -77,7 +77,7 @@ def _faults(pair: Pair) -> Iterator[NetworkFault]:
             f"{pair.a.name} connects to {name} at {listing(elsewhere)}, but is not attached to that network.",
             *_restart_command(pair),
             f"on the shared network, {name} is at {listing(sorted(usable))}",
-            "configure the client with the right network, or with just the name",
+            "point the client at the address on the shared network, or at the plain service name",
         )
     yield from _idle(pair)
     yield from _proxy(pair, name)
@@ -150,7 +150,7 @@ def _proxy(pair: Pair, name: str) -> Iterator[NetworkFault]:
         else "",
         "",
         f"{key}={value}, and {name} is not in NO_PROXY",
-        "all hops OK: only programs that use the proxy fail",
+        "direct connections work; only programs that use the proxy fail",
     )
 
 

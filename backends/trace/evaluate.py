@@ -119,7 +119,7 @@ def _impact(draft: TraceReport, evidence: Evidence) -> str:
     )
     parts = []
     if fault.cause in _BETWEEN_NODES and (others := _between(evidence, draft.first)):
-        parts.append(f"between the same nodes: {listing(others)}")
+        parts.append(f"probably also failing between these nodes: {listing(others)}")
     if len(affected) > 1:
         parts.append(f"{listing(affected)} are all affected")
     working += [label for label, reaches in evidence.elsewhere.items() if reaches]

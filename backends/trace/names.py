@@ -85,7 +85,7 @@ def _unexpected_fault(
                 else ""
             )
             return pair.fault(FaultCause.FOREIGN_NAME, message, fix, "", "set by an entry in its /etc/hosts")
-        by = f"answered by {answer.by}, for {answer.full}"
+        by = f"DNS server {answer.by} answered for the full name {answer.full}"
         hint = "use tasks.NAME instead: Docker never forwards that name to external DNS"
         return pair.fault(FaultCause.FOREIGN_NAME, message, "", "", by, hint)
     service = pair.target.service
@@ -140,7 +140,9 @@ def _lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> Netw
             command_line("docker restart", pair.a.id[:12]),
             node,
             f"queried {answer.by or _DOCKER_DNS} for {name}",
-            "the container's firewall has lost the rules that redirect to it" if answer.result == "refused" else "",
+            "the container has lost the firewall rules that redirect queries to Docker's DNS server"
+            if answer.result == "refused"
+            else "",
         )
     if pair.cross_node and (lost := next(pair.known_faults(FaultCause.GOSSIP_BLOCKED), None)):
         return lost

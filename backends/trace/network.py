@@ -69,7 +69,7 @@ def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
         node = pair.node(endpoint)
         return pair.fault(
             FaultCause.INTERFACE_DOWN,
-            f"{own.name} in {endpoint.name} is down: it is disconnected from {network.name}."
+            f"Interface {own.name} is down, so {endpoint.name} is disconnected from {network.name}."
             if own is not None
             else f"{endpoint.name} has lost its address on {network.name}, {address}.",
             in_namespace(endpoint, command_line("ip link set", own.name, "up"))

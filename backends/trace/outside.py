@@ -164,7 +164,14 @@ def _published(pair: Pair) -> HopOutcome:
         )
         return failed(PUBLISHED, pair.fault(FaultCause.NOT_LISTENING, message, node=_target_node(pair)))
     similar = [one for one in relations(pair.snapshot).ports if one.target == pair.port or one.port == pair.port]
-    where = f"; {similar[0].name} publishes it as {similar[0].port}{_on_nodes(pair, similar[0])}" if similar else ""
+    where = (
+        (
+            f"; {similar[0].name} publishes container port {similar[0].target} "
+            f"as port {similar[0].port}{_on_nodes(pair, similar[0])}"
+        )
+        if similar
+        else ""
+    )
     fix = command_line("docker service update --publish-add", pair.port, "SERVICE")
     message = f"Port {pair.port} is not published on {_target_node(pair)}{where}."
     return failed(PUBLISHED, pair.fault(FaultCause.PORT_NOT_PUBLISHED, message, fix, node=_target_node(pair)))
@@ -337,6 +344,6 @@ def _over_mesh(pair: Pair) -> NetworkFault | None:
                 ),
                 pair.allow_command(backend.node_id, pair.address, f"{pair.evidence.view.data_port} udp"),
                 backend_node,
-                f"{ping.host}, its address in the routing mesh, does not respond",
+                f"{backend.name} does not respond at its ingress network address, {ping.host}",
             )
     return None

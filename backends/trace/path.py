@@ -97,7 +97,7 @@ def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
         )
         return down if down or responds_to_us else off
     if call.result == "timed out":
-        message = f"All traffic from {a} to {b} is dropped; {listing(can_reach) or 'dnet-tui'} can reach it."
+        message = f"All traffic from {a} to {b} is dropped, although {listing(can_reach) or 'dnet-tui'} can reach {b}."
         fix = pair.allow_command(id, view.address(pair.a.node_id), f"{GOSSIP_PORT} tcp")
         return pair.fault(FaultCause.FIREWALL, message, fix, b, detail)
     message = f"{a} has no route to {b}, {address}: {call.result}."
@@ -246,7 +246,7 @@ def _stale(pair: Pair) -> NetworkFault | None:
         return None
     return pair.fault(
         FaultCause.STALE_NEIGHBOUR,
-        f"{pair.a.name} has cached the wrong MAC address for {pair.address}, {pair.b.name}.",
+        f"{pair.a.name} has cached the wrong MAC address for {pair.b.name} ({pair.address}).",
         in_namespace(pair.a, "ip neigh flush all"),
         pair.node(pair.a),
         f"its neighbour entry is {actual_mac}, {pair.b.name} has {expected_mac}",
@@ -267,7 +267,7 @@ def _packet_loss_fault(pair: Pair, ping: responses.PingResult) -> NetworkFault:
             )
     directions = ((pair.node(pair.a), _packet_counts(pair, a, b)), (pair.node(pair.b), _packet_counts(pair, b, a)))
     details = [
-        f"{counts['sent']} left {node}, {counts['passed']} of them arrived"
+        f"packets from {node}: {counts['sent']} sent, {counts['passed']} arrived"
         for node, counts in directions
         if counts["sent"]
     ]
@@ -333,7 +333,7 @@ def _packet_counts(pair: Pair, sender: str, receiver: str) -> dict[str, int]:
 def check_size(pair: Pair) -> HopOutcome:
     """Checks that an MTU-sized ping gets from one end of the tested connection to the other."""
     if pair.b is not None and pair.a.id == pair.b.id:
-        return passed(SIZE, "it connects to itself")
+        return passed(SIZE, "not needed: same container")
     small = pair.evidence.ping(pair.a, pair.address) if pair.address else None
     full = pair.evidence.ping(pair.a, pair.address, full_size=True) if pair.address else None
     size = pair.evidence.route_mtu(pair.a, pair.address)
@@ -358,8 +358,8 @@ def check_size(pair: Pair) -> HopOutcome:
     fault = pair.fault(
         FaultCause.MTU,
         (
-            f"Packets of {size} bytes from {pair.a.name} do not reach {pair.b.name}, but {largest} bytes do: "
-            "connections open, then hang."
+            f"MTU problem: {size}-byte packets from {pair.a.name} do not reach {pair.b.name}, "
+            f"but {largest}-byte packets do. Connections open, then hang."
         ),
         command_line(
             "docker network create -d overlay --opt", f"com.docker.network.driver.mtu={largest}", f"{network}-{largest}"

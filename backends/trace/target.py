@@ -77,7 +77,8 @@ def check_task(pair: Pair) -> HopOutcome:
         )
         fix = "journalctl -u docker --since -5min"
         return failed(
-            TASK, pair.fault(FaultCause.NO_RUNNING_TASK, message, fix, node, ":doctor checks that node", node=node)
+            TASK,
+            pair.fault(FaultCause.NO_RUNNING_TASK, message, fix, node, "run :doctor to check that node", node=node),
         )
     fault = pair.fault(
         FaultCause.NO_RUNNING_TASK,

@@ -171,7 +171,7 @@ class ConnectionTable:
                 yield node.id, skip_reason(node, snapshot) or NO_RESPONSE_YET
             elif link is not None and link.state is LinkState.DENIED and node.id in nameless - self._problems.keys():
                 # Service containers still get their names from the tasks.
-                yield node.id, f"standalone containers cannot be named. {link.problem} {link.hint}".strip()
+                yield node.id, f"cannot look up standalone container names. {link.problem} {link.hint}".strip()
         yield from self._problems.items()
 
     def _purge(self, now: float) -> None:

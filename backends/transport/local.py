@@ -141,7 +141,7 @@ def _denied(path: str, original: str) -> PermissionRefused:
     if user in _members(status.st_gid):
         hint = f"{user} was added to group {group} after this session started: log in again, or run newgrp {group}."
     else:
-        hint = f"{identity} To join: {command_line('sudo usermod -aG', group, user)}, then log in again."
+        hint = f"{identity} To join the group: {command_line('sudo usermod -aG', group, user)}, then log in again."
     return PermissionRefused(message, hint=hint, original=original)
 
 

@@ -177,7 +177,7 @@ def refused_certificate(spec: EndpointSpec, reason: str, original: str = "") -> 
     verdict = "rejects the client certificate" if has_certificate else "requires a client certificate"
     return PermissionRefused(
         f"The engine at {spec.url} {verdict}: {reason}.",
-        hint="It needs cert.pem and key.pem signed by its own CA.",
+        hint="Provide a client certificate (cert.pem and key.pem) issued by the CA that the engine trusts.",
         original=original,
     )
 

@@ -16,7 +16,7 @@ def test_task_exiting_with_zero_in_a_loop_is_failing(lab: Lab) -> None:
     create = f"do --yes -- docker service create --name daemonizes --no-resolve-image --restart-delay 0s {BOX} sleep 1"
     try:
         created = run(url, *create.split())
-        assert (created.returncode, b"exited with 0" in created.stderr, b"foreground" in created.stderr) == (
+        assert (created.returncode, b"exited with code 0" in created.stderr, b"foreground" in created.stderr) == (
             1,
             True,
             True,

@@ -50,7 +50,7 @@ def test_the_quit_hint_names_only_keys_that_work() -> None:
     keymap = Keymap(actions_for(TABLES), preset="lazydocker")
     assert (keymap.quit_hint(), keymap.quit_hint(typing=True)) == (":q or q quits", "^q quits")
     keymap = Keymap(actions_for(TABLES), {"quit": ()})
-    assert (keymap.quit_hint(), keymap.quit_hint(typing=True)) == (":q quits", "esc, then :q quits")
+    assert (keymap.quit_hint(), keymap.quit_hint(typing=True)) == (":q quits", "to quit, press esc, then type :q")
 
 
 @pytest.mark.parametrize(("key", "view"), [("d", "describe"), ("n", "form")])

@@ -17,7 +17,7 @@ async def test_permission_denied_page_has_keys_and_recovers() -> None:
         endpoint=SOCKET,
         state=LinkState.DENIED,
         problem="deploy may not use it.",
-        hint="To join: sudo usermod -aG docker deploy, then.",
+        hint="To join the group: sudo usermod -aG docker deploy, then.",
     )
     app = make_app(replace(EMPTY, link=denied), view="services")
     cluster = cluster_of(app)

@@ -83,7 +83,7 @@ def test_permission_denied_shows_the_cause_and_the_fix() -> None:
     snapshot = linked(
         LinkState.DENIED,
         problem="deploy may not use /var/run/docker.sock: it belongs to root, group docker, with mode 0660.",
-        hint="You are deploy, in group deploy. To join: sudo usermod -aG docker deploy, then log in again.",
+        hint="You are deploy, in group deploy. To join the group: sudo usermod -aG docker deploy, then log in again.",
     )
     # WHEN it is shown
     screen = states.whole_screen(at(snapshot), session(), 120)

@@ -11,7 +11,7 @@ ALARMS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="alarm.go",
         title="go to alarm",
-        help="Goes to the object that the displayed alarm is about; if there are several alarms or none, opens Alarms.",
+        help="Goes to the affected object if exactly one alarm is displayed; otherwise opens the Alarms view.",
         keys=("exclamation_mark",),
         low_priority=True,
         run=CallHandler("alarm-go"),

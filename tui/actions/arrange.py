@@ -63,7 +63,7 @@ def sort_actions(tables: Tables) -> tuple[ActionSpec, ...]:
         ActionSpec(
             id="sort.load",
             title="sort by load",
-            help="Sorts by CPU, then by memory, network and disk, then in the default order.",
+            help="Cycles the sort order: CPU, memory, network, disk, default.",
             keys=("H",),
             views=frozenset(table.id for table in tables.values() if _load_columns(table)),
             group="List",

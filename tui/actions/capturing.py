@@ -79,7 +79,7 @@ CAPTURING: tuple[ActionSpec, ...] = (
     page_action(
         "capture.pause",
         "pause",
-        "Pauses or resumes the list; the file is still written.",
+        "Pauses or resumes the packet list; packets are still saved to the capture file.",
         "space",
         low_priority=True,
         footer=1,

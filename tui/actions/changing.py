@@ -64,7 +64,7 @@ class LinePreview(Struct, frozen=True):
 
 #: For ``docker service`` and ``docker node`` commands, the kind that must be loaded before a preview is possible.
 _REQUIRED_KIND: Mapping[str, Kind] = MappingProxyType({"service": Kind.SERVICE, "node": Kind.NODE})
-_NEEDS_ENGINE = "No preview yet: the engine must be queried first."
+_NEEDS_ENGINE = "No preview yet: dnet-tui will query the engine first."
 
 
 def preview_line(line: str, snapshot: Snapshot) -> LinePreview:
@@ -249,7 +249,7 @@ def name_in_line(snapshot: Snapshot, key: Key) -> str:
 def _can_scale(context: ActionContext) -> Applies:
     service = get(context.snapshot, context.target) if context.target else None
     if isinstance(service, Service) and service.mode not in (Mode.REPLICATED, Mode.REPLICATED_JOB):
-        return f"{service.name} is {service.mode.value}: it runs once on each node that its constraints allow"
+        return f"{service.name} is {service.mode.value}: it runs one task on each node that its constraints allow"
     return can_change_row(context)
 
 
@@ -363,7 +363,7 @@ CHANGING: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="change.plan",
         title="dry run",
-        help="Shows what a docker command would do and send; sends nothing.",
+        help="Shows a docker command's effect and API requests without running the command.",
         group="Program",
         verb="plan",
         arguments="DOCKER COMMAND",

@@ -222,7 +222,7 @@ CONTAINERS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="object.remove",
         title="remove",
-        help="Removes it from its node, after showing what is lost and what uses it.",
+        help="Removes the selected object, after showing what uses it and what would be lost.",
         keys=("ctrl+d",),
         kinds=frozenset(_REMOVABLE),
         multi_target=True,

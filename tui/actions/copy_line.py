@@ -53,7 +53,10 @@ def parse_copy(args: Sequence[str]) -> CopyLine:
     options = [_LONG.get(word, word) for word in args[:end] if word.startswith("-")]
     for option in options:
         if not re.fullmatch("-[Laq]+", option):
-            raise ValueError(f"cp does not support {option}; use -L (follow a link) or -a (set the owner)")
+            raise ValueError(
+                f"cp does not support {option}; its options are -L (follow a symlink) "
+                "and -a (make the container's user the owner)"
+            )
     args = [*(word for word in args[:end] if not word.startswith("-")), *args[end + 1 :]]
     if "" in args:
         raise ValueError("a path is empty; use . for the current directory")

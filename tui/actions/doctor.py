@@ -46,6 +46,13 @@ DOCTOR_ACTIONS: tuple[ActionSpec, ...] = (
         footer=2,
         low_priority=True,
     ),
-    page_action("doctor.trace", "trace", "Traces between two affected containers.", "T", footer=4, low_priority=True),
+    page_action(
+        "doctor.trace",
+        "trace",
+        "Traces the network path between two affected containers.",
+        "T",
+        footer=4,
+        low_priority=True,
+    ),
     page_action("doctor.run", "run again", "Runs all checks again.", "r", footer=3, low_priority=True),
 )

@@ -32,7 +32,10 @@ def parse_ports(text: str) -> tuple[int, int]:
     match = _PORTS.fullmatch(text)
     port, local = (int(part or 0) for part in match.groups()) if match else (0, 0)
     if not 0 < port < 65536 or local > 65535:
-        raise ValueError(f"{text} is not a valid port; use PORT or PORT:LOCAL, such as 80:8080, each from 1 to 65535")
+        raise ValueError(
+            f"{text} is not a valid port; use PORT or PORT:LOCAL, each from 1 to 65535 "
+            "(80:8080 is container port 80 on local port 8080)"
+        )
     return port, local
 
 
@@ -153,7 +156,7 @@ FORWARDING: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="forward.port",
         title="forward port",
-        help="Forwards local port LOCAL to a container's TCP port PORT; also --port, --local and --all-users.",
+        help="Forwards a local port (LOCAL) to a container's TCP port (PORT). Options: --port, --local, --all-users.",
         group="Object",
         verb="forward",
         arguments="[NAME] PORT[:LOCAL]",

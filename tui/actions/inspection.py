@@ -55,7 +55,7 @@ def previous_task(snapshot: Snapshot, key: Key) -> Task | str:
     ran = [task for task in same if task.container_id]
     if ran:
         return max(ran, key=lambda task: (task.since or 0.0, task.created or 0.0))
-    return f"no task ran before {name}" if key.kind is Kind.TASK else f"no task of {name} has ended"
+    return f"no task ran before {name}" if key.kind is Kind.TASK else f"no previous logs: no task of {name} has ended"
 
 
 def _has_previous(context: ActionContext) -> Applies:
@@ -177,7 +177,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="copy.command",
         title="copy command",
-        help="Copies to your clipboard the docker command that shows these details.",
+        help="In the detail pane, copies the docker command that prints the same information.",
         keys=("c",),
         views=LIST_IDS,
         panes=frozenset({"detail"}),
@@ -187,7 +187,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
     ),
     ActionSpec(
         id="copy.secrets",
-        title="copy with secrets",
+        title="copy unredacted",
         help="Copies the docker command that recreates the object, with passwords and tokens in plain text.",
         keys=("ctrl+y",),
         kinds=frozenset({Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK, Kind.VOLUME}),
@@ -231,7 +231,7 @@ PAGE_KEYS: tuple[ActionSpec, ...] = (
         low_priority=True,
     ),
     page_action("logs.raw", "raw", "Shows JSON and logfmt lines raw or formatted.", "r", footer=7, low_priority=True),
-    page_action("logs.mark", "mark", "Inserts a mark after the newest line.", "m"),
+    page_action("logs.mark", "mark", "Inserts a separator after the newest log line.", "m"),
     page_action("logs.clear", "clear", "Clears the screen; new lines still appear.", "C"),
     page_action("all.again", "run again", "Runs the command again on all targets.", "r", footer=1),
     page_action("all.edit", "edit command", "Puts the command into the command line.", "e", footer=2),
@@ -239,7 +239,7 @@ PAGE_KEYS: tuple[ActionSpec, ...] = (
     page_action("yaml.json", "as json", "Switches between YAML and JSON.", "J", call="toggle-json", footer=2),
     page_action(
         "yaml.secrets",
-        "copy with secrets",
+        "copy unredacted",
         "Copies the whole YAML or JSON, with passwords and tokens in plain text.",
         "ctrl+y",
         call="copy-with-secrets",

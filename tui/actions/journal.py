@@ -12,7 +12,7 @@ JOURNAL: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="change.journal",
         title="journal",
-        help="Shows the changes made from here: time, docker command, outcome.",
+        help="Shows the changes made with dnet-tui on this machine: time, docker command, outcome.",
         group="Program",
         verb="journal",
         run=OpenHandler("journal"),

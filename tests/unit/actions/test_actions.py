@@ -165,7 +165,7 @@ def test_why_is_unavailable_for_a_healthy_service() -> None:
         (TASK, "task-web-1-old"),
         (FAR, "no task ran before web.2"),
         (WEB, "task-web-1-old"),
-        (DB, "no task of db has ended"),
+        (DB, "no previous logs: no task of db has ended"),
     ],
 )
 def test_previous_logs_use_the_previous_task(key: Key, expected: str) -> None:

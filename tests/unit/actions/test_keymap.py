@@ -146,7 +146,7 @@ def test_unknown_key_resolves_to_none() -> None:
         ("r", "rollouts", Kind.SERVICE, "restart: only in Services, Containers and Top"),
         ("x", "volumes", Kind.VOLUME, "shell: only for nodes, services, tasks and containers"),
         ("y", "journal", None, "yaml: not for these rows"),
-        ("S", "volumes", Kind.VOLUME, "S sorts other lists; F1 cycles the sort column here"),
+        ("S", "volumes", Kind.VOLUME, "S does not sort this list; press F1 to change the sort column"),
         ("z", "services", Kind.SERVICE, "z does nothing here; ? lists the keys"),
     ],
 )

@@ -27,11 +27,14 @@ def test_repeated_quick_exits_are_a_failure(state: str, restart: RestartPolicy) 
     convergence, health = evaluate_convergence(CREATE, snapshot, elapsed=20.0, steady=20.0), _health(snapshot)
     assert (convergence.progress, convergence.hint) == (ConvergenceState.FAILED, EXIT_LOOP_FIX)
     assert (health.word, health.error, health.until) == ("failing", EXIT_LOOP_FIX, NOW + 14 + restart.delay)
-    assert all("slot 1 has exited with 0" in text for text in (convergence.message, health.reason))
+    assert all("slot 1 has exited with code 0" in text for text in (convergence.message, health.reason))
 
 
 def test_exit_loop_of_a_global_service_names_the_node() -> None:
-    assert "on mgr it has exited with 0" in _health(_world(*_runs(slot=0), mode=Mode.GLOBAL, replicas=None)).reason
+    assert (
+        "on mgr the task has exited with code 0"
+        in _health(_world(*_runs(slot=0), mode=Mode.GLOBAL, replicas=None)).reason
+    )
 
 
 @pytest.mark.parametrize(

@@ -85,7 +85,7 @@ def test_preview_defers_to_the_engine_without_a_snapshot() -> None:
     # GIVEN an empty snapshot
     preview = preview_line("docker service scale web=5", Snapshot())
     # THEN no name is reported as missing
-    assert (preview.text, preview.invalid) == ("No preview yet: the engine must be queried first.", False)
+    assert (preview.text, preview.invalid) == ("No preview yet: dnet-tui will query the engine first.", False)
 
 
 def test_preview_warns_of_losing_the_swarm() -> None:

@@ -368,8 +368,8 @@ def test_preview_lists_no_more_than_the_plan(line: str, configure: Callable[[str
     text = preview_line(f"docker {line}", snapshot).text
     assert ("Removes spare" in text, "Removes kept" in text) == (True, False)
     # AND it does not guess for another node, or without the containers
-    assert preview_line(f"docker -H ssh://w1 {line}", snapshot).text.startswith("No preview yet: the engine")
-    assert preview_line(f"docker {line}", replace(snapshot, listed={})).text.startswith("No preview yet: the engine")
+    assert preview_line(f"docker -H ssh://w1 {line}", snapshot).text.startswith("No preview yet: dnet-tui will")
+    assert preview_line(f"docker {line}", replace(snapshot, listed={})).text.startswith("No preview yet: dnet-tui will")
     configure("lable!=keep")
     assert preview_line(f"docker {line}", snapshot).invalid
 
@@ -382,7 +382,7 @@ def test_marked_rows_respect_the_configured_prune_filters(configure: Callable[[s
     assert prunable(objects, containerd) == list(objects[1:])
     configure("until=1h")
     assert prunable(objects[:2], classic) == [objects[0]]
-    assert preview_line("docker image prune -a", containerd).text.startswith("No preview yet: the engine")
+    assert preview_line("docker image prune -a", containerd).text.startswith("No preview yet: dnet-tui will")
     for obj in objects[1:]:
         with pytest.raises(BadCommand):
             prunable([obj], containerd)

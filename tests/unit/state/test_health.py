@@ -147,7 +147,7 @@ def test_rollout_reports_its_progress() -> None:
     old = [running(i, image="shop/worker:1.9") for i in (2, 3, 4)]
     h = health_of(s, running(1, created=NOW - 20), *old, failed(1, NOW - 25))
     assert (h.word, h.updated) == ("updating", 1)
-    assert h.reason == "1 of 4 replicas on shop/worker:1.10; 1 failure of 2 allowed; about 1 min left"
+    assert h.reason == "1 of 4 replicas on shop/worker:1.10; 1 failure (2 allowed); about 1 min left"
 
 
 @pytest.mark.parametrize(

@@ -46,7 +46,10 @@ def test_denied_engine_is_reported_with_hint() -> None:
     few = {id: item for id, item in denied.containers.items() if item.name != "plain"}
     table = read("one plain 020011AC:D10A 0901000A:0050 01")
     (missing,) = table.traffic(replace(denied, containers=few), NOW).missing
-    assert missing == ("one", "standalone containers cannot be named. ops may not use the engine. Join group docker.")
+    assert missing == (
+        "one",
+        "cannot look up standalone container names. ops may not use the engine. Join group docker.",
+    )
 
 
 def test_connection_stays_open_while_one_end_is_readable() -> None:

@@ -34,7 +34,7 @@ SHELL_KEYS: tuple[tuple[str, str], ...] = (("^]", "detach; ^d ends the shell"),)
 #: Readline-style editing keys, which are not actions either.
 TYPING_KEYS: tuple[tuple[str, str], ...] = (
     ("← → home end", "move; hold ctrl for words"),
-    ("^u ^k ^w", "delete to start / to end / word"),
+    ("^u ^k ^w", "delete to start, to end, one word"),
     ("← → space", "cycle through a short list of choices"),
 )
 
@@ -44,7 +44,7 @@ SHARED_ROWS: tuple[tuple[tuple[str, ...], str], ...] = (
     (("move.first", "move.last"), "first, last"),
     (("move.page-down", "move.page-up"), "page down, up"),
     (("move.left", "move.right"), "columns left, right"),
-    (("history.back", "history.forward"), "view history"),
+    (("history.back", "history.forward"), "previous, next view"),
     (("page.next", "page.previous"), "next, previous match"),
     (("pane.next", "pane.previous"), "next, previous pane"),
     (("form.next", "form.previous"), "next, previous field"),

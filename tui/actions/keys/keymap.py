@@ -156,7 +156,9 @@ class Keymap:
             if key == "q":
                 return self.quit_hint()
             if sorts:
-                return f"{display(key)} sorts other lists; {self.key('sort.next')} cycles the sort column here"
+                return (
+                    f"{display(key)} does not sort this list; press {self.key('sort.next')} to change the sort column"
+                )
             return f"{display(key)} does nothing here; {self.key('help')} lists the keys"
         largest = max(map(len, groups.values()))
         hint = "; ".join(
@@ -172,7 +174,7 @@ class Keymap:
         action = self.by_id("quit")
         keys = [display(key) for key in (action.keys if action else ()) if not (typing and is_typed(key))]
         options = keys[:1] if typing else [":q", *keys[:1]]
-        return f"{' or '.join(options)} quits" if options else "esc, then :q quits"
+        return f"{' or '.join(options)} quits" if options else "to quit, press esc, then type :q"
 
     def actions_in(self, *, view: str, kind: Kind | None = None, pane: str = "list") -> tuple[ActionSpec, ...]:
         """Returns the actions that apply in a view and pane, in the order in which they were registered.
