@@ -44,7 +44,7 @@ GUARDS = {
         '"readonly" at the top level or in [contexts.NAME]',
         {"ro", "rdonly", "rw", "writable", "writeable", "protected"},
     ),
-    "mark": ('"mark" in [contexts.NAME]', {"production", "prod", "staging"}),
+    "mark": ('"mark" in [contexts.NAME] to label a context', {"production", "prod", "staging"}),
 }
 #: Clearer messages for the most common errors, by the TOML parser's message.
 _CAUSES = {
@@ -438,7 +438,7 @@ class _SettingsReader:
         for name, line in _table(value, "[aliases]").items():
             if not _WORD.fullmatch(name) or not isinstance(line, str) or not line.strip() or not line.isprintable():
                 self._add_fault(
-                    (*at, name), 'Expected a name and a command line, such as shop = "services stack=shop".'
+                    (*at, name), 'Expected an alias for a dnet-tui command, such as shop = "services stack=shop".'
                 )
             else:
                 aliases[name] = line.strip().removeprefix(":")
@@ -452,7 +452,7 @@ class _SettingsReader:
         for name, columns in _table(value, "[columns]").items():
             try:
                 if name not in TABLES:
-                    raise ValueError(f"Unknown list {name}.{nearest(name, TABLES)}")
+                    raise ValueError(f"Unknown list view {name}.{nearest(name, TABLES)}")
                 if not isinstance(columns, list) or not columns or not all(isinstance(c, str) for c in columns):
                     raise ValueError('Expected a list of columns, such as ["name 30", "node", "label team"].')
                 with_columns(TABLES[name], columns)
@@ -479,7 +479,9 @@ class _SettingsReader:
         for name, changes in values.items():
             setting = "notify" if "notify" in changes else "tell"  # its former name
             if "tell" in changes and "notify" in changes:
-                self._add_fault((*at, name, "tell"), "Ignored: this is the older name of notify, which is also set.")
+                self._add_fault(
+                    (*at, name, "tell"), 'Ignored: renamed to "notify", which is also set. Remove this setting.'
+                )
             if "tell" in changes:
                 changes.setdefault("notify", changes.pop("tell"))
             if "command" in changes.get("notify", ()) and not command:
@@ -556,7 +558,7 @@ class _SettingsReader:
         names = [value] if isinstance(value, str) else value
         invalid = next((name for name in names if name not in TABLE_IDS), None) if isinstance(names, list) else value
         if invalid is not None or not names:
-            raise ValueError(f"Expected list names, such as containers or services, not {_format_value(invalid)}.")
+            raise ValueError(f"Expected names of list views, such as containers, not {_format_value(invalid)}.")
         return tuple(names)
 
     def _read(

@@ -48,7 +48,7 @@ async def test_a_service_is_described_with_its_hardening() -> None:
         await s.line("docker service create -d --name vault --read-only --cap-drop ALL nginx:1.27")
         await s.until(lambda: s.outcomes == ["done"], "the service")
         await s.pilot.press("slash", *"vault", "enter", "d")
-        await s.see("read-only root")
+        await s.see("read-only rootfs")
         await s.see(" -ALL")
 
 

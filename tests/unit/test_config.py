@@ -108,7 +108,7 @@ def test_all_settings_are_read(tmp_path: Path) -> None:
         ),
         (
             "[contexts.a]\nmarks = 1",
-            'line 3: contexts.a.marks: Unknown setting; use "mark" in [contexts.NAME].',
+            'line 3: contexts.a.marks: Unknown setting; use "mark" in [contexts.NAME] to label a context.',
         ),
         (
             '[contexts.a]\nlabel = "a\\nb"',
@@ -146,7 +146,7 @@ NO_VALUE = (
     "Invalid TOML: Invalid value; strings need quotes, and booleans are true or false. The whole file is ignored."
 )
 NOT_READONLY = 'Unknown setting; use "readonly" at the top level or in [contexts.NAME].'
-NOT_MARK = 'Unknown setting; use "mark" in [contexts.NAME].'
+NOT_MARK = 'Unknown setting; use "mark" in [contexts.NAME] to label a context.'
 #: Misspelled guards, each with the place that the error names.
 MISTYPED_GUARDS = [
     (
@@ -351,7 +351,7 @@ def test_notify_wins_over_its_older_name(tmp_path: Path) -> None:
     config, problems = read(tmp_path, '[alarms.quorum]\ntell = []\nnotify = ["bell"]')
     assert next(rule for rule in config.alarms.rules if rule.id == "quorum").channels == ("bell",)
     assert problems == [
-        "config.toml, line 2: alarms.quorum.tell: Ignored: this is the older name of notify, which is also set."
+        'config.toml, line 2: alarms.quorum.tell: Ignored: renamed to "notify", which is also set. Remove this setting.'
     ]
 
 

@@ -22,10 +22,10 @@ unavailable. `python -m tui.actions.docs` generates this page; a test keeps it u
 
 - **Where** is the kind of row (lowercase) or the view (capitalized) in which the key works. `swarm` and `engine` are
   rows about the swarm or an engine as a whole. The **All** view shows the output of a command run on all replicas or
-  nodes. The **Inside** view shows a container's processes and changed files. The **Reach** view shows a node's SSH
-  connection and settings.
-- **id** is the name to use under `[keys]` in `config.toml`. To refer to a group of actions, use the part before the
-  dot: `open` covers every id that starts with `open.`.
+  nodes. The **Inside** view shows a container's processes and changed files. The **Reach** view shows a node's
+  SSH connection and settings.
+- **id** is the name to use under `[keys]` in `config.toml`. To refer to a whole group of actions there, use the
+  part before the dot: `open` covers every id that starts with `open.`.
 
 Keys that copy text use your terminal's clipboard, so they also work over SSH.
 """

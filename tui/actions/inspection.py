@@ -177,7 +177,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="copy.command",
         title="copy command",
-        help="In the detail pane, copies the docker command that prints the same information.",
+        help="In the detail pane: copies the docker command that prints the same information.",
         keys=("c",),
         views=LIST_IDS,
         panes=frozenset({"detail"}),

@@ -83,7 +83,7 @@ EVERYWHERE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="help",
         title="this help",
-        help="Shows the available keys, the focused list's first; F9 also works while typing.",
+        help="Shows the available keys, starting with those of the focused list. While typing, press F9.",
         keys=("question_mark", "f9"),
         verb="help",
         aliases=("keys",),
@@ -156,7 +156,7 @@ VIEW_ACTIONS: tuple[ActionSpec, ...] = (
     ),
     ActionSpec(
         id="history.last",
-        title="toggle view",
+        title="last used view",
         help="Toggles between the two most recent views.",
         keys=("minus",),
         group="Views",

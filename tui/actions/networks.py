@@ -43,7 +43,7 @@ def _accepts_containers(context: ActionContext) -> Applies:
     if network is None:
         return "the network no longer exists"
     if network.ingress:
-        return f"{network.name} carries published ports only"
+        return f"containers cannot be connected to the ingress network ({network.name})"
     if network.config_only:
         return f"{network.name} is a config-only network"
     if network.is_swarm and not network.attachable:
@@ -117,7 +117,7 @@ def _endpoint(context: ActionContext) -> tuple[Key | None, str]:
 def _detachable(context: ActionContext) -> Applies:
     network, ident = _endpoint(context)
     if network is None:
-        return "this list does not belong to a network"
+        return "open a network's endpoints first"
     if not ident:
         return "its container is not known yet"
     if ident.startswith("endpoint/"):
@@ -144,7 +144,7 @@ def _connect_here(context: ActionContext) -> None:
     if network is not None:
         context.ui.prompt("connect", network)
     else:
-        context.ui.show_message("This list does not belong to a network.", bad=True)
+        context.ui.show_message("Open a network's endpoints first.", bad=True)
 
 
 def _prune(context: ActionContext) -> None:
@@ -237,7 +237,7 @@ NETWORKS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="endpoint.detach",
         title="disconnect",
-        help="Disconnects the container from the network; first shows what breaks. Force-removes stale endpoints.",
+        help="In Endpoints: shows what would break, then disconnects the container. Force-removes stale endpoints.",
         keys=("ctrl+d",),
         kinds=frozenset({Kind.CONTAINER, Kind.TASK, Kind.ENGINE}),
         views=frozenset({"endpoints"}),
@@ -262,7 +262,7 @@ NETWORKS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="network.prune",
         title="prune networks",
-        help="Shows networks that no node uses, and why the others are kept; removes the marked ones.",
+        help="Lists unused networks, optionally by label, and removes those you mark; shows why the rest are kept.",
         group="Program",
         verb="prune",
         arguments="[LABEL]",

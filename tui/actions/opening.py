@@ -131,11 +131,7 @@ def owner_of(snapshot: Snapshot, key: Key) -> Key | str:
             return f"{name} was not started by a service"
         case _ if key.kind in (Kind.VOLUME, Kind.IMAGE):
             node_id = getattr(obj, "node_id", "")
-            return (
-                Key(Kind.NODE, node_id)
-                if node_id in snapshot.nodes
-                else f"{name} is on this engine, not on a swarm node"
-            )
+            return Key(Kind.NODE, node_id) if node_id in snapshot.nodes else f"{name} is not on a known swarm node"
     return _stack_of(snapshot, obj, name)
 
 
@@ -226,7 +222,7 @@ def _lacks_replicas(context: ActionContext) -> Applies:
         if not desired:
             # A global service that no node can run is a finding, and why explains it.
             return service.mode is Mode.GLOBAL or f"{service.name} is scaled to 0"
-        return f"{service.name} has all replicas, {desired} of {desired}; use trace for connectivity problems"
+        return f"{service.name} is running {desired} of {desired} replicas; use :trace for connectivity problems"
     return True
 
 

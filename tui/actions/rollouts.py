@@ -52,7 +52,7 @@ ROLLOUTS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="rollout.open",
         title="rollout",
-        help="Shows the service's rollout: each replica, what failed, and what blocks it.",
+        help="In Rollouts: shows the selected rollout, with each replica, what failed and what blocks progress.",
         keys=("enter", "L"),
         kinds=_SERVICE,
         views=frozenset({"rollouts"}),

@@ -145,7 +145,7 @@ SSH_ACTIONS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="question.open",
         title="pending confirmation",
-        help="Opens the first pending confirmation: for a slow change or an SSH login.",
+        help="Opens the first waiting prompt: a change to confirm, or an SSH login.",
         keys=("A",),
         verb="answer",
         run=CallHandler("question"),

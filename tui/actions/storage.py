@@ -97,7 +97,7 @@ def _clean(context: ActionContext) -> None:
         context.ui.change(*removal_lines(keys, snapshot), targets=keys)
     else:
         context.ui.show_message(
-            "Nothing to clean up: every item is in use, needed for a rollback, or kept by docker.", bad=True
+            "Nothing to clean up: every item is in use, needed for a rollback, or excluded from docker prune.", bad=True
         )
 
 
@@ -183,7 +183,7 @@ STORAGE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="image.fetch",
         title="pull everywhere",
-        help="Pulls an image on all nodes that run containers from its repository, or else on all reachable nodes.",
+        help="Pulls an image on every connected node that uses any tag of it; if none does, on all connected nodes.",
         group="Program",
         verb="fetch",
         arguments="IMAGE",
@@ -195,8 +195,9 @@ STORAGE: tuple[ActionSpec, ...] = (
         id="storage.clean",
         title="clean up",
         help=(
-            "Previews and removes unused images or volumes: the marked rows or, with no marks, all listed on the "
-            "selected row's node. In the Disk view, prunes the node's images, stopped containers and build cache."
+            "Removes the marked images or volumes that are unused, after a preview. With nothing marked, removes "
+            "all unused ones in the list that are on the same node as the selected row. "
+            "In the Disk view, prunes the node's images, stopped containers and build cache."
         ),
         keys=("X",),
         low_priority=True,

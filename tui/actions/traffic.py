@@ -64,7 +64,7 @@ TRAFFIC: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="side.traffic",
         title="peer traffic",
-        help="Shows the traffic of the peer.",
+        help="In Traffic: shows the traffic of the other end of the selected connection.",
         keys=("enter",),
         low_priority=True,
         kinds=_SIDES,
@@ -77,7 +77,7 @@ TRAFFIC: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="side.object",
         title="go to peer",
-        help="Goes to the peer in its list.",
+        help="Goes to the container, task, service or node at the other end of the connection.",
         keys=("o",),
         low_priority=True,
         kinds=_SIDES,
@@ -90,7 +90,7 @@ TRAFFIC: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="flows",
         title="swarm traffic",
-        help="Shows the connections in the whole swarm, and what has no traffic.",
+        help="Shows the connections in the whole swarm, and the ports and networks with no traffic.",
         group="Program",
         verb="flows",
         run=OpenHandler("traffic"),

@@ -94,7 +94,7 @@ INNER: tuple[ViewSpec, ...] = (
     _view("traffic", "observed connections", "", _TRAFFIC | {Kind.NODE}),
     _view("capture", "packets of containers"),
     _view("names", "DNS names of a container, and how they resolve"),
-    _view("journal", "changes made from here"),
+    _view("journal", "your dnet-tui changes"),
     _view("doctor", "network problems on all nodes"),
     _view(
         "alarms",
@@ -117,7 +117,7 @@ PAGES: tuple[ViewSpec, ...] = (
     _view("logs", "log of a container, task or service", "", _TRAFFIC),
     _view("trace", "every hop from source to destination", "", _TRAFFIC | {Kind.NODE}),
     _view("why", "cause of a failure or pending task", "", frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK})),
-    _view("all", "a command on all replicas or nodes", "", frozenset({Kind.SERVICE})),
+    _view("all", "command output of all replicas or nodes", "", frozenset({Kind.SERVICE})),
     _view("reach", "SSH connection and settings of a node", "", frozenset({Kind.NODE})),
     _view("join", "machines that join the swarm"),
     _view("tokens", "join tokens, unlock key and settings of the swarm"),

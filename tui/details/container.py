@@ -221,7 +221,7 @@ def _configuration(sheet: Sheet, container: Container, extra: ContainerDetail) -
     command = join(redacted_arguments((*extra.entrypoint, *extra.command))) or redacted_text(container.command)
     sheet.fact("command", command)
     where = labelled("in", extra.workdir) if extra.workdir else ""
-    sheet.fact("user", spaced(extra.user or "image default, or root", where))
+    sheet.fact("user", spaced(extra.user or "image's USER, else root", where))
     sheet.fact("hostname", extra.hostname if not container.id.startswith(extra.hostname or "?") else "")
     sheet.environment(extra.env)
     limits = (
@@ -229,7 +229,12 @@ def _configuration(sheet: Sheet, container: Container, extra: ContainerDetail) -
         f"{extra.pids_limit} processes" if extra.pids_limit > 0 else "",
     )
     sheet.fact("limits", ", ".join(filter(None, limits)) or ("none", "muted"))
-    special = {"privileged": extra.privileged, "read-only root": extra.read_only, "init": extra.init, "tty": extra.tty}
+    special = {
+        "privileged": extra.privileged,
+        "read-only rootfs": extra.read_only,
+        "init": extra.init,
+        "tty": extra.tty,
+    }
     sheet.fact("options", (", ".join(word for word, on in special.items() if on), "warn" if extra.privileged else ""))
     sheet.fact("caps", capabilities(extra))
     sheet.fact("security", ", ".join(extra.security) if sheet.full else "")

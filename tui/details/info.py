@@ -212,7 +212,8 @@ def _membership(s: Sheet, ctx: RenderContext, e: EngineInfo) -> None:
         s.fact(
             "managers",
             spaced(
-                f"{q.managers} of {plural(m.nodes, 'node')}", (f"quorum {q.needed}, can lose {q.survives}", "muted")
+                f"{q.managers} of {plural(m.nodes, 'node')}",
+                (f"quorum needs {q.needed}, {q.survives} can fail", "muted"),
             ),
         )
     s.fact("address", m.node_addr)

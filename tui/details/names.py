@@ -39,7 +39,7 @@ def state_symbol(state: NameState) -> Span:
 def resolved_text(row: NameComparison) -> str:
     """Summarises the DNS answer: ``10.0.11.3``, ``7 addresses``, ``no such name``."""
     if not row.answers:
-        return "not queried"
+        return "no lookup yet"
     first = row.answers[0]
     if len(first.addresses) > 1:
         return plural(len(first.addresses), "address", "addresses")
@@ -140,7 +140,7 @@ def targets(balanced: Sequence[BackendSet], names: DnsReport, ctx: RenderContext
         sheet.grid((f"Targets of {entry.what}", "task", "runs on", *heads), rows)
     if any(one.nodes for one in balanced):
         lacking = {view.name(node) for (node, _), balancer in view.balancers.items() if not balancer.has_ipvs}
-        why = f"reachable from that node; IPVS table not checked: no IPVS in the kernel of {listing(sorted(lacking))}"
+        why = f"reachable from that node; load balancing not checked (no IPVS on {listing(sorted(lacking))})"
         sheet.text(
             (f"{sym('check')} {why if lacking else 'in the IPVS table of that node and reachable from it'}", "muted"),
             hang=2,

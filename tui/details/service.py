@@ -239,7 +239,7 @@ def _settings(sheet: Sheet, service: Service) -> None:
         sheet.fact("command", join(redacted_arguments((*s.command, *s.args))))
     sheet.fact("user", spaced(s.user, labelled("in", s.workdir) if s.workdir else ""))
     sheet.fact("hostname", s.hostname)
-    sheet.fact("options", ", ".join(word for word, on in (("read-only root", s.read_only), ("init", s.init)) if on))
+    sheet.fact("options", ", ".join(word for word, on in (("read-only rootfs", s.read_only), ("init", s.init)) if on))
     sheet.fact("caps", capabilities(s))
     for name, path in s.configs:
         sheet.fact("config", name, (f" {sym('to')} {path}" if path else "", "muted"))

@@ -155,7 +155,7 @@ def test_the_owner_of_a_container_is_shown_among_its_services_tasks() -> None:
 def test_why_is_unavailable_for_a_healthy_service() -> None:
     action = KEYMAP.by_id("why.service")
     assert action is not None
-    assert availability(action, on(DB)) == "db has all replicas, 1 of 1; use trace for connectivity problems"
+    assert availability(action, on(DB)) == "db is running 1 of 1 replicas; use :trace for connectivity problems"
     assert availability(action, on(WEB)) is True
 
 
@@ -312,7 +312,7 @@ def test_marked_rows_are_copied_together() -> None:
 
 def test_debug_shows_request_statistics() -> None:
     call = run("debug", on())
-    assert call[1] == "1,234 requests and 3.1 MB from the engine; top paths: /services 40, /tasks 2"
+    assert call[1] == "1,234 requests and 3.1 MB from the engine; top API paths: /services 40, /tasks 2"
 
 
 @pytest.mark.parametrize(("count", "text"), [(0, "0 B"), (999, "999 B"), (1000, "1.0 kB"), (2_500_000_000, "2.5 GB")])

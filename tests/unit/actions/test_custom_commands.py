@@ -55,7 +55,7 @@ def test_custom_command_substitutes_row_fields(tmp_path: Path) -> None:
 def test_invalid_custom_command_is_reported(tmp_path: Path) -> None:
     _, problems = _config(tmp_path, '[commands.scan]\nrun = ["trivy", "{nme}"]\n[aliases]\nx = 3\n')
     assert problems[0].startswith("Unknown field nme; valid fields are name,")
-    assert problems[-1].startswith("Expected a name and a command line")
+    assert problems[-1].startswith("Expected an alias for a dnet-tui command")
 
 
 def test_fuzzy_filter_matches_letters_in_order() -> None:

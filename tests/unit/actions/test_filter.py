@@ -87,7 +87,7 @@ def test_invalid_regex_is_matched_literally() -> None:
     # THEN it is matched as text, with an error message
     assert row_filter.predicate(row, render_context())
     assert "is not a valid regular expression" in row_filter.error
-    assert row_filter.error.endswith("use \\( for a literal character.")
+    assert row_filter.error.endswith("escape special characters, as in \\(.")
 
 
 def test_rows_are_read_once() -> None:

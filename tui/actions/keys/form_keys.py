@@ -82,7 +82,7 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
         "form",
         "beside",
         "checks",
-        "Switches between the fields and the results of checking them against the swarm; a wide screen shows both.",
+        "Switches between the fields and the validation results; a wide screen shows both.",
         "f2",
         short="checks",
         footer=7,

@@ -9,20 +9,20 @@ from tui.actions.keys.modes import mode_action
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 
 _CHOOSE = "choose"
-_ALL = "all theirs, yours"
+_ALL = "all theirs/yours"
 CONFLICT_KEYS: tuple[ActionSpec, ...] = (
     mode_action("conflict", "down", "next", "Goes to the next conflict.", "down", shared="next", footer=1),
     mode_action("conflict", "up", "previous", "Goes to the previous conflict.", "up", shared="next", footer=1),
     mode_action("conflict", "theirs", "theirs", "Uses their value.", "1", shared=_CHOOSE, footer=2),
     mode_action("conflict", "yours", "yours", "Uses your value.", "2", shared=_CHOOSE, footer=2),
-    mode_action("conflict", "both", "both", "Keeps both entries with the same name; yours is renamed.", "3"),
+    mode_action("conflict", "both", "both", "If two entries have the same name, keeps both and renames yours.", "3"),
     mode_action("conflict", "all-theirs", "all theirs", "Uses all their values.", "T", shared=_ALL, footer=3),
     mode_action("conflict", "all-yours", "all yours", "Uses all your values.", "Y", shared=_ALL, footer=3),
     mode_action(
         "conflict",
         "send",
         "send",
-        "Sends the result once every conflict is resolved.",
+        "Applies the merged changes; resolve every conflict first.",
         "ctrl+s",
         changes=True,
         footer=4,
@@ -31,12 +31,14 @@ CONFLICT_KEYS: tuple[ActionSpec, ...] = (
 
 _COPY_FIX = "copy the command with that number"
 JOIN_KEYS: tuple[ActionSpec, ...] = (
-    mode_action("join.typing", "look", "check", "Checks the entered machine.", "enter", footer=1),
+    mode_action(
+        "join.typing", "look", "check", "Checks whether the machine you typed can join the swarm.", "enter", footer=1
+    ),
     mode_action(
         "join.typing",
         "typed",
         "join when ready",
-        "Checks the entered machine, and joins it when it is ready.",
+        "Checks the machine you typed, and adds it to the swarm if the checks pass.",
         "ctrl+s",
         footer=2,
         changes=True,
@@ -51,7 +53,7 @@ JOIN_KEYS: tuple[ActionSpec, ...] = (
         "join.list",
         "go",
         "join",
-        "Joins all ready machines; on one with failed checks, asks whether to join anyway.",
+        "Joins all machines that passed the checks; if the selected one failed, asks whether to join it anyway.",
         "ctrl+s",
         footer=4,
         changes=True,
@@ -81,7 +83,7 @@ JOIN_KEYS: tuple[ActionSpec, ...] = (
             "join.mend",
             f"mend-{number}",
             f"copy line {number}",
-            f"Copies line {number} of the fixes.",
+            f"Copies suggested command {number}.",
             key,
             shared=_COPY_FIX,
         )

@@ -351,7 +351,7 @@ def _argument_problem(action: ActionSpec, verb: str, args: list[str], line_ctx: 
         return f":{verb} takes one of {', '.join(choice)}." if required else ""
     if args[0] not in choice:
         if not choice:
-            return f":{verb} has nothing to choose from here."
+            return f":{verb} has no options in this view."
         return f":{verb} takes one of {', '.join(choice)}, not {args[0]}.{nearest(args[0], choice)}"
     return ""
 

@@ -263,4 +263,4 @@ def _unknown(words: Sequence[str]) -> str:
 def _no_view(words: Sequence[str]) -> str:
     typed = " ".join(words[:2])
     near = nearest(typed, (" ".join(line.words) for line in LINES))
-    return f"docker {typed} has no view here.{near}"
+    return f"docker {typed} is not supported.{near}"

@@ -216,7 +216,7 @@ def _matcher(word: str) -> tuple[Callable[[str, str], bool], str]:
         try:
             pattern = re.compile(word, _FLAGS if exact else _FLAGS | re.IGNORECASE)
         except (re.error, OverflowError, RecursionError) as problem:
-            error = f"{word} is not a valid regular expression ({problem}); use \\( for a literal character."
+            error = f"{word} is not a valid regular expression ({problem}); escape special characters, as in \\(."
         else:
             return (lambda whole, _small: pattern.search(whole) is not None), ""
     if exact:
@@ -296,7 +296,7 @@ def _measure(term: str, spec: TableSpec[Any]) -> tuple[str, Test | None, str]:
     name, sign, value = match[1].lower(), match[2], match[3]
     percent = value.endswith("%") and name in spec.measures
     if percent and f"{name}%" not in spec.measures:
-        return name, _all, f"{term}: this metric has no percentage; use {name}{sign}1m."
+        return name, _all, f"{term}: this metric has no percentage; use a size, such as {name}{sign}1m for 1 MiB."
     # Other descending columns hold times or text.
     counts = [c for c in spec.columns if c.sort and c.descending and c.align == "r"]
     read = spec.measures.get(f"{name}%" if percent else name) or next(

@@ -73,7 +73,10 @@ def pending_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Lin
         ("", f"or open {port}/tcp on {host}: {row.name} retries for up to a minute and joins once the port is open"),
     )
     if progress.phase is JoinPhase.GAVE_UP:
-        options = (("", f"Open {port}/tcp on {host} for {row.name}, then:"), ("1", f"{end}, and can join again"))
+        options = (
+            ("", f"Open {port}/tcp on {host} for {row.name}, then:"),
+            ("1", f"{end}. You can then retry the join"),
+        )
     out: list[Line] = [BLANK]
     for key, text in options:
         for index, part in enumerate(wrap(text, max(20, cells - 6))):
@@ -121,7 +124,7 @@ def command_rows(row: JoinCandidate, cells: int) -> list[Line]:
     """Renders the ``docker swarm join`` command for a machine; empty until the machine has started to join."""
     if row.progress is None or not row.progress.command:
         return []
-    note = "The token lets any machine join, so it never appears in a log, the journal or a process list."
+    note = "The token lets any machine join, so it never appears in a log, dnet-tui's journal or a process list."
     out = [rule("Equivalent command", "", cells)]
     out += wrap_line(((f"  {row.progress.command}", ""),), cells, indent=4)
     return [*out, BLANK, *(((f"  {text}", "faint"),) for text in wrap(note, max(20, cells - 4)))]

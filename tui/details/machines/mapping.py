@@ -136,7 +136,7 @@ def _source(field: str, value: str, facts: Mapping[str, object]) -> str:
     if field == "name":
         return "which nodes"
     if value:
-        return "set here"
+        return "this form"
     return str(getattr(facts.get(field), "source", ""))
 
 

@@ -100,7 +100,7 @@ def _rotate(autolock: bool, ctx: RenderContext, cells: int) -> list[Line]:
     out += _fact("key", line(keys(*pairs, (shown("authority", "A"), "certificate authority"))), room)
     stays = f"all {plural(nodes, 'node')}: tokens are needed only to join"
     out += _fact("unaffected", line(stays), room)
-    ends = "the old token in scripts and notes, and joins in progress"
+    ends = "saved join commands that use the old token, and joins in progress"
     out += _fact("invalidates", line(ends), room)
     return out
 
@@ -121,7 +121,7 @@ def _swarm(autolock: bool, ctx: RenderContext, cells: int) -> list[Line]:
     out += _fact("autolock", status, room)
     if swarm is not None:
         settings = (
-            f"task history {swarm.task_history}, heartbeat {swarm.heartbeat:g} s, certificates "
+            f"task history {swarm.task_history}, heartbeat {swarm.heartbeat:g} s, cert validity "
             f"{duration(swarm.cert_expiry)}   "
         )
         out += _fact("settings", line(settings, keys((_key(ctx, "settings", "E"), "edit"))), room)

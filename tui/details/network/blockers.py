@@ -50,7 +50,7 @@ def blocker_rows(
             ),
         ]
     if lost:
-        rows += [BLANK, (("Would be lost", "strong bold"),)]
+        rows += [BLANK, (("Lost on removal", "strong bold"),)]
         for text in lost[:3]:
             rows += _wrapped(text, cells)
         rows += _wrapped(
@@ -91,7 +91,7 @@ def _row(holder: NetworkUser, number: int, selected: bool, sizes: Sequence[int],
         parts.append(fit(((holder.address, "muted"),), sizes[3]))
     key: Line = ((f"{number} ", "strong bold"), (_release_action(holder, wide), "")) if number else ()
     if holder.kind is UsageKind.BALANCER:
-        key = (("released automatically", "muted"),)
+        key = (("no action needed", "muted"),)
     cost: Line = (("   ", ""), (holder.cost, "muted")) if holder.cost else ()
     bar = (sym("cursor") if selected else " ", "accent")
     return cut_line(line(bar, *parts, key, cost if number else (cost[1:] if cost else ())), cells)

@@ -54,7 +54,7 @@ def effect_rows(
     rows += [((text, ""),) for text in wrap(listing(reached, 6) or "no other container yet", cells, limit=3)]
     rows += [BLANK, (("Reachable from", "strong bold"),)]
     names = listing([*aliases, container.name, container.id[:12]], 5)
-    who = f"{listing(reached, 3)}, as {names}" if reached else f"containers that join later, as {names}"
+    who = f"{listing(reached, 3)}, as {names}" if reached else f"containers connected later, using the names {names}"
     if network.name == "bridge" and not network.is_swarm:
         who = "by IP only: the default bridge has no DNS"
     rows += [((text, ""),) for text in wrap(who, cells, limit=4)]

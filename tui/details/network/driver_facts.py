@@ -94,7 +94,7 @@ DRIVERS: tuple[DriverFact, ...] = (
         "For containers with their own addresses on the LAN",
         "Each container gets a sub-interface of a node's interface, with its own MAC. For a whole swarm the network "
         "is created from a config-only network on each node.",
-        (("DNS", "by container, on user-defined networks"), ("addresses", "from the LAN, assigned by the engine")),
+        (("DNS", "by container name, on user-defined networks"), ("addresses", "from the LAN, assigned by the engine")),
         (
             ("parent", "an interface of the node, or a VLAN of it (eth0.120)"),
             ("switch", "must allow many MACs per port"),
@@ -108,10 +108,10 @@ DRIVERS: tuple[DriverFact, ...] = (
         "ipvlan",
         "both",
         "the LAN",
-        "Like macvlan, where only one MAC is allowed (clouds)",
+        "Like macvlan, for ports limited to one MAC (clouds)",
         "Containers share the MAC of the node's interface; in mode l2 they are on its LAN, in mode l3 the node "
         "routes to them, without broadcasts.",
-        (("DNS", "by container, on user-defined networks"), ("addresses", "from the LAN, or a routed subnet")),
+        (("DNS", "by container name, on user-defined networks"), ("addresses", "from the LAN, or a routed subnet")),
         (("parent", "an interface of the node"), ("routes", "for mode l3, on external routers")),
         "A node cannot reach its own ipvlan containers. An interface can have either macvlan or ipvlan networks.",
         (("parent", "interface of the node"), ("ipvlan_mode", "l2 (default), l3, l3s")),
@@ -121,7 +121,7 @@ DRIVERS: tuple[DriverFact, ...] = (
         "host",
         "local",
         "the node",
-        "For speed or many ports; ports are shared with the node",
+        "For performance or port ranges; uses the node's ports",
         "The container has no separate network namespace: it uses the node's interfaces, routes and ports.",
         (("ports", "all, directly; nothing is published"),),
         (),
@@ -135,7 +135,7 @@ DRIVERS: tuple[DriverFact, ...] = (
         "local",
         "nothing",
         "For containers without any network",
-        "The container has a sandbox with a loopback interface and no endpoint.",
+        "The container has only a loopback interface.",
         (),
         (),
         "One per node, predefined.",
@@ -155,7 +155,7 @@ def driver_fact(name: str) -> DriverFact:
         "plugin",
         "plugin",
         "Services on it run only on nodes with the plugin",
-        "The plugin creates networks and endpoints; the engine moves the interfaces into the sandbox.",
+        "The plugin creates networks and endpoints; the engine moves the interfaces into the container.",
         limits="Nodes without the plugin cannot run tasks on such a network.",
         create=command_line("docker network create --driver", name, "NAME"),
     )

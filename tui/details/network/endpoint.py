@@ -215,10 +215,10 @@ def endpoint_detail(row: EndpointRow, ctx: RenderContext, cells: int) -> Detail:
         )
     elif row.balancer:
         sheet.head("Purpose")
-        sheet.text("Each node has one per overlay network. It distributes traffic for virtual IPs across the tasks.")
+        sheet.text("A node has one load balancer per overlay network, to spread virtual IP traffic across the tasks.")
     elif not row.balancer:
         sheet.head("Sandbox", "unknown")
-        sheet.text(("Its container is on a node that is not connected.", "muted"))
+        sheet.text(("dnet-tui is not connected to the container's node.", "muted"))
     command = command_line("docker network inspect --verbose", network.name) if network else ""
     sheet.command(command)
     compact = (

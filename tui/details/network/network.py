@@ -113,7 +113,7 @@ def _addresses(sheet: Sheet, network: Network) -> None:
     configs = network.ipam.configs
     if not configs and use.size is None:
         return
-    sheet.head("Addresses", "estimated: not all tasks are listed" if use.estimated else "counted by dnet-tui")
+    sheet.head("Addresses", "estimated: not all tasks are listed" if use.estimated else "usage counted by dnet-tui")
     h = network_health(network, use)
     for index, config in enumerate(configs):
         bar: Line = ()

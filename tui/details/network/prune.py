@@ -92,7 +92,7 @@ def summary_rows(removed: Sequence[UnusedNetwork], older: float, label: str, cel
     """Renders the summary of a network prune: the freed addresses, how to undo it, and the equivalent command."""
     frees = f"{describe_freed(removed)}; nothing stops, no container is touched" if removed else "nothing"
     rows = _fact("frees", frees, cells)
-    rows += _fact("undo", ":journal has the command that recreates each one", cells)
+    rows += _fact("undo", "open :journal for the commands that recreate them", cells)
     if removed:
         first = removed[0]
         where = "" if first.network.is_swarm else f"   on {first.node}"
