@@ -72,7 +72,7 @@ async def test_image_prompt_previews_the_restarts() -> None:
         text = await pressed(pilot, "down", "down", "tab")
         assert "2 tasks restart, 1 at a time" in text
         assert "command   docker service update --image shop/web:2 web" in text
-        assert "failure   pauses after the first failure; ^l rolls back" in text
+        assert "failure   pauses after the first failure; press ^l to roll back" in text
 
 
 async def test_ctrl_e_opens_the_prompt_as_a_form() -> None:

@@ -61,7 +61,7 @@ async def test_stale_data_stays_and_is_marked() -> None:
         await until(pilot, shows(app, "disconnected for 5 s"))
         assert "shop/web:1" in screen_text(app)
         assert "▲ as of" in screen_text(app)
-        assert "▲ stream ended" in screen_text(app)
+        assert "▲ events stopped" in screen_text(app)
         assert screen_text(app).splitlines()[-1].startswith(" ^r retry now")
         # WHEN it is back, THEN all is as before
         cluster.link(state=LinkState.LIVE, problem="", since=NOW)

@@ -210,7 +210,7 @@ def _note(moved: DisplacedTasks) -> Line:
     if moved.ports:
         return ((f"port {listing(moved.ports, 2)} moves too", "warn"),)
     return (
-        ((f"{moved.other_tasks} of {moved.other_tasks + len(moved.tasks)} keep running", "muted"),)
+        ((f"{moved.other_tasks} of {moved.other_tasks + len(moved.tasks)} tasks stay up", "muted"),)
         if moved.other_tasks
         else ()
     )

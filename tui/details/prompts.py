@@ -169,8 +169,8 @@ def failure_policy_text(service: Service, key: str) -> str:
         return "a job is not rolled back"
     config = policy(service)
     if config.failure_action == "continue":
-        return f"continues when tasks fail; {key} rolls back"
+        return f"update continues if tasks fail; press {key} to roll back"
     action = "rolls back" if config.failure_action == "rollback" else "pauses"
     ratio = config.max_failure_ratio
     when = f"if more than {ratio:.0%} fail" if ratio else "after the first failure"
-    return f"{action} {when}; {key} rolls back" if action == "pauses" else f"{action} {when}"
+    return f"{action} {when}; press {key} to roll back" if action == "pauses" else f"{action} {when}"

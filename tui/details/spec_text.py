@@ -33,7 +33,7 @@ def format_update_config(config: RolloutConfig | None) -> str:
     parts.append("start first" if config.order == "start-first" else "")
     parts.append(f"{config.failure_action} on failure")
     if config.max_failure_ratio:
-        parts.append(f"{config.max_failure_ratio:.0%} may fail")
+        parts.append(f"{config.max_failure_ratio:.0%} of tasks may fail")
     return ", ".join(part for part in parts if part)
 
 

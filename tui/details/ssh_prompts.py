@@ -161,9 +161,9 @@ def unknown_key_rows(question: Question, ctx: RenderContext, cells: int) -> list
     files = [short_path(path) for path in question.files]
     sheet.fact("searched", ", ".join(files) + ": no entry found" if files else "no file")
     if question.known_as:
-        sheet.fact("key reuse", (f"{sym('look')} ", "warn"), f"also used by {listing(question.known_as, max_items=3)}")
+        sheet.fact("same key", (f"{sym('look')} ", "warn"), f"also used by {listing(question.known_as, max_items=3)}")
     else:
-        sheet.fact("key reuse", (f"{sym('check')} ", "ok"), "no other known host uses this key")
+        sheet.fact("same key", (f"{sym('check')} ", "ok"), "no other known host uses this key")
     if files:
         sheet.gap()
         sheet.text(
@@ -224,12 +224,12 @@ def changed_key_rows(
         )
     if error.known_as:
         sheet.fact(
-            "key reuse",
+            "same key",
             (f"{sym('look')} ", "warn"),
             f"the new key is also used by {listing(error.known_as, max_items=3)}",
         )
     else:
-        sheet.fact("key reuse", "no other known host uses the new key")
+        sheet.fact("same key", "no other known host uses the new key")
     sheet.head("Manual steps")
     for number, (text, command, after) in enumerate(_steps(error, target.key_name if target else node.name, ctx), 1):
         sheet.text((f"{number}  ", "muted"), text, (command, "strong bold"), after, hang=3)
@@ -238,7 +238,7 @@ def changed_key_rows(
 
 def _steps(error: HostKeyChanged, name: str, ctx: RenderContext) -> list[tuple[str, str, str]]:
     return [
-        ("On the host's console: ", compare_command(error.algorithm), "   must print the new key"),
+        ("On the host's console: ", compare_command(error.algorithm), "   must match the new fingerprint"),
         ("If the keys match, run locally: ", forget_command(error, name), "   removes the old key"),
         (f"Then press {ctx.hint('t')} to be prompted for the new key, as for any unknown key", "", ""),
         ("If the keys differ: do not connect, and tell your network administrator", "", ""),

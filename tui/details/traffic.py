@@ -292,7 +292,7 @@ def _unused_block(sheet: Sheet, traffic: Traffic) -> None:
         sheet.head("Unused ports", since)
         for port in report.ports[: 2 * _MAX_ROWS]:
             where = "   published, no traffic seen" if port.published else ""
-            where = "   127.0.0.1 only: unreachable" if port.loopback else where
+            where = "   127.0.0.1 only: no remote access" if port.loopback else where
             sheet.text(f"{port.port:<6}", port.name, (where, "muted"), hang=6)
         sheet.more(len(report.ports) - 2 * _MAX_ROWS)
     if report.networks:
@@ -324,7 +324,7 @@ def _unused_rows(traffic: Traffic, ctx: RenderContext, cells: int) -> tuple[Line
     for label, items in (("ports", ports), ("networks", [line(one.name) for one in report.networks])):
         if items:
             rows.append(one_row(label, *on_rows(items, cells - 10, 1), cells=cells))
-    return tuple(rows) or (line(("Every service referenced in an environment variable was contacted.", "muted")),)
+    return tuple(rows) or (line(("Traffic was seen to every service named in an environment variable.", "muted")),)
 
 
 def _unmet(unmet: UnusedDependency) -> Line:

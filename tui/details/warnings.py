@@ -26,7 +26,7 @@ class UnusualSetting:
 _KNOWN: tuple[tuple[str, str, str], ...] = (
     (
         "bridge-nf-call-iptables",
-        "traffic within a bridge bypasses iptables; published ports may fail from their own network",
+        "traffic within a bridge bypasses iptables; containers may not reach ports published on the same bridge",
         "sudo modprobe br_netfilter",
     ),
     ("bridge-nf-call-ip6tables", "IPv6 traffic within a bridge bypasses ip6tables", "sudo modprobe br_netfilter"),
@@ -153,7 +153,7 @@ def _settings(engine: EngineInfo) -> list[UnusualSetting]:
     if engine.cgroup_version == "1":
         settings.append(
             UnusualSetting(
-                "cgroups v1", "newer engines and OSes drop support", "boot the system with cgroups v2", False
+                "cgroups v1", "newer engines and OSes are dropping cgroups v1", "boot the system with cgroups v2", False
             )
         )
     if engine.experimental:

@@ -89,7 +89,10 @@ def _pending(name: str, placement: Placement, task: Task | None, ctx: RenderCont
         sheet.fact("swarm", scheduler_message)
     read = clock(ctx.snapshot.listed.get(Kind.NODE), ctx.now)
     when = f" as of {read}" if read else ""
-    sheet.fact("computed", f"locally from the spec, labels, reservations and networks{when}, not by the scheduler")
+    sheet.fact(
+        "computed",
+        f"by dnet-tui from the spec, labels, reservations and networks{when}; the scheduler may decide differently",
+    )
     command = next((r.command for r in placement.remedies if r.command), "")
     return Detail(f"Why {name} is pending", sheet.lines, sheet.lines[:6], command)
 

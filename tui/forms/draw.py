@@ -370,7 +370,7 @@ def section_rows(form: Form, cells: int) -> list[Line]:
     keys = [(sections, "section"), (key("form.find"), "find a field"), (key("form.values"), "suggestions")]
     if form.spec.edits:
         rows += [line("  ", (sym("marked"), "accent"), (" changed", "muted")), BLANK]
-        keys += [(key("form.as-read"), "reset field"), (key("form.changed"), "only changed")]
+        keys += [(key("form.as-read"), "reset field"), (key("form.changed"), "show changed")]
     rows += [line("  ", (shown, "strong bold"), (f" {word}", "muted")) for shown, word in keys if shown]
     rows.append(BLANK)
     rows += [(("  " + row, "faint"),) for row in wrap("Paste a docker command to fill in the form", cells - 3)]

@@ -276,7 +276,7 @@ class Form:
         """
         if self.only_changed:
             fields = tuple(field for field in all_fields(self.spec).values() if self.changed(field.name))
-            return (FieldGroup("Only changed", fields),)
+            return (FieldGroup("Changed fields", fields),)
         return groups_of(self.spec)
 
     @property

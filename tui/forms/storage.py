@@ -83,7 +83,7 @@ PULL = FormSpec(
         }
     ),
     hidden=frozenset({"quiet"}),
-    extra=_extra("Node to pull the image on; :fetch pulls on all that need it"),
+    extra=_extra("Node to pull the image on; run :fetch to pull on every node that needs it"),
     engine=_ENGINE,
     gather=_gather,
     done=_done,

@@ -112,7 +112,7 @@ def entry(draft: MappingDraft) -> dict[str, str | int | bool]:
 def entry_lines(draft: MappingDraft, *, unchanged: bool = False) -> list[str]:
     """Returns a node's SSH settings as TOML lines for the configuration file.
 
-    If all settings are empty, returns a note instead, such as ``no entry``.
+    If all settings are empty, returns a note instead, such as ``no saved settings``.
     """
     rows = [f'[nodes."{draft.name}"]']
     for key, value in entry(draft).items():
@@ -122,7 +122,7 @@ def entry_lines(draft: MappingDraft, *, unchanged: bool = False) -> list[str]:
         rows.append(f"{key} = {shown}")
     if len(rows) > 1:
         return rows
-    return ["no entry" if unchanged else f'no settings: saving removes [nodes."{draft.name}"]']
+    return ["no saved settings" if unchanged else f"saving deletes the settings for {draft.name}"]
 
 
 def ssh_line(draft: MappingDraft, target: SshTarget | None, hostname: str) -> str:

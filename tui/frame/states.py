@@ -114,7 +114,7 @@ def _suggestions(hint: str) -> list[tuple[str, str]]:
         if at >= 0:
             command = hint[at:].split(",")[0].rstrip(". ")
             label = "Join the group, then log in again" if "usermod" in command else "Start the engine"
-            suggestions.append((label if start != "newgrp" else "Use the group in this session", command))
+            suggestions.append((label if start != "newgrp" else "Activate the group in this shell", command))
             break
     suggestions.append(("Connect to another machine over SSH", "dnet-tui -H ssh://USER@MANAGER"))
     suggestions.append(("Try the demo without an engine", "dnet-tui --demo"))
@@ -254,7 +254,11 @@ def no_quorum(ctx: RenderContext, width: int) -> tuple[Line, ...]:
         ("still works", "strong bold", "running containers; shells, logs and events on this node"),
         (f"{sym('look')} stale", "warn", f"services, tasks and networks of the swarm: {as_of}"),
         ("unavailable", "muted bold", "create, scale, drain; rescheduling tasks of down nodes"),
-        ("last resort", "muted bold", ":recover forces a new cluster from this manager, after showing what is kept"),
+        (
+            "last resort",
+            "muted bold",
+            "run :recover to make this node the only manager (--force-new-cluster); it shows a plan first",
+        ),
     ):
         for index, part in enumerate(wrap(text, room)):
             lines.append(line("  ", ((label if index == 0 else "").ljust(14), style), part))

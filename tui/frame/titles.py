@@ -114,9 +114,9 @@ def as_of(when: float, now: float) -> Line:
 
 
 def stream_ended(ctx: RenderContext) -> Line:
-    """Returns the ``stream ended`` status shown in the events pane's title while the engine is disconnected."""
+    """Returns the ``events stopped`` status shown in the events pane's title while the engine is disconnected."""
     when = clock(ctx.snapshot.link.since, ctx.now)
-    return line((f"{sym('look')} stream ended {when}; catches up on reconnect", "warn"))
+    return line((f"{sym('look')} events stopped {when}; reloaded on reconnect", "warn"))
 
 
 def keys(*pairs: tuple[str, str]) -> Line:

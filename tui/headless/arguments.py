@@ -37,7 +37,7 @@ _ALLOW_HELPER: Option = (
     "--allow-helper",
     "",
     "",
-    "start a helper container if your user on the node is not root; equivalent to root access there",
+    "if your user on the node is not root, use a temporary helper container; equivalent to root access there",
 )
 _LIST = (_FILTER, _JSON, _WIDE, _TIMEOUT)
 
@@ -88,7 +88,7 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
             "--tools",
             "",
             "",
-            "debug shell in the container's network namespace, with tools from the node or from tools_image",
+            "debug shell in the container's network namespace; tools come from the node or the tools_image setting",
         ),
         _ALLOW_HELPER,
         ("--all", "", "", "on all replicas of a service; identical output is shown once"),
@@ -107,12 +107,12 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
             "files copied in are owned by the container's user, if it has one, instead of their original owner",
         ),
         ("--quiet", "-q", "", "print no progress and no summary"),
-        ("--yes", "-y", "", "do not ask before a file is overwritten in place"),
+        ("--yes", "-y", "", "do not ask before writing directly into an existing file (not atomic)"),
         (
             "--confirm",
             "",
             "NAME",
-            "repeat the NAME of NAME:PATH; required to overwrite files in a context marked production",
+            "the container, task or service name again; required to overwrite files in a context marked production",
         ),
         _TIMEOUT,
     ),
@@ -140,16 +140,27 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
             "--confirm",
             "",
             "NAME",
-            "the name the prompt asks for; required for risky changes in production, or if quorum would be lost",
+            "the confirmation word, usually the object's name; required for risky changes in production, "
+            "or if quorum would be lost",
         ),
-        ("--without-journal", "", "", "send it even if the journal cannot be written, with a warning"),
+        (
+            "--without-journal",
+            "",
+            "",
+            "apply the change even if dnet-tui cannot record it in its journal; prints a warning",
+        ),
         ("--json", "", "", "the outcome as one JSON object: outcome, text, seconds, ids"),
         _TIMEOUT,
     ),
     "recover": (
         ("--yes", "-y", "", "do not ask; a context marked production still requires --confirm for risky changes"),
         ("--confirm", "", "NAME", "the confirmation word for production: finish or undo"),
-        ("--without-journal", "", "", "send it even if the journal cannot be written, with a warning"),
+        (
+            "--without-journal",
+            "",
+            "",
+            "apply the change even if dnet-tui cannot record it in its journal; prints a warning",
+        ),
         _JSON,
         _TIMEOUT,
     ),
@@ -175,7 +186,8 @@ _NOTES = {
     "recover": (
         "Without arguments, lists this cluster's interrupted multi-step changes, each with plans to finish or "
         "undo it.\ndiscard deletes the record and changes nothing else. ID is required if there are several.\nExit "
-        "code: 0 nothing is unfinished, or success; 1 a change is listed, or failure; 2 usage or not confirmed.\n"
+        "code: 0 no unfinished changes, or the action succeeded; 1 unfinished changes found, or the action\n"
+        "failed; 2 usage or not confirmed.\n"
     ),
     "exec": (
         "Without a command, opens a shell on a terminal (bash, else ash or sh); ctrl+] detaches. For a service, uses\n"
@@ -225,8 +237,8 @@ _NOTES = {
         "Prints what needs attention, as listed in the Overview, on one line for Nagios and similar tools:\n  "
         "CRITICAL shop_worker 1/4, observe_loki 0/1\nCHECK is replicas, updates, nodes, quorum, certificate, "
         "networks, ports, health, disk or load; by default,\nall are run. A service with no running replica is "
-        "critical. Other nodes are queried over SSH for their\ncontainers, disks and load; if that fails, the "
-        "result is unknown only if you named those checks.\n"
+        "critical. Other nodes are queried over SSH for their\ncontainers, disks and load; if SSH fails, those "
+        "checks are skipped for that node. If you asked for them by\nname, the result is unknown.\n"
         "Exit code: 0 ok, 1 warning, 2 critical, 3 unknown (no response, or a usage error).\n"
     ),
     "flows": (
@@ -244,8 +256,10 @@ _NOTES = {
     "capture": (
         "Captures the traffic of the named object's running containers, until ctrl-c or the file is full. "
         "With\nseveral names, captures the traffic between them; with a network, the traffic on it. A packet "
-        "captured at\nboth ends is shown once, with its arrival status: yes, lost, or missed (the capture dropped "
-        "packets).\nExit code: 130 stopped by ctrl-c, 0 the file is full, 1 nothing can be captured, 2 usage, "
+        "captured at\nboth ends is shown once. Its arrival status is yes (arrived), lost (never arrived) or\n"
+        "missed (unknown, "
+        "because the capture dropped packets).\n"
+        "Exit code: 130 stopped by ctrl-c, 0 the file is full, 1 nothing can be captured, 2 usage, "
         "3 the file is\nfull, but some containers were not captured (see stderr).\n"
     ),
     "doctor": (
@@ -419,7 +433,7 @@ def _set(args: Arguments, row: Option, value: str | None, rest: list[str]) -> No
         if not args.timeout:
             raise UsageError(f"{name} cannot be 0")
     elif args.command == "forward" and field in ("port", "local") and getattr(args, field):
-        raise UsageError(f"{name} is given twice; give several ports as PORT:LOCAL")
+        raise UsageError(f"{name} is given twice; for several ports, give one PORT:LOCAL argument for each")
     elif not value:
         raise UsageError(f"{name} needs a value: {name} {metavar}")
     else:

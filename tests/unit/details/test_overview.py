@@ -45,7 +45,7 @@ def test_large_overview_shows_all_blocks() -> None:
 
 def test_small_overview_shows_essentials() -> None:
     lines = [plain(row) for row in overview(render_context(), 80, 9)]
-    assert "quorum    ● 3 of 3, tolerates 1 down   leader ★ manager-1, this node" in lines[1]
+    assert "quorum    ● 3 of 3, can lose 1 manager   leader ★ manager-1, this node" in lines[1]
     assert "✗ 1 down" in lines[2]
     assert lines[5].startswith("── Networks ─")
 

@@ -154,7 +154,7 @@ def test_plan_shows_changes_and_their_effects() -> None:
         "DOWNTIME",
         "~ 10 s",
         "data stays behind",
-        "1 of 2 keep running",
+        "1 of 2 tasks stay up",
         "stops, does not move",
         "addresses",
     ):

@@ -101,11 +101,13 @@ def test_rollout_estimate_and_failure_policy() -> None:
     assert rollout_estimate(web(replicas=1)[0]) == "1 task restarts"
     assert rollout_estimate(web(replicas=0)[0]) == "no tasks: nothing restarts"
     # AND what happens where it fails
-    assert failure_policy_text(service, "^l") == "pauses after the first failure; ^l rolls back"
+    assert failure_policy_text(service, "^l") == "pauses after the first failure; press ^l to roll back"
     rolls = RolloutConfig(failure_action="rollback", max_failure_ratio=0.25)
     assert failure_policy_text(web(update_config=rolls)[0], "^l") == "rolls back if more than 25% fail"
     goes = RolloutConfig(failure_action="continue")
-    assert failure_policy_text(web(update_config=goes)[0], "^l") == "continues when tasks fail; ^l rolls back"
+    assert (
+        failure_policy_text(web(update_config=goes)[0], "^l") == "update continues if tasks fail; press ^l to roll back"
+    )
     assert failure_policy_text(web(mode=Mode.REPLICATED_JOB)[0], "^l") == "a job is not rolled back"
 
 

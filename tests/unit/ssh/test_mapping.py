@@ -203,7 +203,7 @@ def test_empty_fields_show_ssh_config_values() -> None:
     text = joined(rows)
     assert "deploy" in text
     assert "~/.ssh/config" in text
-    assert "no entry" in text
+    assert "no saved settings" in text
 
 
 def test_login_rows_show_test_result_sources_and_attempts() -> None:

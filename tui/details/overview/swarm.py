@@ -189,7 +189,7 @@ def busiest_block(ctx: RenderContext, cells: int, count: int) -> Block:
         graph = histogram(past, graph_cells, top=max([100.0, *past]))[0] if past and graph_cells >= 8 else ()
         node = line((s.node_name(row.container.node_id), "muted"))
         rows.append(table_row(line(row.name), node, cpu_line(load), memory_line(load), graph))
-    return Block("Busiest containers", tuple(rows), ":top shows all")
+    return Block("Busiest containers", tuple(rows), "run :top for all")
 
 
 def _node_order(node: Node) -> tuple[int, str]:
@@ -287,7 +287,7 @@ def compact_summary(ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     q = quorum(s)
     parts: list[Line] = []
     if q.word != "unknown":
-        spare = f"tolerates {q.survives} down" if q.held and q.survives else fault_tolerance(ctx)
+        spare = fault_tolerance(ctx)
         parts.append(line(health_state(q.word, f"{q.reachable} of {q.managers}, {spare}")))
     if q.leader is not None:
         leader = line(("leader ", "muted"), (sym("leader"), "accent"), f" {q.leader.name}")

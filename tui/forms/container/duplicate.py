@@ -33,4 +33,4 @@ async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     return FormData(values=values, note="\n".join(filter(None, notes)))
 
 
-SPEC = replace(run.SPEC, id="container-again", title="run another", gather=gather, first="name")
+SPEC = replace(run.SPEC, id="container-again", title="run a duplicate", gather=gather, first="name")

@@ -24,8 +24,8 @@ from tui.text.span import Line
 
 _RESTART = (
     ("no", "never restarted"),
-    ("unless-stopped", "also after a reboot, unless you stopped it"),
-    ("always", "also after a reboot, even if you stopped it"),
+    ("unless-stopped", "on exit and reboot, unless you stopped it"),
+    ("always", "on exit; on reboot even if you stopped it"),
     ("on-failure:3", "up to three times, if its exit code is not 0"),
 )
 
@@ -257,7 +257,7 @@ def _peers(view: FormView, cells: int) -> Iterator[Line]:
         yield from wrapped(f"{listing(others, 6) if others else 'nothing yet'} on {network.name}", cells, "")
     if not networks:
         isolated = "none" in view.list("network")
-        text = "nothing" if isolated else "whatever its node can reach; containers by IP only, not by name"
+        text = "nothing" if isolated else "anything its node can reach; other containers by IP address only"
         yield from wrapped(text, cells)
 
 

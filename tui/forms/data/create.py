@@ -20,17 +20,17 @@ from backends.model import Key
 from backends.wire.decode import config_content
 from tui.forms.lines import good, heading, quiet, wrapped
 from tui.forms.spec import ExtraFields, FieldSpec, FormData, FormSpec, FormView, Values
-from tui.text.ago import plural, size
+from tui.text.ago import size
 from tui.text.span import BLANK, Line, line
 
 #: Side panel text.
 _ABOUT = {
     "config": (
-        "Services get it as a file, by default /NAME.",
+        "Mounted in a service's containers as a file, at /NAME by default.",
         "Anyone with access to this swarm can read it. Use secrets for passwords and keys.",
     ),
     "secret": (
-        "Services get it as a file in memory, by default /run/secrets/NAME.",
+        "Mounted in a service's containers as an in-memory file, at /run/secrets/NAME by default.",
         "It cannot be read back, and dnet-tui never stores it in a draft, journal or log.",
     ),
 }
@@ -102,7 +102,7 @@ def _text_verdict(view: FormView) -> Line:
 def _side(view: FormView, cells: int) -> Sequence[Line]:
     noun = noun_of(view)
     existing = view.snapshot.configs if noun == "config" else view.snapshot.secrets
-    rows: list[Line] = [heading(f"New {noun}", quiet(f"{plural(len(existing), noun)} so far"), cells)]
+    rows: list[Line] = [heading(f"New {noun}", quiet(f"{len(existing)} in this swarm"), cells)]
     for text in _ABOUT[noun]:
         rows += [*wrapped(text, cells), BLANK]
     return rows

@@ -64,7 +64,8 @@ FIELDS = MappingProxyType(
         "ipam-opt": FieldSpec("IPAM options"),
         "config-only": FieldSpec(about="Holds only node-local settings, from which swarm networks are created."),
         "config-from": FieldSpec(
-            about="Each node creates the swarm network from its config-only network.", suggest=facts.config_list
+            about="Name of the config-only network that holds this network's settings on each node.",
+            suggest=facts.config_list,
         ),
         "ingress": FieldSpec("Routing mesh", "Carries published ports to every node; a swarm has one."),
         "scope": FieldSpec(

@@ -557,7 +557,7 @@ def _drivers(view: FormView, cells: int) -> list[Line]:
         name = "none" if fact.name == "null" else fact.name
         mark = (f"{sym('cursor')} " if selected else "  ", "accent")
         creatable = fact.create != ""
-        text = fact.use_case if creatable else f"{fact.summary}: exists once on each node"
+        text = fact.use_case if creatable else f"{fact.summary}: built in, one per node"
         rows.append(line(mark, (name, "strong bold" if selected else "" if creatable else "faint")))
         style = "" if selected else "muted" if creatable else "faint"
         rows += wrapped(text, cells, style, indent=4, limit=3)

@@ -35,7 +35,7 @@ from tui.text.span import BLANK, Line
 _NODE_PREFIX, _EXCLUDE = "on-", "none"
 _EXTRA = (
     Flag("kind", types.STRING, "Driver", Section.BASIC, default="macvlan", choices=("macvlan", "ipvlan")),
-    Flag("vlan", types.STRING, "VLAN ID for its containers", Section.BASIC),
+    Flag("vlan", types.STRING, "VLAN ID for this network", Section.BASIC),
 )
 
 
@@ -140,7 +140,7 @@ def _parent_problem(view: FormView, field: str, share: NodeAllocation, machine: 
         )
         if same_parent and (other.name in sources or not other.config_only):
             return error(
-                f"{share.parent} is already used by {other.name}, and supports only one such network.",
+                f"{share.parent} is already used by {other.name}; an interface can be the parent of only one network.",
                 field,
                 "use a VLAN",
             )

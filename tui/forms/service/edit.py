@@ -146,7 +146,7 @@ def values_after(view: FormView, request: Request) -> dict[str, Any] | str:
     if stored is None:
         return "The service is still loading."
     if not isinstance(request, ServiceUpdate):
-        return "This is not a docker service update."
+        return "Only a docker service update command can be pasted here."
     try:
         spec = _applied(stored, request.options, view.environment, view.snapshot)
     except BadCommand as refused:

@@ -188,7 +188,7 @@ def network_verdict(view: FormView) -> Line | None:
 
 
 def publish_verdict(view: FormView) -> Line | None:
-    """Returns the hint for the published ports, such as ``✓ 8080 is free, ingress, tcp``."""
+    """Returns the hint for the published ports, such as ``✓ port 8080 free, ingress, tcp``."""
     ports = [port for text in view.list("publish") for port in _ports(text)]
     if not ports:
         return None
@@ -200,7 +200,7 @@ def publish_verdict(view: FormView) -> Line | None:
     has_problem = any(f.severity >= Severity.WARNING for f in view.errors("publish"))
     free = [str(port["PublishedPort"]) for port in ports if port.get("PublishedPort")]
     if not has_problem and free and len(ports) == 1:
-        return good(f"{free[0]} is free, {text}")
+        return good(f"port {free[0]} free, {text}")
     return quiet(text)
 
 
@@ -247,7 +247,7 @@ def exist(name: str) -> Callable[[FormView], Line | None]:
         if not view.is_valid(name):
             return None
         count = len(view.list(name))
-        return good("exists" if count == 1 else f"all {count} exist")
+        return good("exists" if count == 1 else f"{count} {name}s exist")
 
     return verdict
 
@@ -278,7 +278,7 @@ def _matching(view: FormView) -> tuple[list[str], int]:
 
 
 def memory_verdict(name: str) -> Callable[[FormView], Line | None]:
-    """Returns a function that builds the hint for the memory field ``name``: ``2 GiB fits on 3 of 5``.
+    """Returns a function that builds the hint for the memory field ``name``: ``fits on 3 of 5 nodes``.
 
     The hint compares the entered amount with the total memory of each node that could run the service.
     """
@@ -296,7 +296,7 @@ def memory_verdict(name: str) -> Callable[[FormView], Line | None]:
         if not fitting:
             largest = max((node.memory for node in nodes), default=0)
             return ((f"{sym('look')} largest node has {size(largest)}", "warn"),)
-        return good(f"{size(amount)} fits on {fitting} of {len(nodes)}")
+        return good(f"fits on {fitting} of {plural(len(nodes), 'node')}")
 
     return verdict
 
@@ -327,8 +327,8 @@ def side(view: FormView, cells: int) -> list[Line]:
     where = placement_of(view)
     if where is not None:
         count = len(where.fitting)
-        none: Line = ((f"{sym('look')} none of {len(where.nodes)}", "warn"),)
-        mark = good(f"{count} of {len(where.nodes)}") if count else none
+        none: Line = ((f"{sym('look')} 0 of {plural(len(where.nodes), 'node')}", "warn"),)
+        mark = good(f"{count} of {plural(len(where.nodes), 'node')}") if count else none
         rows.append(heading("Where it can run", mark, cells))
         verdicts = sorted(where.nodes, key=lambda v: not v.fits)
         for verdict in verdicts[:10]:

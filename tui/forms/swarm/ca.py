@@ -17,7 +17,7 @@ from tui.text.span import BLANK, Line
 
 _EFFECTS = (
     "All nodes get new certificates, one at a time. Tasks keep running.",
-    "Join tokens change, because they contain the root's digest. Old ones no longer work.",
+    "Join tokens change, because they contain a hash of the root CA certificate. Old tokens stop working.",
     "A node that is down gets its certificate when it returns, if its old one is still valid.",
 )
 
@@ -35,7 +35,7 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
         left = swarm.ca_expires - view.ctx.now
         out += [
             BLANK,
-            quiet(f"the current root expires in {duration(left)}" if left > 0 else "the current root has expired"),
+            quiet(f"the root CA expires in {duration(left)}" if left > 0 else "the root CA has expired"),
         ]
     if swarm is not None and swarm.root_rotation:
         out += [BLANK, caution("a rotation is in progress")]
@@ -63,9 +63,10 @@ SPEC = FormSpec(
     fields=MappingProxyType(
         {
             "cert-expiry": FieldSpec("Certificate expiry"),
-            "ca-cert": FieldSpec("Root certificate", "PEM file with the new root; generated if empty."),
+            "ca-cert": FieldSpec("Root certificate", "PEM file with the new root CA certificate; generated if empty."),
             "ca-key": FieldSpec(
-                "Root key", "PEM file with the root's private key. Sent to the managers, never written to the journal."
+                "Root key",
+                "PEM file with the root CA's private key. Sent to the managers, never saved in dnet-tui's journal.",
             ),
             "external-ca": FieldSpec("External CA", "External signing endpoint: protocol=cfssl,url=https://…"),
         }

@@ -98,7 +98,7 @@ def advertise_verdict(view: FormView) -> Line | None:
     if address is None:
         return quiet("not on this machine") if machine(view).addresses else None
     if address.local_only:
-        return bad(f"{address.interface}: this machine only")
+        return bad(f"{address.interface}: no remote access")
     return caution(f"{address.interface}: low MTU") if address.tunnel else good(address.interface)
 
 
@@ -279,7 +279,7 @@ def _machine(view: FormView, cells: int) -> list[Line]:
         if engine.rootless:
             out.append(caution("a rootless engine: overlay networks do not work"))
     if facts is None:
-        return [*out, quiet("? kernel, ports not checked")]
+        return [*out, quiet("? kernel and ports not checked")]
     if facts.missing:
         out += [cut_line(caution(f"the kernel lacks {listing(facts.missing, 3)}"), cells)]
     else:

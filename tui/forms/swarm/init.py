@@ -74,7 +74,9 @@ FIELDS = MappingProxyType(
         "autolock": FieldSpec(
             about="A restarted manager stays locked until it gets the unlock key.", verdict=facts.autolock_verdict
         ),
-        "force-new-cluster": FieldSpec(about="Only after losing quorum: creates a new swarm from this node's state."),
+        "force-new-cluster": FieldSpec(
+            about="Only after losing quorum: keeps the swarm's state and makes this node its only manager."
+        ),
     }
 )
 

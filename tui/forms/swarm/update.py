@@ -112,7 +112,9 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
     swarm, nodes = view.snapshot.swarm, view.snapshot.nodes
     out: list[Line] = [heading("This swarm", quiet(plural(len(nodes), "node")), cells)]
     if swarm is not None:
-        out.append(cut_line(quiet(f"address pools {listing(swarm.default_pools, 2)} size {swarm.subnet_size}"), cells))
+        out.append(
+            cut_line(quiet(f"address pools {listing(swarm.default_pools, 2)}, /{swarm.subnet_size} subnets"), cells)
+        )
         out.append(quiet(f"data path port {swarm.data_path_port or 4789}/udp"))
     texts = (
         "None of these settings restarts a task.",
