@@ -287,7 +287,7 @@ async def test_production_requires_typing_the_name() -> None:
         await s.see("Type webapp1 to continue")
         await s.pilot.press(*"webapp", "tab", "tab", "enter")
         # THEN the button is disabled until the full name is typed
-        await s.see("type webapp1 first")
+        await s.see('type "webapp1" to confirm')
         assert s.server.world.find("service", "webapp1")
         await s.pilot.press("1", "enter")
         await s.see("webapp1 removed")
@@ -642,14 +642,14 @@ async def test_unwritable_journal_requires_confirmation(tmp_path: Path) -> None:
     async with stage(journal=tmp_path / "file" / "x" / "journal.jsonl") as s:
         # WHEN something is changed THEN nothing is sent, and there is a prompt
         await s.line("scale webapp1=5")
-        await s.see("Continue without the journal?")
+        await s.see("Send without recording the change?")
         await s.pilot.press("escape")
         await s.see("sent.")
         assert s.replicas("webapp1") == 3
         # WHEN the answer is yes THEN it is done
         await s.pilot.press("escape")
         await s.line("scale webapp1=5")
-        await s.see("Continue without the journal?")
+        await s.see("Send without recording the change?")
         await s.pilot.press("y")
         await s.see("webapp1 scaled from 3 to 5")
 

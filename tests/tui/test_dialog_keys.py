@@ -192,7 +192,7 @@ async def test_y_is_plain_text_when_a_name_must_be_typed() -> None:
         await s.see("Type webapp1 to continue")
         # WHEN y is pressed in the field, and on the buttons THEN nothing is sent
         await s.pilot.press("y", "backspace", "tab", "y")
-        await s.see("type webapp1 first")
+        await s.see('type "webapp1" to confirm')
         assert s.outcomes == []
         await s.pilot.press(*"webapp1", "enter")
         await s.until(lambda: s.outcomes == ["done"], "the removal")

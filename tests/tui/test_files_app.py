@@ -146,7 +146,7 @@ async def test_parent_directory_cannot_be_copied() -> None:
         await s.pilot.press("slash", *"etc", "enter", "enter")
         await s.see("os-release")
         await s.pilot.press("home", "o")
-        await s.see(".. cannot be copied; backspace goes to the parent directory")
+        await s.see("cannot copy the parent entry (..); press backspace to go up")
 
 
 async def test_a_readonly_session_shows_files_and_writes_none() -> None:

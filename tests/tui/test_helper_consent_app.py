@@ -54,10 +54,10 @@ async def test_helper_consent_is_asked_only_once(
     async with app.run_test(size=(80, 24)) as pilot:
         # GIVEN nodes of which one needs a helper
         asking = asyncio.create_task(prepare_node_access(app.main, ["n1", "n2", "n3"]))
-        await until(pilot, shows(app, "Start a helper on"))
+        await until(pilot, shows(app, "Start a helper container on"))
         # THEN the dialog explains the root access and names the skipped nodes
         for words in (
-            "Start a helper on",
+            "Start a helper container on",
             "equivalent to root",
             "skipped",
             "host key has changed",

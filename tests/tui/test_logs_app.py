@@ -43,7 +43,7 @@ async def test_unreadable_log_driver_is_reported() -> None:
         await pilot.press("l")
         # THEN the page says so, and what would show it, instead of following in silence
         await until(pilot, shows(app, "its log driver none does not support reading"))
-        await until(pilot, shows(app, "to read it: docker service update --log-driver json-file"))
+        await until(pilot, shows(app, "for future logs: docker service update --log-driver json-file"))
         await until(pilot, shows(app, "▲ unreadable"))
         assert "following" not in screen_text(app)
 

@@ -282,7 +282,7 @@ async def test_prune_in_production_requires_typed_confirmation() -> None:
         await s.see("PRODUCTION", "Type prune to continue")
         # WHEN the button is pressed before THEN it says so, and nothing goes
         await s.press("tab", "enter")
-        await s.see("type prune first")
+        await s.see('type "prune" to confirm')
         await s.type("prune")
         await s.press("enter", "tab", "enter")
         await s.see("1 network removed: build_default.")

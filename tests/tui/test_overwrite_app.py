@@ -33,7 +33,7 @@ async def test_production_asks_before_a_copy_or_an_edit_overwrites(
         await s.line(f"cp -L {tmp_path}/link toolbox:/note")
         await s.see("This overwrites /note in toolbox")
         await s.pilot.press("enter")
-        await s.see("type toolbox first")
+        await s.see('type "toolbox" to confirm')
         assert files.read("/note") == "old\n"
         await s.pilot.press(*"toolbox", "enter")
         await s.until(lambda: s.outcomes == ["done"], "the copy")
@@ -46,7 +46,7 @@ async def test_production_asks_before_a_copy_or_an_edit_overwrites(
         await s.pilot.press("e")
         await s.see("Type toolbox to continue")
         await s.pilot.press("escape")
-        await s.see("/note is unchanged. Your text is in")
+        await s.see("/note was not saved. Your text is in")
         assert files.read("/note") == "copied\n"
         assert [path.read_text() for path in tmp_path.glob("note.*")] == ["edited\n"]
         assert sorted(s.outcomes) == ["cancelled", "done"]

@@ -46,7 +46,7 @@ async def test_t_on_a_published_port_asks_where_packets_come_from() -> None:
         await until(pilot, shows(app, "edge_traefik:80"))
         await pilot.pause(IDLE_TIME)
         await pilot.press("T")
-        await until(pilot, shows(app, "node (external client)"))
+        await until(pilot, shows(app, "node (as external client)"))
         assert "Trace to port 80" in screen_text(app)
         await pilot.press(*"nobody", "enter")
         await until(pilot, shows(app, "There is no service, task, container or node nobody."))

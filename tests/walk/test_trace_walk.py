@@ -156,7 +156,7 @@ def test_overview_to_copied_fix_in_few_keystrokes(shop: Lab) -> None:
         screen.keys("3")
         screen.wait("lab/box")
         screen.keys("j", "T")
-        screen.wait("from env DB_HOST")
+        screen.wait("from env var DB_HOST")
         screen.keys("Enter")
         # THEN the cause and the fix are shown
         screen.wait("vxlan-blocked")

@@ -19,7 +19,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     Raises ``UsageError`` and ``BackendError``.
     """
     if len(args.positionals) not in (1, 2):
-        raise UsageError("compose takes a stack name and an optional output file")
+        raise UsageError("compose needs the name of the stack to export: dnet-tui compose STACK [FILE]")
     with ClusterWatch(connection.cluster) as watch:
         await watch.settle(RequiredData(frozenset()), args.timeout)
     stack, *files = args.positionals

@@ -112,7 +112,7 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
     table = command.table
     loads = table.measures.keys() & CONTAINERS.measures.keys() | {column.id for column in table.columns if column.group}
     if compared := sorted(filter.metrics & loads):
-        raise UsageError(f"{args.command} does not measure {listing(compared)}; use dnet-tui top for container metrics")
+        raise UsageError(f"{args.command} cannot filter by {listing(compared)}; use dnet-tui top for container metrics")
     need = command.need
     if filter.metrics:
         # Counts depend on more kinds than the listed one.

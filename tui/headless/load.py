@@ -59,7 +59,7 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
                     ctx.snapshot.node_name(id) for row in rows if loads[id := row.container.node_id].network_hidden
                 }
                 if hidden:
-                    plain.print_message(f"Network metrics are hidden on {listing(sorted(hidden))}: {HIDDEN}.")
+                    plain.print_message(f"Network metrics are unavailable on {listing(sorted(hidden))}: {HIDDEN}.")
             if reported != (reported := (*missing, *late)):
                 plain.print_skipped(reported, args.json)
             if not args.follow:

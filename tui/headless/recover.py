@@ -64,7 +64,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         except InUse as error:
             plain.print_message(str(error))
             return do.FAILED
-        plain.print_message(f"{chosen[0].record.title}: recovery record discarded; any applied steps remain.")
+        plain.print_message(f"{chosen[0].record.title}: recovery record discarded; applied steps were not undone.")
         return 0
     planned = await _planned(changer, chosen[0], undo=action == "undo")
     if isinstance(planned, str):

@@ -79,7 +79,7 @@ def _expression(text: str) -> tuple[re.Pattern[str], str]:
     try:
         return re.compile(text, flags), ""
     except re.error as error:
-        return re.compile(re.escape(text), flags), f"matched literally: {error}"
+        return re.compile(re.escape(text), flags), f"invalid regex, matched literally: {error}"
 
 
 def _field(name: str, sign: str, value: str, typing: bool) -> tuple[Callable[[str], bool], str]:
@@ -89,7 +89,7 @@ def _field(name: str, sign: str, value: str, typing: bool) -> tuple[Callable[[st
     if sign not in ("=", "!="):
         bound = rank(value)
         if bound is None:
-            return lambda line: typed in line, f"{typed} is matched literally: {value} is not a number"
+            return lambda line: typed in line, f"{value} is not a number; searching for {typed} as text"
 
         def compares(line: str) -> bool:
             actual = read(line)

@@ -68,8 +68,8 @@ def _suggest_fix(document: Json, key: Key, snapshot: Snapshot) -> str:
     owners = {Kind.TASK: ("ServiceID",), Kind.CONTAINER: ("Config", "Labels", "com.docker.swarm.service.id")}
     service = snapshot.services.get(str(_lookup(document, owners[key.kind])) if key.kind in owners else key.id)
     if service is not None:
-        return f"to read it: docker service update --log-driver json-file {service.name}"
-    return "to read it: recreate the container with --log-driver json-file"
+        return f"for future logs: docker service update --log-driver json-file {service.name}"
+    return "for future logs: recreate the container with --log-driver json-file"
 
 
 def _lookup(value: Json, path: tuple[str, ...]) -> Json:

@@ -176,7 +176,7 @@ class Palette:
             elif word.startswith("on_") and word[3:] in TOKENS:
                 back = word[3:]
             else:
-                raise KeyError(f"no style word {word!r} in {style!r}")
+                raise KeyError(f"unknown style {word!r} in {style!r}")
         if back in _CURSOR and fore == "faint":
             fore = "muted"
         depth = self.choice.depth

@@ -88,8 +88,8 @@ class HelperConsentDialog(Dialog):
 
     def title(self) -> str:
         if len(self._need_helper) == 1:
-            return f"Start a helper on {self._name(self._need_helper[0])}?"
-        return f"Start helpers on {len(self._need_helper)} nodes?"
+            return f"Start a helper container on {self._name(self._need_helper[0])}?"
+        return f"Start helper containers on {len(self._need_helper)} nodes?"
 
     def note(self) -> str:
         return "not started yet"
@@ -124,7 +124,7 @@ class HelperConsentDialog(Dialog):
         tests = " It only reads state and sends test packets." if self._optional else ""
         sheet.text((f"{sym('look')} ", "warn"), (root, "warn bold"), scope, tests, hang=2)
         sheet.gap()
-        sheet.fact("image", "empty, built on the node (uses the node's tools); ", ("nothing is pulled", "strong bold"))
+        sheet.fact("image", "built on the node, runs the node's own programs; ", ("nothing is pulled", "strong bold"))
         sheet.fact("privileges", f"{', '.join(CAPABILITIES)}; runs without --privileged")
         sheet.fact("lifetime", "removed when dnet-tui exits, even if it is killed")
         sheet.fact("command", cut_text(self._command, cells - _LABEL))

@@ -62,7 +62,7 @@ class LogSourcesDialog(Dialog):
         return out
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("space", "mark"), ("n", "same node"), ("a", "all"), ("esc", "close"))
+        return (("space", "mark"), ("n", "mark by node"), ("a", "all"), ("esc", "close"))
 
     def intercept_key(self, key: str, character: str | None) -> bool:
         if key == "enter":

@@ -519,7 +519,7 @@ class MainScreen(Screen[None]):
         if self.input_guard.is_rest_of_answer():
             return
         if self.input_guard.is_late_eof() and not self.typed_ahead.active:
-            self.hint("^d ignored: the shell or editor had already exited")
+            self.hint("^d ignored: pressed just after the shell or editor exited")
             return
         self.toast.dismiss_on_input(event)
         KEY_ORIGIN.set(KeyOrigin(self.input_guard.count, self.nav.location))

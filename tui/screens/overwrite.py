@@ -80,7 +80,7 @@ class OverwriteDialog(Dialog):
 
     def on_button(self, act: str) -> None:
         if act == "closed":
-            self._screen.hint(f"type {self._name} first")
+            self._screen.hint(f'type "{self._name}" to confirm')
             self.at = 0
             return
         self._screen.dialog.close()

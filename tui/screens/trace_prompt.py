@@ -50,7 +50,7 @@ def suggest_targets(snapshot: Snapshot, key: Key) -> list[TraceSuggestion]:
         ]
     suggestions = {
         candidate.service.id: TraceSuggestion(
-            _format_target(candidate.service, candidate.host.port), f"from env {candidate.host.variable}"
+            _format_target(candidate.service, candidate.host.port), f"from env var {candidate.host.variable}"
         )
         for candidate in mentioned(service, snapshot)
     }
@@ -71,7 +71,7 @@ def suggest_sources(snapshot: Snapshot) -> list[TraceSuggestion]:
     nodes = sorted(one.name for one in snapshot.nodes.values() if one.state == "ready")
     services = sorted(one.name for one in snapshot.services.values())
     return [
-        *(TraceSuggestion(name, "node (external client)") for name in nodes),
+        *(TraceSuggestion(name, "node (as external client)") for name in nodes),
         *(TraceSuggestion(n, "service") for n in services),
     ]
 

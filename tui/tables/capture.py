@@ -68,7 +68,7 @@ def _detail(packet: Packet, ctx: RenderContext, cells: int, capture: Capture) ->
     sheet.fact("from", packet.source, (f"  {source}", "muted"))
     if packet.data:
         sheet.fact("to", packet.target, (f"  {target}", "muted"))
-        sheet.fact("size", f"{number(head.size)} bytes", f", {number(head.length)} of them {head.protocol} data")
+        sheet.fact("size", f"{number(head.size)} bytes", f", with {number(head.length)} bytes of {head.protocol} data")
         sheet.head("Captured")
     ends = [("leaving", packet.sender_id), ("arriving", packet.receiver_id)]
     for label, id in ends if packet.sender_id != packet.receiver_id else [("within", packet.sender_id)]:
@@ -81,7 +81,7 @@ def _detail(packet: Packet, ctx: RenderContext, cells: int, capture: Capture) ->
                 (f"  on {node}" * bool(node), "muted"),
             )
     if packet.arrived in ("lost", "missed"):
-        why = "not seen within 2 s" if packet.arrived == "lost" else "the capture dropped packets there"
+        why = "not seen within 2 s" if packet.arrived == "lost" else "the capture fell behind on that node"
         sheet.fact("arriving", _delivery(packet), f", {why}")
     rows = _bytes(packet.data, 12 if cells < 70 else 16)
     if rows:
@@ -90,7 +90,7 @@ def _detail(packet: Packet, ctx: RenderContext, cells: int, capture: Capture) ->
     between = f"{packet.source} {source}   {sym('to')}   {packet.target} {target}"
     facts = one_row("type", description, cells=cells), one_row("between", between, cells=cells)
     compact = (*facts, *_bytes(packet.data, 16)[:4])
-    title = f"Packet at {time_of(packet, ctx.now)}" if packet.data else "Missed packets"
+    title = f"Packet at {time_of(packet, ctx.now)}" if packet.data else "Packets not captured"
     return Detail(title, sheet.lines, compact, _command(capture, ctx.snapshot))
 
 

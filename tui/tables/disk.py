@@ -106,7 +106,7 @@ def _footer(uses: Sequence[DiskUse], cells: int) -> list[Line]:
         frees = f"Pruning frees {size(sum(usage.frees for usage in measured))} on {plural(len(measured), 'node')}"
         out.append(line("  ", f"{frees}, of {size(sum(usage.total for usage in measured))} used by Docker."))
     if filters := next((use.clean_up.filters for use in measured if use.clean_up.filters), ()):
-        text = f"pruneFilters in config.json: {', '.join(filters)}."
+        text = f"Limited by pruneFilters in Docker's config.json: {', '.join(filters)}."
         out.append(line("  ", (wrap(text, max(20, cells - 4), limit=1)[0], "muted")))
     for refusal in dict.fromkeys(use.clean_up.refusal for use in measured if use.clean_up.refusal):
         out += [line("  ", (row, "warn")) for row in wrap(f"Cannot prune: {refusal}.", max(20, cells - 4), limit=2)]

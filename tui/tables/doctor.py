@@ -98,7 +98,7 @@ def _since(row: DoctorRow, result: DoctorResult, ctx: RenderContext) -> Line:
 
     at = first_seen(row.text, result.runs)
     if at is None:
-        return (("new since the last run" if result.runs else "seen this run", "strong"),)
+        return (("new since the last run" if result.runs else "found in this run", "strong"),)
     return ((f"first seen {clock(at, ctx.now)}", ""),)
 
 

@@ -64,7 +64,7 @@ def _footer(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line
     links = ctx.snapshot.links.values()
     connected = 1 + sum(1 for link in links if link.state is LinkState.LIVE)
     where = "this node only" if not links else f"{connected} of {len(ctx.snapshot.nodes)} nodes"
-    text = f"Tasks of all nodes; load balancers and standalone containers of {where}."
+    text = f"Tasks: all nodes. Load balancers and standalone containers: {where}."
     return (((text, "faint"),),)
 
 

@@ -139,8 +139,8 @@ class _EventRows:
 _SOURCES = {
     EventSource.ENGINE: "engine",
     EventSource.DERIVED: "dnet-tui, by polling: engines send no event for it",
-    EventSource.GAP: "dnet-tui: earlier events may be missing",
-    EventSource.STREAM: "dnet-tui: state of the event stream",
+    EventSource.GAP: "dnet-tui, warning that earlier events may be missing",
+    EventSource.STREAM: "dnet-tui, about its connection to Docker events",
 }
 
 

@@ -84,7 +84,7 @@ STACKS: TableSpec[Stack] = TableSpec(
         count_column("networks", "NETWORKS", 8, lambda r, m: len(r.networks), drop_order=2, sort_key="W"),
         age_column("age", "AGE", 4, lambda r: r.created, drop_order=1, sort_key="B"),
         *load_columns(lambda r: r.key, shown=2, drop_order=0),
-        text_column("maker", "DEPLOYED BY", 20, _deployed_by, "muted", wide=True),
+        text_column("maker", "DEPLOYED WITH", 20, _deployed_by, "muted", wide=True),
     ),
     order=("name",),
     measures=load_measures(lambda r: r.key),

@@ -284,7 +284,11 @@ class ResourceTable(Scrolled, can_focus=True):
             return f"the marked rows are hidden ({len(model.marks)})"
         if model.marks_lost:
             return "the marked rows no longer exist; mark again or move the cursor"
-        return self.no_row_reason if model.cursor is None else "the rows just moved; press the key again"
+        return (
+            self.no_row_reason
+            if model.cursor is None
+            else "key ignored: the rows just moved; check the cursor and retry"
+        )
 
     @property
     def no_row_reason(self) -> str:

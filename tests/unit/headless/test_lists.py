@@ -18,6 +18,6 @@ from tui.headless.lists import run
 )
 async def test_load_filter_is_refused_and_suggests_top(command: str, text: str, part: str) -> None:
     # WHEN a filter uses load THEN it is refused before any request: all rows would appear idle
-    message = f"{command} does not measure {part}; use dnet-tui top for container metrics"
+    message = f"{command} cannot filter by {part}; use dnet-tui top for container metrics"
     with pytest.raises(UsageError, match=re.escape(message)):
         await run(cast(Any, None), Arguments(command, filter=text), cast(Any, None))

@@ -168,7 +168,7 @@ async def test_unreadable_log_driver_is_reported() -> None:
                 await until(lambda: feed.unreadable is not None, f"the reason for {key.kind}")
                 assert marks(buffer) == [
                     "▲ its log driver none does not support reading",
-                    "to read it: docker service update --log-driver json-file quiet",
+                    "for future logs: docker service update --log-driver json-file quiet",
                 ]
 
 

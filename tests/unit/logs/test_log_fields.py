@@ -106,7 +106,7 @@ def test_value_matches_as_prefix_while_typing() -> None:
 
 
 def test_non_numeric_comparison_is_reported() -> None:
-    assert search("status>many").problem == "status>many is matched literally: many is not a number"
+    assert search("status>many").problem == "many is not a number; searching for status>many as text"
 
 
 def test_match_is_highlighted_when_field_name_is_hidden() -> None:

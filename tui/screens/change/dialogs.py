@@ -71,7 +71,7 @@ def open_prompt(screen: ScreenUi, what: str, keys: tuple[Key, ...], label: str =
         case "compose":
             screen.start_task(write_compose(screen, keys[0].id, label), "the compose file")
         case _:
-            raise LookupError(f"no prompt {what}")
+            raise LookupError(f"unknown dialog {what}")
 
 
 def disconnect(screen: ScreenUi, network_key: Key, holder: Key) -> None:

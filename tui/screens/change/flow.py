@@ -393,7 +393,7 @@ class ChangeFlow:
         for change in waiting:
             change.awaiting_answer = True
         try:
-            sends = await YesNo.ask(self._screen, "Continue without the journal?", messages, "send")
+            sends = await YesNo.ask(self._screen, "Send without recording the change?", messages, "send")
         finally:
             for change in waiting:
                 change.awaiting_answer = False

@@ -181,7 +181,11 @@ class NetworkInUseDialog(Dialog):
                 len([h for h in self._holders if h.kind in (UsageKind.SERVICE, UsageKind.CONTAINER, UsageKind.STALE)])
                 - 1
             )
-            more = f"{plural(left, 'other')} still on {network.name}" if left > 0 else f"{network.name} can be removed"
+            more = (
+                f"{network.name} still has {plural(left, 'attachment')}"
+                if left > 0
+                else f"{network.name} can be removed"
+            )
             screen.hint(more)
 
         targets = (network.key, *((holder.key,) if holder.key is not None else ()))

@@ -201,7 +201,7 @@ class PruneDialog(Dialog):
             if not self.selected:
                 screen.hint("press space to mark a network first")
             else:
-                screen.hint("type prune first")
+                screen.hint('type "prune" to confirm')
                 self.at = 0
             return
         screen.dialog.close()

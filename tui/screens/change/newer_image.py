@@ -27,7 +27,7 @@ async def report_newer_images(screen: ScreenUi, keys: Sequence[Key]) -> None:
         names = sorted({one.name for one in newer} - {*images})
         advice = {
             Kind.SERVICE: f"update with :image {newer[0].name} {newer[0].image}",
-            Kind.IMAGE: "pull it again, or use :fetch to pull it on all nodes",
+            Kind.IMAGE: "pull it again, or run :fetch to pull it on all nodes",
         }.get(keys[0].kind, "pull it and recreate the container")
         screen.show_message(
             f"There is a newer {listing(images)}{f' for {listing(names)}' if names else ''}; {advice}.", bad=True

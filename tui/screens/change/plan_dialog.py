@@ -129,7 +129,7 @@ class PlanDialog(Dialog):
 
     def on_button(self, act: str) -> None:
         if act == "closed":
-            self._screen.hint(f"type {self._plan.confirmation_text} first")
+            self._screen.hint(f'type "{self._plan.confirmation_text}" to confirm')
             self.at = 0
             return
         self._screen.dialog.close()
@@ -171,7 +171,7 @@ class DryRunDialog(Dialog):
             ("esc", "close"),
             ("↑↓", "scroll"),
             *_copy_keys(self._prepared.plan, "c"),
-            ("J", "copy requests"),
+            ("J", "copy API calls"),
         )
 
     def press(self, key: str, character: str | None) -> bool:

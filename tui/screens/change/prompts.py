@@ -97,7 +97,7 @@ class _ServicePrompt(Prompt):
 
         screen = self.screen
         if len(self.service_keys) > 1:
-            screen.hint("the form is for one service at a time")
+            screen.hint("select a single service to open the form")
             return
         line_context = LineContext(screen.keymap, screen, screen.cluster.snapshot, screen.location)
         target = self.preview().text if not self.services else form_location_of(self.update_line(), line_context)

@@ -76,7 +76,7 @@ class RecoveryPrompt(Prompt):
         text = f"Started {age} ago and interrupted: {self._change.summary}"
         return [
             *(((row, ""),) for row in wrap(text, cells, limit=4)),
-            (("Finish and undo show a plan first. :recover reopens this prompt.", "muted"),),
+            (("Finishing or undoing shows a plan first. :recover reopens this prompt.", "muted"),),
         ]
 
     def keys(self) -> Sequence[tuple[str, str]]:
@@ -112,6 +112,6 @@ class RecoveryPrompt(Prompt):
         try:
             if yes:
                 discard(self._flow.changer, self._change)
-                self._screen.show_message("Record discarded; any applied steps remain")
+                self._screen.show_message("Record discarded; applied steps were not undone")
         except InUse as error:
             self._screen.show_message(str(error), bad=True)

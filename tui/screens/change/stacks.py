@@ -28,7 +28,7 @@ async def redeploy(screen: ScreenUi, name: str) -> None:
         screen.change(last.line, targets=(), typed=last.line)
     else:
         screen.edit_command(f"docker stack deploy {quoting.quote(name)} --compose-file ")
-        screen.hint(f"{name} was not deployed from here; enter its compose file")
+        screen.hint(f"no compose file is known for {name}; enter its path")
 
 
 async def write_compose(screen: ScreenUi, name: str, file: str) -> None:

@@ -71,7 +71,7 @@ def _hints(state: CommandLineState, cells: int) -> Line:
     pairs = [("tab", "accept" if state.candidates and state.candidates[0].is_word else "complete")]
     pairs += [("enter", "run"), ("^e", "form")] if state.form else [("enter", "run")]
     hint = keys(*pairs, ("↑", "history"), ("esc", "close"))
-    tail: Line = (("   docker … works too", "muted"),)
+    tail: Line = (("   or a docker command", "muted"),)
     free = cells - line_width(hint) - 4
     return line("  ", hint, tail) if free >= line_width(tail) and not state.form else cut_line(line("  ", hint), cells)
 

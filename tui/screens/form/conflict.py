@@ -136,7 +136,7 @@ class ConflictDialog(Dialog):
         base = line((sym("cursor") if selected else " ", "accent"), " ", shown)
         lines = [tuple((t, f"{s} on_sel") for t, s in cut_line(base, cells)) if selected else base]
         if row.renamed:
-            text = f"{row.key} is used twice: press {self._key('both')} to keep both; yours becomes {row.renamed}"
+            text = f"both edits use {row.key}; press {self._key('both')} to keep both, yours as {row.renamed}"
             lines.append(cut_line(((" " * (2 + widths[0]) + text, "muted"),), cells))
         return lines
 

@@ -36,7 +36,7 @@ class CreateAndReturn:
         if self.form is None and location == self.location:
             self.form, self.draft = form, form.values_before_fill
             send = self.screen.keymap.key("form.send")
-            self.screen.hint(f"{send} creates the network and returns; esc returns without it")
+            self.screen.hint(f"{send}: create the network and go back; esc: just go back")
         elif form is not self.form:
             self.closed()
 

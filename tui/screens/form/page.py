@@ -619,12 +619,12 @@ class FormPage(OwnKeysPage):
         steps = [current.object_name, spec.title]
         if self.wide:
             steps.insert(0, tabs.title(spec.view))
-            note = f"draft from {clock(since, ctx.now)}  {self._key_of('anew')} reset   " if since else ""
+            note = f"draft from {clock(since, ctx.now)}  {self._key_of('anew')} discard   " if since else ""
             keys = f"{self._key_of('send')} {spec.button.lower()}   {self.ui.keymap.key('back')} leave"
             right = line((note, "accent"), f"{keys} (keeps draft)")
         else:
             steps.append(current.group.title)
-            note = f"draft  {self._key_of('anew')} reset   " if since else ""
+            note = f"draft  {self._key_of('anew')} discard   " if since else ""
             pages = len(current.groups)
             number = f"{current.page + 1} of {pages}   {self._key_of('section')} next" if pages > 1 else ""
             right = line((note, "accent"), number) if note or number else ()

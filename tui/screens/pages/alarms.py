@@ -117,7 +117,7 @@ class AlarmsPage(ListPage):
         alarms = self.ui.alarms.state
         if alarms.rule_of(alarm).excludes(alarm.name):
             self.ui.hint(
-                f"to unmute, edit 'off' under [alarms.{alarm.rule}] in {folders.abbreviate(folders.config_file())}"
+                f"to unmute, drop the name from alarms.{alarm.rule}.off in {folders.abbreviate(folders.config_file())}"
             )
         elif alarms.is_muted(alarm, self.ctx.now):
             self.silence([alarm], 0.0, f"{alarm.name} is unmuted")
@@ -152,7 +152,7 @@ class MutePrompt(Prompt):
         return f"Mute {self._alarm.name}"
 
     def rows(self, cells: int) -> Sequence[Line]:
-        always = f"always: turn off rule {self._alarm.rule} for this name in the configuration"
+        always = f"always: turn off rule {self._alarm.rule} for {self._alarm.name} in the config file"
         return [
             line((key, "strong bold"), f"  {text}") for key, text in zip("123", (*_MUTE_DURATIONS, always), strict=True)
         ]
@@ -166,7 +166,7 @@ class MutePrompt(Prompt):
             page.ui.hint("press 1, 2 or 3; esc cancels")
             return
         if character == "1" and alarm.resolved_at is not None:
-            page.ui.hint("already resolved: press 2 or 3")
+            page.ui.hint("already resolved; press 2 or 3 to mute future alarms")
             return
         page.ui.prompt_pane.close()
         until = {"1": None, "2": page.ui.session.clock() + HOUR, "3": 0.0}[character]

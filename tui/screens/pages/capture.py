@@ -247,7 +247,7 @@ class CapturePage(ListPage):
         task = next((one for one in snapshot.tasks.values() if caller and one.container_id == caller), None)
         source = task or snapshot.containers.get(caller)
         if source is None:
-            self.ui.hint("the client is not a captured container")
+            self.ui.hint("cannot trace: the client is not a captured container")
         else:
             udp = "/udp" if head.protocol == "udp" else ""
             self.ui.go(Location("trace", (source.key,), argument=f"{to}:{port}{udp}"))

@@ -180,7 +180,7 @@ class DoctorPage(ListPage):
         if ends is not None:
             self.ui.go(Location("trace", ends[:1], argument=ends[1]))
         elif row is not None:
-            self.ui.hint("no affected pair of containers found")
+            self.ui.hint("nothing to trace: no affected pair of containers found")
 
     def _save(self, arguments: Sequence[str]) -> None:
         """Saves the whole report of the swarm network check to a text file."""

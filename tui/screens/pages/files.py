@@ -82,7 +82,7 @@ class FilesPage(ListPage):
         return (*(cut_line(row, cells) for row in rows), *self.ui.copies.rows(ctx.now, cells))
 
     def _notes(self, ctx: RenderContext) -> list[str]:
-        partial_note = ["Partial listing: without find and stat in the image, a directory this large takes too long."]
+        partial_note = ["Partial listing: too many files for an image without 'find' and 'stat'."]
         notes = partial_note if self._folder is not None and self._folder.partial else []
         if self._folder is None and self.ui.copying:
             notes.append("Waiting: the engine cannot list a container's files during a copy.")
@@ -226,7 +226,7 @@ class FilesPage(ListPage):
             return
         entry: Entry | None = None if into else self.one_row()
         if entry is _UP:
-            self.ui.hint(f".. cannot be copied; {self.ui.keymap.key('files.up')} goes to the parent directory")
+            self.ui.hint(f"cannot copy the parent entry (..); press {self.ui.keymap.key('files.up')} to go up")
         if entry is _UP or (entry is None and not into):
             return
         if not local:
@@ -281,7 +281,7 @@ class FilesPage(ListPage):
         try:
             warning = await self._write(container, old, text)
         except Declined:
-            screen.show_message(f"{path} is unchanged. Your text is in {_save_to_temp(path, text)}.", bad=True)
+            screen.show_message(f"{path} was not saved. Your text is in {_save_to_temp(path, text)}.", bad=True)
         except (BackendError, OSError) as error:
             screen.show_message(f"{path} was not saved: {error} Your text is in {_save_to_temp(path, text)}.", bad=True)
         else:

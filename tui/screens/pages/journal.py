@@ -142,7 +142,9 @@ class JournalPage(ListPage):
             screen.start_task(ask(), "journal")
         elif entry.context == context:
             screen.show_message(
-                f"{context} was connected to a different swarm at the time: connect to that swarm to {what}.", bad=True
+                f"Context {context} pointed to another swarm when this change was made: "
+                f"connect to that swarm to {what}.",
+                bad=True,
             )
         elif entry.context in [one.name for one in screen.dnet.session_factory.contexts()]:
             screen.show_message(

@@ -51,7 +51,7 @@ class LayersPage(InspectPage):
         layers = [as_object(layer) for layer in self._layers]
         filled = [layer for layer in layers if layer.get("Size")]
         sheet.head("Layers", f"{plural(len(filled), 'layer')}, {size(image.size)}")
-        sheet.text(("Steps that changed no file have no size.", "muted"))
+        sheet.text(("Build steps that changed no files show no size.", "muted"))
         for layer in layers:
             layer_size = size(layer["Size"]) if layer.get("Size") else ""
             created_by = str(layer.get("CreatedBy", "")).removeprefix("/bin/sh -c #(nop)").strip()

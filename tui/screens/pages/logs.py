@@ -341,7 +341,11 @@ class LogsPage(TextPage):
         if not feeds or ctx is None or self._outages is None:
             return
         end_reason = (
-            "" if not all(feed.over for feed in feeds) else next(iter(feeds)).over if len(feeds) == 1 else "all ended"
+            ""
+            if not all(feed.over for feed in feeds)
+            else next(iter(feeds)).over
+            if len(feeds) == 1
+            else "all logs ended"
         )
         containers = filter(None, map(ctx.snapshot.containers.get, (key.id for key in self._feeds)))
         unresponsive = {container.node_id for container in containers if is_stale(container.node_id, ctx)}

@@ -218,5 +218,5 @@ class NamesPage(ListPage):
 
     def show_rules(self) -> None:
         super().show_rules()
-        title = "Targets and other replicas" if self.table.cursor_row is not None else ""
+        title = "Tasks and other replicas' answers" if self.table.cursor_row is not None else ""
         self.targets_rule.show(((title, ""),), (), active=False)

@@ -115,7 +115,7 @@ class TracePage(FactsPage):
         if self._asking:
             how = f"; press {self.ui.keymap.key('question.open')} to answer" if self.ui.prompts.deferred else ""
             return (BLANK, ((f"{sym('look')} waiting for permission to start helper containers{how}", "warn"),))
-        return (BLANK, ((f"{sym('changing')} testing every hop from its own network namespace", "chg"),))
+        return (BLANK, ((f"{sym('changing')} testing each hop from that hop's network namespace", "chg"),))
 
     def title(self, ctx: RenderContext) -> Line:
         source = name_of(ctx.snapshot, self.location.scope[-1])
@@ -157,7 +157,7 @@ class TracePage(FactsPage):
         if node_id is not None:
             self.ui.run_shell(Key(Kind.NODE, node_id), ExecRequest())
         else:
-            self.ui.hint("no shell opened: no node has a suggested fix")
+            self.ui.hint("no shell opened: the trace suggests no fix to run on a node")
 
     def _reverse(self) -> None:
         """Runs the connectivity test again in the opposite direction, from the destination to the source."""
