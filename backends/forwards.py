@@ -414,7 +414,7 @@ class Forwards:
             return True
         whose = "from an unidentified user" if uid is None else f"from {peers.user_name(uid)}"
         problem = (
-            f"A connection {whose} was refused: the port is open to {forward.access}. Use --all-users to allow it."
+            f"A connection {whose} was refused: the port is limited to {forward.access}. Allow it with --all-users."
         )
         self._update(replace(forward, refused=forward.refused + 1, last_refused=True, problem=problem))
         return False

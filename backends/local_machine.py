@@ -150,7 +150,7 @@ def why_not_local(
     A unix socket is no proof: ``ssh -L`` can forward one from another machine.
     """
     if not endpoint.startswith("unix:"):
-        return "reached over the network, not over SSH"
+        return "reached through the Docker TCP API, not over SSH"
     if lacking := own_container.missing(needs):
         return lacking
     name = engine.name if engine is not None else ""

@@ -61,7 +61,7 @@ async def _digests(cluster: Cluster, obj: Service | Container | Image, name: str
     If ``name`` is ``nginx:1.27``, only digests from the ``nginx`` repository count.
     """
     if isinstance(obj, Service):
-        return {obj.image.partition("@")[2]} - {""}, "it was deployed without a digest to compare"
+        return {obj.image.partition("@")[2]} - {""}, "it was deployed without a digest to compare with the registry's"
     engine = await cluster.engine_at(obj.node_id)
     details = await engine.call("GET", f"/images/{segment(obj.image_id)}/json?manifests=1")
     image = Image(

@@ -58,7 +58,7 @@ FILLED = (
 #: Traces from webapp1 to the first suggested target, its database.
 TRACED = ("slash", *"webapp1", "enter", "T", "enter")
 #: Texts that a page shows while it is loading.
-BUSY = ("testing every hop", "checking ", "querying ", "waiting for the engine", "contacting ", "loading ")
+BUSY = ("testing each hop", "checking ", "querying ", "waiting for the engine", "contacting ", "loading ")
 SHOTS: tuple[Shot, ...] = (
     Shot("overview-160x48", "overview"),
     Shot("overview-80x24", "overview", size=SMALL),

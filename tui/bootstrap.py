@@ -204,7 +204,7 @@ def run(options: StartOptions, startup: Startup) -> int:
         from backends.fake.scenario import SCENARIOS
 
         if options.scene not in SCENARIOS:
-            raise UsageError(f"unknown demo scene {options.scene}; scenes are {', '.join(SCENARIOS)}")
+            raise UsageError(f"unknown demo scenario {options.scene}; scenes are {', '.join(SCENARIOS)}")
     config, problems, skeleton = startup.config, startup.problems, startup.skeleton
     composition = Composition(options, config)
     session, demo_if_none = composition.initial_session(startup.requests)

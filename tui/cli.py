@@ -22,7 +22,7 @@ OPTIONS: tuple[Option, ...] = (
     ("--host", "-H", "URL", "engine to connect to: unix:///path, tcp://host:2376 or ssh://user@host"),
     ("--context", "-c", "NAME", "docker context to use, as listed by `docker context ls`"),
     ("--demo", "", "", "use the built-in demo cluster: a simulated swarm"),
-    ("--demo-if-none", "", "", "fall back to the demo if no engine responds, and show why"),
+    ("--demo-if-none", "", "", "if no engine responds, show the error and start the demo"),
     ("--scene", "", "NAME", ""),
     ("--view", "-v", "NAME", "view to start in: " + ", ".join(tabs.names())),
     ("--readonly", "", "", "refuse every change"),

@@ -14,7 +14,7 @@ from backends.state.wording import listing
 
 #: Kernel modules that swarm networking requires, and what needs each.
 _REQUIRED_MODULES = {
-    "vxlan": "overlays between nodes need it",
+    "vxlan": "overlay networks need it",
     "ip_vs": "virtual IPs and ports published through the routing mesh need it",
 }
 #: Name that Docker gives the host end of a container's veth pair.

@@ -330,7 +330,7 @@ def _managers(snapshot: Snapshot, other_managers: int) -> Iterator[Check]:
     if after % 2:
         return
     message = (
-        f"{after} managers tolerate no more failures than {after - 1} do. An odd number is better: "
+        f"{after} managers are no more fault-tolerant than {after - 1} managers. An odd number is better: "
         f"add one more manager to make {after + 1}, or join the new node as a worker."
     )
     yield Check("managers", CheckState.WARN, f"{after}", message)

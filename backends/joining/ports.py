@@ -169,7 +169,7 @@ def _in_tcp(node: PortEnd, port: int, result: str | None, listening: str, other:
         return Probe(
             node.name, port, "tcp", True, Reachability.UNKNOWN, listening or "no test listener could be started"
         )
-    note = {"refused": "refused although the port is open there", "timed out": "no response within 3 s"}.get(
+    note = {"refused": "refused although a process is listening there", "timed out": "no response within 3 s"}.get(
         result, result
     )
     return Probe(node.name, port, "tcp", True, Reachability.NO, note)

@@ -130,7 +130,7 @@ def _auth_error(target: SshTarget, login: Login | None, original: str) -> AuthRe
         hints.append(
             "Servers end a login after a few tries (MaxAuthTries). To offer only the right key, set it in the "
             "SSH settings, or use IdentityFile with IdentitiesOnly in ~/.ssh/config. Not retried automatically, "
-            "to avoid a ban."
+            "so that the server does not block your address."
         )
         reason = f": too many tries (offered: {tried})." if tried else " after too many tries."
         return AuthRefused(message + reason, hint=" ".join(dict.fromkeys(hints)), original=original)
@@ -148,7 +148,7 @@ def _auth_error(target: SshTarget, login: Login | None, original: str) -> AuthRe
     ):
         hints.append(f"{command_line('ssh-copy-id', *_ssh_args(target))} would install a key there.")
     if tried or not locked:
-        hints.append("Not retried automatically, to avoid a ban.")
+        hints.append("Not retried automatically, so that the server does not block your address.")
     return AuthRefused(message, hint=" ".join(dict.fromkeys(hints)), original=original)
 
 

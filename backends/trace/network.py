@@ -159,7 +159,7 @@ def _from_node(pair: Pair) -> HopOutcome:
         pair.fault(
             FaultCause.NO_COMMON_NETWORK,
             (
-                "Nodes are not on overlay networks: "
+                "A host cannot reach overlay addresses directly: "
                 f"{pair.a.name} can reach {pair.target.name} only through a published port."
             ),
             command_line("docker service update --publish-add", pair.port or 80, pair.target.name)

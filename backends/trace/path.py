@@ -154,7 +154,7 @@ def check_node(pair: Pair) -> HopOutcome:
 def check_gossip(pair: Pair) -> HopOutcome:
     """Checks that the two nodes in a connectivity trace can exchange service discovery gossip on port 7946."""
     if not pair.cross_node or pair.b is None:
-        return passed(GOSSIP, "not needed on one node")
+        return passed(GOSSIP, "not needed: same node")
     if known := next(pair.known_faults(FaultCause.GOSSIP_BLOCKED), None):
         return failed(GOSSIP, known)
     a, b, own = pair.node(pair.a), pair.node(pair.b), pair.evidence.view.address(pair.a.node_id)
@@ -194,7 +194,7 @@ def check_vxlan(pair: Pair) -> HopOutcome:
         return unknown(VXLAN, "no path to test")
     ping = pair.evidence.ping(pair.a, pair.address)
     if ping is None and not pair.cross_node:
-        return passed(VXLAN, "not needed on one node")
+        return passed(VXLAN, "not needed: same node")
     if ping is None:
         return unknown(VXLAN, "the test could not be run from the source")
     stale = _stale(pair)

@@ -224,7 +224,7 @@ async def _overcommitted(trial, folder):
         ("worker1", f"run -d --stop-timeout 0 --name attached --network mesh {BOX}"),
     ):
         plan = await trial.run(node, line)
-        assert "may stop tasks of db" in " ".join(warnings(plan.effects)), line
+        assert "may repeatedly stop and replace tasks of db" in " ".join(warnings(plan.effects)), line
         assert plan.verdict in (ConfirmationLevel.ASK, ConfirmationLevel.CONFIRM), line
     await trial.run("", "node update --label-add crowded=1 worker1")
     await trial.run("", "service rm big db")

@@ -124,7 +124,7 @@ def test_unknown_scene_is_a_usage_error(run: Callable[[str], Program]) -> None:
     # THEN it says which there are, on a terminal as it was
     assert program.end() == 2
     assert terminal_restored(program.written)
-    assert b"unknown demo scene nonsense" in program.written
+    assert b"unknown demo scenario nonsense" in program.written
 
 
 #: Things that can hang at exit: a connection that does not close, an uninterruptible thread, a widget that waits.

@@ -333,7 +333,7 @@ async def test_failed_rollout_reports_the_engines_reason() -> None:
         await s.pilot.press("y")
         # THEN its failure is shown, with what helps
         await s.see("The update of webapp1 paused. No such image: nosuch/image:9")
-        await s.see("docker service rollback undoes it.")
+        await s.see("To undo it, run docker service rollback.")
         assert s.outcomes == ["failing"]
 
 

@@ -171,7 +171,7 @@ async def test_a_deferred_question_is_named_on_the_trace_and_ends_with_it(monkey
         checked = require_helpers(app, monkeypatch)
         # GIVEN a question that arrives while the command line is open
         await pilot.press("T", "enter")
-        await until(pilot, shows(app, "testing every hop"))
+        await until(pilot, shows(app, "testing each hop"))
         await pilot.press(":")
         checked.set()
         await until(pilot, lambda: bool(app.main.prompts.deferred))

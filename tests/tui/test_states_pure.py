@@ -66,7 +66,7 @@ def test_partly_failing_engine_is_shown_in_the_header(width: int) -> None:
     # GIVEN an engine that responds, but fails some requests
     snapshot = linked(LinkState.LIVE, problem="The engine does not list its services: it broke.")
     # THEN the header does not claim that all is live, and says what is not
-    assert "▲ stale lists" in header_text(snapshot, width)
+    assert "▲ partly stale" in header_text(snapshot, width)
     assert "▲ the engine does not list its services: it broke" in header_text(snapshot, width)
 
 

@@ -222,7 +222,7 @@ def _lacks_replicas(context: ActionContext) -> Applies:
         if not desired:
             # A global service that no node can run is a finding, and why explains it.
             return service.mode is Mode.GLOBAL or f"{service.name} is scaled to 0"
-        return f"{service.name} is running {desired} of {desired} replicas; use :trace for connectivity problems"
+        return f"{service.name} has all replicas, {desired} of {desired}; use :trace for connectivity problems"
     return True
 
 

@@ -178,7 +178,9 @@ def _swarm(ctx: RenderContext, e: EngineInfo, cells: int) -> Block:
         s.head("Certificates")
         s.fact(
             "autolock",
-            spaced(_on(swarm.autolock), ("managers need a key on restart" if swarm.autolock else "", "muted")),
+            spaced(
+                _on(swarm.autolock), ("managers need the unlock key after a restart" if swarm.autolock else "", "muted")
+            ),
         )
         left = swarm.ca_expires - ctx.now if swarm.ca_expires is not None else None
         ends = "unknown" if left is None else f"in {duration(left)}" if left > 0 else "expired"

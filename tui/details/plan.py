@@ -204,7 +204,7 @@ def _moves(effects: Drain, cells: int) -> list[Line]:
 
 def _note(moved: DisplacedTasks) -> Line:
     if moved.stop_only:
-        return (("stops, does not move", "muted"),)
+        return (("stops, not rescheduled", "muted"),)
     if moved.leaves_data:
         return ((f"{sym('fail')} data stays behind", "err"),)
     if moved.ports:

@@ -324,7 +324,7 @@ def _unused_rows(traffic: Traffic, ctx: RenderContext, cells: int) -> tuple[Line
     for label, items in (("ports", ports), ("networks", [line(one.name) for one in report.networks])):
         if items:
             rows.append(one_row(label, *on_rows(items, cells - 10, 1), cells=cells))
-    return tuple(rows) or (line(("Traffic was seen to every service named in an environment variable.", "muted")),)
+    return tuple(rows) or (line(("Every service named in an environment variable has received traffic.", "muted")),)
 
 
 def _unmet(unmet: UnusedDependency) -> Line:

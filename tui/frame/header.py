@@ -125,7 +125,7 @@ def connection_status(ctx: RenderContext, session: Session | Banner, state: Scre
     link = ctx.snapshot.link
     match state:
         case ScreenState.LIVE if link.problem:
-            return line((f"{sym('look')} stale lists", "warn bold"))
+            return line((f"{sym('look')} partly stale", "warn bold"))
         case ScreenState.LIVE if session.demo:
             return line((sym("ok"), "accent"), " simulated")
         case ScreenState.LIVE:

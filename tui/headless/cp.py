@@ -99,7 +99,7 @@ async def _confirm(overwrite: Overwrite, name: str, args: Arguments, production:
     elif production or (overwrite.risk and not args.yes):
         why = "This context is marked production"
         if not (os.isatty(0) and os.isatty(2)):
-            need = f"{why}; it needs --confirm {name}" if production else "No terminal to confirm on; use --yes"
+            need = f"{why}; it needs --confirm {name}" if production else "Cannot ask without a terminal; use --yes"
             raise Declined(f"{loss} {need}.")
         plain.note(loss)
         reply = await _prompt(f"{why}. Type {name}: " if production else "Overwrite in place? [y/N] ")

@@ -136,7 +136,7 @@ def _confirm(plan: Plan, args: Arguments, production: bool) -> bool:
         return True
     if not _is_terminal():
         message = plan.message[0].lower() + plan.message[1:]
-        raise UsageError(f"{plan.title}: {message} No terminal to confirm on; use --yes")
+        raise UsageError(f"{plan.title}: {message} Cannot ask without a terminal; use --yes")
     if plan.verdict is ConfirmationLevel.CONFIRM:
         _note_plan(plan)
         return _prompt(f"{plan.title}? Type yes: ") == "yes"

@@ -307,7 +307,7 @@ def _demo(scene: str, interest: Interest) -> EngineCluster:
     from tui.demo import DemoCluster, DemoTransport
 
     if scene and scene not in SCENARIOS:
-        raise UsageError(f"unknown demo scene {scene}; available scenes: {', '.join(SCENARIOS)}")
+        raise UsageError(f"unknown demo scenario {scene}; available scenarios: {', '.join(SCENARIOS)}")
     return DemoCluster(DemoTransport(scene or "demo"), SdkEngine, interest=interest)
 
 

@@ -44,7 +44,7 @@ def _detail(forward: Forward, ctx: RenderContext, cells: int) -> Detail:
     sheet.gap()
     sheet.text(
         (
-            "The forward closes when dnet-tui exits. If the swarm replaces the container, the new one takes over.",
+            "The forward closes when dnet-tui exits. If the swarm replaces the container, it moves to the new one.",
             "muted",
         )
     )

@@ -275,7 +275,9 @@ def prune_builds(request: BuilderPrune, snapshot: Snapshot, compiled: Compiled |
         else "build cache that no build or image uses"
     )
     applied = [f"{name}={values[0]}" for name, values in request.filters.items() if name not in ("label", "label!")]
-    lines = [f"Removes {scope}{f', if it matches {listing(applied, 10)}' if applied else ''}. The next build is slow."]
+    lines = [
+        f"Removes {scope}{f', if it matches {listing(applied, 10)}' if applied else ''}. The next build may be slower."
+    ]
     if keep := request.options.text("keep-storage"):
         lines.append(f"Stops when the cache is down to {keep}.")
     ignored = {"label", "label!"} & request.filters.keys()

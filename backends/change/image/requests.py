@@ -98,7 +98,11 @@ class ImagePrune(Prune):
         opposite = ("1", "true") if self.options.flag("all") else ("0", "false")
         for value in self.filters.get("dangling", ()):
             if value in opposite:
-                raise refuse(f"invalid filter 'dangling={value}'", "filter", "omit it: --all controls this")
+                raise refuse(
+                    f"invalid filter 'dangling={value}'",
+                    "filter",
+                    "omit this filter; use --all to prune tagged images too",
+                )
         return super().validate(snapshot)
 
 

@@ -153,7 +153,7 @@ class Drain:
             elif self.tasks_listed:
                 yield "memory", "no reservations: memory needs are unknown"
             if not self.full_networks:
-                yield "addresses", "enough on every network"
+                yield "addresses", "enough free on every network"
         if self.standalone:
             yield "stays", f"{listing(self.standalone)}: standalone, keeps running"
 

@@ -66,7 +66,7 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
     if bad is not None:
         done_for = bad.progress in (ConvergenceState.ROLLED_BACK, ConvergenceState.GONE, ConvergenceState.OVERWRITTEN)
         rolled = done_for or not any(map(_restarts, compiled.targets))
-        hint = "" if rolled else "docker service rollback undoes it."
+        hint = "" if rolled else "To undo it, run docker service rollback."
         return ChangeResult(ChangeStatus.FAILING, bad.message, outcome, seconds, bad.hint or hint)
     lost = next((status for status in statuses if status.progress is ConvergenceState.LOST), None)
     if lost is not None:

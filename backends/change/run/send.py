@@ -382,7 +382,7 @@ class _Sender:
             self._mark_done(step, await recover_response(step, self._engine), _FOUND)
             return None
         explanations = {
-            WriteResult.NOT_YET: "The change has not been applied so far, but still may be; it was not resent.",
+            WriteResult.NOT_YET: "The change has not been applied so far, but it still might be. It was not retried.",
             WriteResult.UNSURE: "It is unknown whether the change was applied; it was not resent.",
         }
         name = nested(step.body, "Name")

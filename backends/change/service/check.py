@@ -141,7 +141,7 @@ def _port_conflict(
         how = " in host mode" if other.mode == "host" else ""
         yield error(f"{shown} is published by {other.name}{how}", flag, suggestion)
     elif service.mode.is_global or len(nodes) + (service.replicas or 1) > len(snapshot.nodes):
-        message = f"Port {shown} is in use by {other.name} in host mode{where}: tasks would wait for a free node."
+        message = f"Port {shown} is in use by {other.name} in host mode{where}: tasks would wait for a free port."
         yield warning(message, flag, suggestion)
 
 

@@ -234,7 +234,7 @@ def _failure_facts(config: RolloutConfig | None) -> tuple[tuple[str, str], ...]:
     """Returns the "on failure" row of a service update's preview: what Swarm does if new tasks fail."""
     action = config.failure_action if config is not None else "pause"
     descriptions = {
-        "pause": "the update pauses at the first failed task; a rollback undoes it",
+        "pause": "the update pauses at the first failed task; you can then roll back",
         "rollback": "the swarm rolls back automatically",
         "continue": "the update continues",
     }

@@ -43,7 +43,7 @@ _REQUIRED = re.compile(r'required variable (\w+) is missing a value: ?(.*)"[;.] 
 _BAD_DOLLAR = re.compile(
     r'invalid interpolation format for (?P<path>\S+?):? "(?P<value>.*)"[;.] you may need', re.IGNORECASE
 )
-_ESCAPE_DOLLAR = "write $$ for a literal $, in quotes too"
+_ESCAPE_DOLLAR = "write $$ for a literal $, even inside quotes"
 #: A mapping key, and a key whose value is a block scalar.
 _KEY = re.compile(r"""(?<![\w.-])([\w.-]++)["']?: """)
 _BLOCK_KEY = re.compile(r"""(?P<indent>[ -]*+)["']?(?P<name>[\w.-]++)["']?: ++[|>]""")

@@ -52,7 +52,7 @@ VERBS = (
         "STACK [STACK...]",
         (Source.STACK,),
         check=_check_exists,
-        undo=lambda *_: Undo(note="none built in: deploy the compose file again"),
+        undo=lambda *_: Undo(note="none automatic: deploy the compose file again"),
         needs=frozenset({Kind.SERVICE, Kind.TASK, Kind.SECRET, Kind.CONFIG}),
         done="removed",
         on_success=compile.remember_deploy,

@@ -169,7 +169,7 @@ def test_docker_context_use_connects() -> None:
         ("logs front", "There is no service, task, container or stack front."),
         ("logs web db", ":logs takes one name."),
         ("logs", ":logs needs the name of a service, task, container or stack: :logs NAME."),
-        ("why db", "db is running 1 of 1 replicas; use :trace for connectivity problems."),
+        ("why db", "db has all replicas, 1 of 1; use :trace for connectivity problems."),
         ("owner db", "db belongs to no stack."),
         ("shell db", "db runs on worker-1, which is unreachable from here."),
         ("exec", "exec needs a name: :exec NAME -- COMMAND."),

@@ -196,7 +196,7 @@ def test_a_line_with_a_form_opens_it() -> None:
         "The form needs the name of the object: type it first."
     )
     assert form_location_of("service update --image nginx:2 nope", known()) == "nope does not exist."
-    assert form_location_of("service scale web=3", known()) == "This command has no form."
+    assert form_location_of("service scale web=3", known()) == "This command cannot be edited in a form."
 
 
 def test_marker_points_at_the_error() -> None:

@@ -104,7 +104,7 @@ def test_help_starts_with_the_focused_list() -> None:
 def test_help_says_why_a_key_does_not_apply() -> None:
     # GIVEN a healthy service WHEN help is drawn THEN why is dimmed and has its reason
     rows = help_page(KEYMAP, on(DB), 160, kind=Kind.SERVICE)
-    assert "why  (db is running 1 of 1 r" in joined(rows)
+    assert "why  (db has all replicas, 1" in joined(rows)
     assert any(text.startswith("w ") and style == "faint" for row in rows for text, style in row)
 
 

@@ -123,7 +123,7 @@ def _findings(
         ("network create --config-from app n", "config-from", "not a config-only network"),
         ("network connect nosuch box", "NETWORK", "network nosuch not found"),
         ("network connect app box", "NETWORK", "network app not manually attachable"),
-        ("network connect host box", "NETWORK", "cannot be connected to host"),
+        ("network connect host box", "NETWORK", "only if it is created with --network host"),
         ("network connect lonely nosuch", "CONTAINER", "No such container: nosuch"),
         ("network connect blog box", "CONTAINER", "box is already on blog"),
         ("network connect --ip 10.9.9.9 lonely box", "ip", "10.9.9.9 is not in 10.0.2.0/24"),

@@ -145,7 +145,7 @@ def _findings(line: str, snapshot: Snapshot) -> list[tuple[str, str, str, str]]:
             "ERROR",
             "attachable",
             "only holds node-local settings",
-            "--attachable belongs",
+            "use --attachable on the network",
         ),
         ("create --config-only --config-from app n", "ERROR", "config-from", "cannot be created from another", "omit"),
         ("create --config-from app --subnet 10.9.0.0/24 n", "ERROR", "subnet", "already sets this", "omit --subnet"),

@@ -182,7 +182,7 @@ async def test_routes_are_cached_and_skipped_nodes_are_reported() -> None:
 @pytest.mark.parametrize(
     ("more", "why"),
     [
-        ({"endpoint": "tcp://mgr:2376"}, "not checked: reached over the network, not over SSH"),
+        ({"endpoint": "tcp://mgr:2376"}, "not checked: reached through the Docker TCP API, not over SSH"),
         ({"host": "laptop"}, "not checked: its socket is on laptop, but the engine runs elsewhere"),
     ],
 )

@@ -49,7 +49,9 @@ def test_a_label_may_stop_a_task_beside_a_pending_global_task() -> None:
         *((Action.RENEW, "agent"), (Action.START, "agent")),
     }
     (text,) = warnings(effects)
-    assert all(part in text for part in ("resources of w1", "tasks of agent", "may stop tasks of db"))
+    assert all(
+        part in text for part in ("resources of w1", "tasks of agent", "may repeatedly stop and replace tasks of db")
+    )
 
 
 def test_a_task_larger_than_its_node_displaces_no_other() -> None:

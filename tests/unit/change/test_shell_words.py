@@ -269,4 +269,4 @@ def test_a_removed_current_folder_is_an_error(folder: Path) -> None:
     folder.rmdir()
     error = line_words("docker run -v $PWD:/x busybox")
     assert isinstance(error, FlagError)
-    assert error.message.startswith("$PWD has no value")
+    assert error.message.startswith("$PWD cannot be expanded")

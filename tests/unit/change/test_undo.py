@@ -55,7 +55,7 @@ def test_change_has_an_undo_command(line: str, undo: str) -> None:
         ("network rm lonely broken", "recreated"),
         ("secret rm db_pass", "content is deleted"),
         ("node rm --force w2", "must rejoin"),
-        ("swarm join-token --rotate worker", "does not reveal"),
+        ("swarm join-token --rotate worker", "cannot restore"),
     ],
 )
 def test_irreversible_change_gives_a_reason(line: str, word: str) -> None:

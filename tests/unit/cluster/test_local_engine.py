@@ -15,8 +15,8 @@ from backends.model import EngineInfo
         ("unix:///var/run/docker.sock", "box.example.org", ""),
         ("unix:///var/run/docker.sock", "", ""),
         ("unix:///tmp/led-here.sock", "manager", "its socket is on box, but the engine runs elsewhere"),
-        ("tcp://manager:2376", "manager", "reached over the network, not over SSH"),
-        ("ssh://root@manager", "box", "reached over the network, not over SSH"),
+        ("tcp://manager:2376", "manager", "reached through the Docker TCP API, not over SSH"),
+        ("ssh://root@manager", "box", "reached through the Docker TCP API, not over SSH"),
     ],
 )
 def test_engine_is_local_when_socket_and_hostname_match(endpoint: str, name: str, why: str) -> None:

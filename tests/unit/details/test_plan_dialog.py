@@ -155,7 +155,7 @@ def test_plan_shows_changes_and_their_effects() -> None:
         "~ 10 s",
         "data stays behind",
         "1 of 2 tasks stay up",
-        "stops, does not move",
+        "stops, not rescheduled",
         "addresses",
     ):
         assert part in text

@@ -68,7 +68,9 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
     ),
     mode_action("form", "changed", "only changed", "Shows only changed fields, or all.", "ctrl+t", when=_is_edit_form),
     mode_action("form", "anew", "reset form", "Resets the form.", "ctrl+n"),
-    mode_action("form", "read", "refresh", "Reloads the data that the form uses.", "ctrl+r"),
+    mode_action(
+        "form", "read", "refresh", "Reloads the cluster data behind the form's suggestions and checks.", "ctrl+r"
+    ),
     mode_action(
         "form",
         "about",

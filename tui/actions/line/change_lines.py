@@ -47,7 +47,7 @@ def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
             text = str(problem)
             return "A quote is not closed." if text.startswith("No closing") else text
     elif not _is_change(line):
-        return None if action is changing.LINE else "That docker command changes nothing, or is unknown."
+        return None if action is changing.LINE else "Nothing to plan: that docker command is read-only or unknown."
     context = line_ctx.context(change.targets, (*change.lines, typed))
     refused = availability(action, context)
     if refused is not True:

@@ -40,7 +40,7 @@ def form_location_of(text: str, line_ctx: LineContext) -> Location | str:
     words = _words(line)
     name = BY_SUBCOMMAND.get((words[0], words[1])) if len(words) == 2 else None
     if name is None:
-        return "This command has no form."
+        return "This command cannot be edited in a form."
     engine = line_ctx.snapshot.engine
     pasted = pasted_line(line, CommandEnvironment(api_version=engine.api_version if engine is not None else ""))
     spec = form(name)

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 _AWAITED = {
     "passphrase": "a passphrase",
     "password": "a password",
-    "prompt": "an SSH answer",
+    "prompt": "your SSH input",
     "host key": "host key approval",
 }
 #: Display text for each method of reaching the engine after login.
@@ -107,9 +107,9 @@ def access_problem_line(link: Link, access_status: NodeAccessStatus | None, ctx:
 
 
 def awaited_input(access_status: NodeAccessStatus | None, ctx: RenderContext) -> str:
-    """Returns the kind of input that a node's login is waiting for, e.g. ``a passphrase`` or ``an SSH answer``."""
+    """Returns the kind of input that a node's login is waiting for, e.g. ``a passphrase`` or ``your SSH input``."""
     question = question_of(access_status, ctx)
-    return _AWAITED.get(question.kind, "an SSH answer") if question is not None else "an SSH answer"
+    return _AWAITED.get(question.kind, "your SSH input") if question is not None else "your SSH input"
 
 
 def question_of(access_status: NodeAccessStatus | None, ctx: RenderContext) -> Question | None:

@@ -71,7 +71,7 @@ def checks(view: FormView) -> Sequence[Diagnostic]:
     if text == HIDDEN and noun_of(view) == "secret":
         return (error("Drafts do not store secret values: type it again.", "text"),)
     if view.list(view.spec.essentials[0]) and not text and not file and not view.text("driver"):
-        return (error("There is no content yet.", "text", "type it, or enter a file"),)
+        return (error("There is no content yet.", "text", "type it, or enter a file path"),)
     return ()
 
 

@@ -236,7 +236,9 @@ SPEC = FormSpec(
                 verdict=_label_verdict,
                 suggest=_label_list,
             ),
-            "availability": FieldSpec(about="active accepts tasks, pause accepts no new ones, drain moves all away."),
+            "availability": FieldSpec(
+                about="active accepts tasks, pause accepts no new ones, drain moves its tasks to other nodes."
+            ),
             "role": FieldSpec(about="Managers need a quorum, so an odd number of them is best."),
         }
     ),

@@ -146,7 +146,7 @@ def removal_dialog(screen: ScreenUi, node: Node) -> NodeDialog:
             )
             lines = (f"docker swarm leave (on {node.name})", command_line("docker node rm", name))
             options.append(
-                NodeChange("Leave the swarm, then remove it", lines, description, lambda: _leave(screen, node))
+                NodeChange("Make it leave, then remove the node", lines, description, lambda: _leave(screen, node))
             )
         if node.availability != "drain":
             options.append(

@@ -65,7 +65,9 @@ class ActiveChanges:
             if change.awaiting_answer:
                 dropped.append(f"{change.title}: awaiting confirmation; nothing was sent.")
             elif change.title in half_done:
-                sent.append(f"{change.title}: partly applied. You can finish or undo it at the next start.")
+                sent.append(
+                    f"{change.title}: partly applied. You can finish or undo it the next time you start dnet-tui."
+                )
             elif change.accepted:
                 status = f" ({change.status.rstrip('.')})" if change.status else ""
                 sent.append(

@@ -101,14 +101,14 @@ class ConflictDialog(Dialog):
         if self._conflicts:
             rows += [
                 BLANK,
-                _heading("Changed on both sides", "choose one for each", cells),
+                _heading("Changed by both of you", "choose one for each", cells),
                 _row(_HEADERS, widths, "faint"),
             ]
             for number, row in enumerate(self._rows[: self._conflicts]):
                 rows += self._conflict(number, row, widths, cells)
         others = self._rows[self._conflicts :]
         if others:
-            rows += [BLANK, _heading("Changed on one side", "merged automatically", cells)]
+            rows += [BLANK, _heading("Changed by one of you", "merged automatically", cells)]
             if not self._conflicts:
                 rows.append(_row(_HEADERS, widths, "faint"))
             for row in others:

@@ -302,7 +302,7 @@ class LogsPage(TextPage):
         """Switches the log to the next replica's lines. After the last replica, shows all replicas again."""
         order = ["", *self.replicas]
         if len(order) < 3:
-            self.ui.hint("There is only one source.")
+            self.ui.hint("These logs come from only one container.")
             return
         current = next(iter(self.selected_replicas)) if len(self.selected_replicas) == 1 else ""
         following = order[(order.index(current) + 1) % len(order)] if current in order else ""
