@@ -9,7 +9,6 @@ import functools
 import logging
 import os
 from collections.abc import Mapping, Sequence
-from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -28,6 +27,7 @@ from tui.start.startup import Startup
 if TYPE_CHECKING:
     from backends.api import Cluster, Interest, Transport
     from backends.engine.prefetch import Prefetch
+    from backends.joining.connector import HostConnector
     from backends.routes import RouteSource
     from backends.swarm import SwarmCluster
     from tui.actions.line.history import CommandHistory
@@ -116,7 +116,7 @@ class Composition:
         cluster = DemoCluster(transport, SdkEngine, interest=_first_interest(""), routes=_demo_routes)
         return Session(
             cluster=cluster,
-            host_connector=lambda: import_module("backends.fake.joining").ways_of(cluster),
+            host_connector=lambda: _demo_host_connector(cluster),
             context="demo",
             endpoint="the built-in demo",
             demo=True,
@@ -188,6 +188,13 @@ def _demo_routes(cluster: Cluster) -> RouteSource:
     return DemoRoutes(cluster)
 
 
+def _demo_host_connector(cluster: Cluster) -> HostConnector:
+    """Returns access to the simulated machines that can join the demo, imported lazily to keep startup fast."""
+    from backends.fake.joining import demo_host_connector
+
+    return demo_host_connector(cluster)
+
+
 def _first_interest(view: str) -> Interest:
     """Returns what to fetch at startup for the first page, such as ``services``, so its data arrives early."""
     from backends.api import Interest
@@ -204,7 +211,7 @@ def run(options: StartOptions, startup: Startup) -> int:
         from backends.fake.scenario import SCENARIOS
 
         if options.scene not in SCENARIOS:
-            raise UsageError(f"unknown demo scenario {options.scene}; scenes are {', '.join(SCENARIOS)}")
+            raise UsageError(f"unknown demo scenario {options.scene}; the scenarios are {', '.join(SCENARIOS)}")
     config, problems, skeleton = startup.config, startup.problems, startup.skeleton
     composition = Composition(options, config)
     session, demo_if_none = composition.initial_session(startup.requests)

@@ -16,7 +16,7 @@ from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.fake import FakeServer
 from backends.fake.demo_routes import DemoRoutes
-from backends.fake.joining import demo_host_connector
+from backends.fake.joining import FakeHostConnector, demo_host_connector
 from backends.ssh.questions import Question, QuestionKind
 from backends.transport.base import transport_for
 from tests.tui.stage import FakeSessionFactory, screen_text
@@ -24,6 +24,9 @@ from tests.tui.test_changing_app import Stage
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
 from tui.app import DnetApp
+from tui.bootstrap import Composition
+from tui.cli import parse
+from tui.config import Settings
 from tui.frame.session import Session
 from tui.locations import Location
 from tui.screens.join.page import JoinPage
@@ -358,3 +361,11 @@ async def test_removing_a_node_depends_on_its_state_and_role() -> None:
         await s.see("Remove worker-5?")
         await s.pilot.press("y")
         await s.until(lambda: "worker-5" not in names(s), "worker-5 gone")
+
+
+async def test_the_demo_session_has_machines_to_join() -> None:
+    session = Composition(parse(["--demo"]), Settings()).demo()
+    try:
+        assert isinstance(session.host_connector(), FakeHostConnector)
+    finally:
+        await session.cluster.aclose()

@@ -113,7 +113,7 @@ def _suggestions(hint: str) -> list[tuple[str, str]]:
         at = hint.find(start)
         if at >= 0:
             command = hint[at:].split(",")[0].rstrip(". ")
-            label = "Join the docker group and log in again" if "usermod" in command else "Start the engine"
+            label = "Join the group, then log in again" if "usermod" in command else "Start the engine"
             suggestions.append((label if start != "newgrp" else "Activate the group in this shell", command))
             break
     suggestions.append(("Connect to another machine over SSH", "dnet-tui -H ssh://USER@MANAGER"))

@@ -174,7 +174,7 @@ def test_drivers_are_described_and_host_is_not_offered() -> None:
     # THEN the creatable drivers are offered, including node plugins
     assert offered == ["bridge", "overlay", "macvlan", "ipvlan", "weave"]
     side = _side(form)
-    for words in ("Drivers", "host", "once on each node", "plugin on 1 of 3 nodes"):
+    for words in ("Drivers", "host", "one per node", "plugin on 1 of 3 nodes"):
         assert words in side
     # WHEN host is pasted all the same THEN it is refused
     form.fill({"NETWORK": ("n",), "driver": ("host",)})

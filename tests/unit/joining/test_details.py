@@ -61,6 +61,12 @@ def test_empty_page_explains_the_checks() -> None:
     assert "Nothing is changed until you join it." in " ".join(text.split())
 
 
+def test_narrow_table_shows_the_worst_port_in_one_column() -> None:
+    lines = page(row(preflight(ports=PortResults(probes(u7946="in")))), cells=78).splitlines()
+    at = next(number for number, text in enumerate(lines) if "MACHINE" in text)
+    assert lines[at + 1][lines[at].index("PORTS")] == "✗"
+
+
 def test_problem_is_shown_with_its_fix() -> None:
     bad = row(preflight(ports=PortResults(probes(u7946="in"))))
     text = page(bad, cells=156)
