@@ -100,7 +100,7 @@ def _rotate(autolock: bool, ctx: RenderContext, cells: int) -> list[Line]:
     out += _fact("key", line(keys(*pairs, (shown("authority", "A"), "certificate authority"))), room)
     stays = f"all {plural(nodes, 'node')}: tokens are needed only to join"
     out += _fact("unaffected", line(stays), room)
-    ends = "saved join commands that use the old token, and joins in progress"
+    ends = "any join command that uses the old token, and joins in progress"
     out += _fact("invalidates", line(ends), room)
     return out
 

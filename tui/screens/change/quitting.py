@@ -71,7 +71,7 @@ class ActiveChanges:
             elif change.accepted:
                 status = f" ({change.status.rstrip('.')})" if change.status else ""
                 sent.append(
-                    f"{change.title}: accepted by the engine{status}. The change continues after you quit; "
+                    f"{change.title}: accepted by the engine{status} and will continue; "
                     "the journal will show it as in progress."
                 )
             else:
