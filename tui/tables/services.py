@@ -190,7 +190,7 @@ _COLUMNS: tuple[Column[ServiceRow], ...] = (
         lambda r, m: min((p.published or 65536 for p in r.service.ports), default=70000),
         drop_order=5,
         sort_key="P",
-        narrow=9,
+        narrow=8,
     ),
     text_column("networks", "NETWORKS", 26, _networks, "muted", wide=True, sort_key="W"),
     age_column("updated", "UPDATED", 7, lambda r: r.service.updated, wide=True, sort_key="U"),

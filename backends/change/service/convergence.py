@@ -342,7 +342,7 @@ def _evaluate_counts(
     count, desired, failures, _ = facts
     if count == desired and not stopping:
         if remaining > 0 and desired:
-            message = f"{desired} of {desired} running; monitoring for failures for {duration(_monitor(service))}."
+            message = f"{desired} of {desired} running; verifying for {duration(_monitor(service))}."
             return Convergence(ConvergenceState.WORKING, message, *facts, wait=remaining)
         return Convergence(
             ConvergenceState.CONVERGED, f"{service.name} converged: {plural(desired, 'task')} running.", *facts
