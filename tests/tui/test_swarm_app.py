@@ -162,7 +162,7 @@ async def test_join_with_failed_checks_requires_confirmation() -> None:
         assert sum(n["Description"]["Hostname"] == "worker-3" for n in s.server.world.nodes.values()) == 1
         # WHEN the role is switched THEN it warns about an even number of managers
         await s.pilot.press("r")
-        await s.see("4 managers tolerate no more failures than 3")
+        await s.see("4 managers are no more fault-tolerant than 3")
 
 
 async def test_a_readonly_session_opens_no_form_and_joins_nothing() -> None:

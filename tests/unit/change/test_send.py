@@ -287,7 +287,7 @@ async def test_unverifiable_create_is_unknown_and_not_resent() -> None:
     engine.reads["/services/new"] = NotFound("service new not found", status=404)
     outcome = await _apply("service create --name new nginx", engine)
     assert outcome.state is OutcomeState.UNKNOWN
-    assert "was not resent" in outcome.message
+    assert "was not retried" in outcome.message
     assert len(engine.sent) == 1
 
 

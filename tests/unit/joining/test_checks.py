@@ -173,7 +173,7 @@ def test_even_manager_count_is_a_warning() -> None:
     three = managers(True, True, True)
     even_check = check_of(preflight(), "managers", role="manager", snapshot=three)
     # THEN four tolerate no more failures than three; with another joining there are five
-    assert even_check.message.startswith("4 managers tolerate no more failures than 3 do.")
+    assert even_check.message.startswith("4 managers are no more fault-tolerant than 3 managers.")
     checks = evaluate(preflight(), "manager", three, other_managers=1)
     assert not [check for check in checks if check.id == "managers"]
 
