@@ -66,6 +66,11 @@ async def test_every_verb(trial, tmp_path):
     assert declared - set(trial.sent) == set(), trial.refused
 
 
+def _awaits_restart(task):
+    # Every task passes through "ready" as it starts. Only one that waits for its restart delay is meant to stay there.
+    return task["Status"]["State"] == task["DesiredState"] == "ready"
+
+
 async def _anonymous_volumes(trial):
     # GIVEN containers and tasks with anonymous volumes, from a mount or from the image
     await trial.run("worker1", f"create --name a1 -v /scratch -v named:/named {BOX}")
@@ -87,7 +92,7 @@ async def _anonymous_volumes(trial):
     assert (await trial.run("", "service rm db")).verdict is ConfirmationLevel.CONFIRM
     # GIVEN a task that waits for its restart delay, with a container that it does not report
     trial.lab.manager.api("POST", "/services/create", _WAITING)
-    wait_for(lambda: any(t["Status"]["State"] == "ready" for t in trial.lab.manager.api("GET", "/tasks")), "ready", 60)
+    wait_for(lambda: any(map(_awaits_restart, trial.lab.manager.api("GET", "/tasks"))), "ready", 60)
     trial.state = inventory.take(trial.lab)
     # WHEN its service is removed THEN the plan names its volume, and that of the task before it
     assert len(lost_volumes((await trial.run("", "service rm waiting")).effects)) == 2
