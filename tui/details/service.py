@@ -273,7 +273,7 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
             rows += [((row, "err" if h.severity == "err" else ""),) for row in wrap(h.error, cells, limit=3)]
     replicas: list[Line] = []
     for slot in _in_order(h.slots, ctx.snapshot):
-        address = host(_addresses(slot.current, False)) if slot.current else ""
+        address = _addresses(slot.current, False) if slot.current else ""
         node = ctx.snapshot.nodes.get(slot.node_id)
         status = task_state(slot.current, ctx) if slot.current else slot.word
         symbol = health_state(status)[0]

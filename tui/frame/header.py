@@ -185,11 +185,7 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
         label = {"locked": "locked", "pending": "joining"}.get(state, "not a manager")
         out.append(BarItem(line((f"{sym('look')} {label}", "warn bold"), gap)))
         return out
-    row = _quorum(ctx, wide)
-    if row:
-        if quorum(snapshot).held and not snapshot.manager_problem:
-            out.append(BarItem((("quorum ", "muted"),), "overview", 0 if wide else 1))
-        out.append(BarItem(line(row, gap), "overview"))
+    out += _quorum(ctx, wide, gap)
     # When space runs out, a count with problems is dropped after this node's name, a healthy count before it.
     if snapshot.nodes:
         drop = _PROBLEM if counts.nodes else 2
@@ -223,22 +219,22 @@ def _local_node(ctx: RenderContext, wide: bool) -> Line:
     return ((name, "muted"), *star, ("  ", ""))
 
 
-def _quorum(ctx: RenderContext, wide: bool) -> Line:
+def _quorum(ctx: RenderContext, wide: bool, gap: str) -> list[BarItem]:
     status = quorum(ctx.snapshot)
     problem = ctx.snapshot.manager_problem
     if not status.managers and not problem:
-        return ()
+        return []
     if not status.held or problem:
         locked = ctx.snapshot.engine is not None and ctx.snapshot.engine.swarm.state == "locked"
         label = "locked" if locked else "no quorum"
         show_count = wide and label == "no quorum" and status.managers
         up = f" {status.reachable} of {status.managers} managers up" if show_count else ""
-        return line((f"{sym('fail')} {label}", "err bold"), (up, "muted"))
+        return [BarItem(line((f"{sym('fail')} {label}", "err bold"), (up, "muted"), gap), "overview")]
     all_up = status.reachable == status.managers
     sign: Span = (sym("ok" if all_up else "look") + " ", "ok" if all_up else "warn")
     ratio = f"{status.reachable} of {status.managers}" if wide else f"{status.reachable}/{status.managers}"
     text: Span = (ratio, "" if all_up else "warn bold")
-    return sign, text
+    return [BarItem((("quorum ", "muted"),), "overview", 0 if wide else 1), BarItem(line(sign, text, gap), "overview")]
 
 
 def _count(noun: str, total: int, problems: tuple[tuple[str, str, int], ...], wide: bool) -> Line:

@@ -104,8 +104,7 @@ def _exposed_ports(container: Container) -> list[PortBinding]:
 def disconnect_facts(container: Container, network: Network, snapshot: Snapshot) -> list[tuple[str, str]]:
     """Returns the (label, text) rows shown before a container is disconnected from a network.
 
-    They give the container's default gateway afterwards, the services whose environment refers to the container, and
-    how to reconnect it.
+    They give the container's default gateway afterwards, and the services whose environment refers to it.
     """
     index = relations(snapshot)
     attached_networks = [n for n in snapshot.networks.values() if index.attachment(container, n) is not None]
@@ -127,10 +126,4 @@ def disconnect_facts(container: Container, network: Network, snapshot: Snapshot)
             else "no service (none names it in environment variables)",
         )
     )
-    attached = index.attachment(container, network)
-    address = attached.ipv4.partition("/")[0] if attached is not None else ""
-    if address:
-        facts.append(("undo", f"press 'a' to reconnect; {address} may be in use by then"))
-    else:
-        facts.append(("undo", "press 'a' to reconnect"))
     return facts

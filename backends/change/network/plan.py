@@ -124,7 +124,7 @@ def disconnect(request: NetworkDisconnect, snapshot: Snapshot, compiled: Compile
         notes = (
             f"It is a task of {container.service_name}: only this task is disconnected; the next one joins {to} again.",
         )
-    facts = tuple(f for f in disconnect_facts(container, network, snapshot) if f[0] != "undo")
+    facts = tuple(disconnect_facts(container, network, snapshot))
     return PlanSummary(f"Disconnect {container.name} from {to}", tuple(lines), cautions=notes, facts=facts)
 
 
