@@ -1,4 +1,4 @@
-"""Prints every string literal of the product that a user may see, one per line, for proofreading.
+"""Prints the product's user-visible strings for proofreading, with the parts of one message on one line.
 
 Usage: python scripts/strings.py > strings.txt
 """
@@ -15,37 +15,71 @@ ROOT = Path(__file__).parents[1]
 _SKIPPED = ROOT / "backends" / "fake"
 _TWO_WORDS = re.compile(r"[A-Za-z]{2}[^ ]* +[^ ]*[A-Za-z]{2}")
 _CODE = re.compile(r"\(\?|\\[bdsw]|; *\}|;\n|\bimport \w|2>|\$[({\d]|\nVALUES")
+_STYLE = re.compile(r"(?:[a-z_]+ )?(?:(?:bold|underline|reverse|on_[a-z_]+) ?)+|muted|strong|accent|faint")
+#: Longer statements, such as tables of declarations, are split into their elements.
+_MAX_LINES = 9
 
 
-def literals(node: ast.AST) -> Iterator[tuple[int, str]]:
-    """Yields the line and text of each literal except docstrings. An f-string keeps its expressions in braces."""
+def messages(node: ast.AST, scope: str = "") -> Iterator[tuple[int, str, list[str]]]:
+    """Yields the line, the enclosing definition and the literals of each short statement or table element."""
     if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
-        return
-    if isinstance(node, ast.Constant) and isinstance(node.value, str):
-        yield node.lineno, node.value
-    elif isinstance(node, ast.JoinedStr):
-        yield node.lineno, "".join(_part(value) for value in node.values)
-        children = [value.value for value in node.values if isinstance(value, ast.FormattedValue)]
-        for child in children:
-            yield from literals(child)
+        return  # a docstring
+    if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
+        scope = node.name
+    elif isinstance(node, ast.Assign | ast.AnnAssign) and not scope:
+        scope = ast.unparse(node.targets[0] if isinstance(node, ast.Assign) else node.target)
+    if isinstance(node, ast.expr | ast.stmt) and _is_one_message(node):
+        yield node.lineno, scope, list(_literals(node))
+    elif isinstance(node, ast.Dict):
+        for key, value in zip(node.keys, node.values, strict=True):
+            yield from messages(value, f"{scope}[{ast.unparse(key)}]" if key else scope)
     else:
-        for other in ast.iter_child_nodes(node):
-            yield from literals(other)
+        for child in ast.iter_child_nodes(node):
+            yield from messages(child, scope)
+
+
+def _is_one_message(node: ast.expr | ast.stmt) -> bool:
+    if isinstance(node, ast.Constant | ast.JoinedStr):
+        return True
+    is_block = isinstance(node, ast.stmt) and (hasattr(node, "body") or isinstance(node, ast.Match))
+    return not is_block and (node.end_lineno or 0) - node.lineno < _MAX_LINES
+
+
+def _literals(node: ast.AST) -> Iterator[str]:
+    """Yields the strings under `node`, except styles and those that are only compared with other text."""
+    if isinstance(node, ast.Constant) and isinstance(node.value, str):
+        if not _STYLE.fullmatch(node.value):
+            yield node.value
+    elif isinstance(node, ast.JoinedStr):
+        yield "".join(_part(value) for value in node.values)
+        for value in node.values:
+            if isinstance(value, ast.FormattedValue):
+                yield from filter(is_prose, _literals(value.value))
+    elif not isinstance(node, ast.Compare):
+        for child in ast.iter_child_nodes(node):
+            yield from _literals(child)
 
 
 def _part(value: ast.expr) -> str:
     if isinstance(value, ast.FormattedValue):
-        return "{" + ast.unparse(value.value)[:40] + "}"
+        return "{" + ast.unparse(value.value).removeprefix("self.")[:60] + "}"
     return str(value.value) if isinstance(value, ast.Constant) else ""
+
+
+def is_prose(text: str) -> bool:
+    return bool(_TWO_WORDS.search(re.sub(r"\{.*?\}", "", text))) and not _CODE.search(text)
 
 
 def main() -> None:
     for path in sorted(path for package in ("backends", "tui") for path in (ROOT / package).rglob("*.py")):
         if _SKIPPED in path.parents:
             continue
-        for line, text in sorted(set(literals(ast.parse(path.read_text())))):
-            if _TWO_WORDS.search(re.sub(r"\{.*?\}", "", text)) and not _CODE.search(text):
-                print(f"{path.relative_to(ROOT)}:{line}: {text!r}")
+        shown = [message for message in messages(ast.parse(path.read_text())) if any(map(is_prose, message[2]))]
+        if shown:
+            print(f"## {path.relative_to(ROOT)}")
+        for line, scope, texts in shown:
+            parts = [repr(text) for text in texts if re.search("[A-Za-z]", text) and not _CODE.search(text)]
+            print(f"{line} {scope}: {' | '.join(parts)}")
 
 
 if __name__ == "__main__":
