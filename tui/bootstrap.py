@@ -150,7 +150,7 @@ class Composition:
         )
 
     def _swarm(self, spec: EndpointSpec, prefetch: Prefetch | None) -> SwarmCluster:
-        """Connects to a real (not simulated) swarm. Other nodes are reached over SSH once their data is needed."""
+        """Connects to the engine at ``spec``. The swarm's other nodes are connected over SSH when first needed."""
         from backends.engine.client import SdkEngine
         from backends.swarm import open_swarm
 
@@ -196,7 +196,7 @@ def _demo_host_connector(cluster: Cluster) -> HostConnector:
 
 
 def _first_interest(view: str) -> Interest:
-    """Returns what to fetch at startup for the first page, such as ``services``, so its data arrives early."""
+    """Returns the kinds of Docker object that the initial view shows, so that they are fetched first at startup."""
     from backends.api import Interest
     from backends.model import Kind
 

@@ -80,9 +80,10 @@ def _is_down(snapshot: Snapshot, node_id: str) -> bool:
 
 
 class Capture:
-    """Captures the packets of the services, containers or other Docker objects in ``keys``.
+    """Captures the network traffic of the selected services, containers or other Docker objects.
 
-    If there are several, only the traffic between them is kept.
+    ``keys`` holds each object's kind and ID. With two or more objects, only the packets that they exchange with each
+    other are kept.
     """
 
     def __init__(

@@ -215,7 +215,7 @@ def preview(
     facts = list(description.facts)
     if compiled is not None and len(compiled.writes) > 1 and len(request.subjects) > 1:
         # This describes the behavior of ``run/send.py``.
-        facts.append(("together", "if one is rejected, the others are still applied"))
+        facts.append(("on error", "if one is rejected, the others are still applied"))
     if undo_command or undo.note:
         facts.append(("undo", "; ".join(filter(None, (undo_command, undo.note)))))
     cautions = (*summary.warnings(effects, moves=description.drain is None), *description.cautions)

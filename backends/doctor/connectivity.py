@@ -115,7 +115,7 @@ def _blocked_port_fault(
     a, b = _names(view, source, target)
     number, _, protocol = port.partition(" ")
     ports = {port: lost[0][port]}
-    cause, effect = FaultCause.FIREWALL, "that manager cannot send tasks to the node"
+    cause, effect = FaultCause.FIREWALL, f"{a} cannot receive tasks from {b}"
     if number == str(GOSSIP_PORT):
         cause, effect = FaultCause.GOSSIP_BLOCKED, "service discovery there is delayed or fails"
         ports = {name: result for name, result in lost[0].items() if name.startswith(number)}

@@ -379,7 +379,7 @@ class _Upload:
             return True
         self._state = ""
         if code == 1 and "no such file" in errors.lower() and await files.stat(staged) is not None:
-            raise BackendError(f"A mount made inside the container hides {self._base}; the engine cannot access it.")
+            raise BackendError(f"The engine cannot access {self._base}: the container mounted a file system over it.")
         if (old := kind_at(await files.stat(path))) and not old == kind == FILE:
             raise not_replaced(path, old, kind)
         return False

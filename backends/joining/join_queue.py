@@ -49,11 +49,11 @@ class JoinCandidate:
     def status(self) -> str:
         """The machine's status in the queue of machines to join to the swarm.
 
-        Before the join starts, it is ``checking``, ``ready``, ``failed checks`` (the user must confirm the join) or
-        ``refused`` (the machine cannot join).
+        Before the join starts, it is ``checking``, ``ready``, ``failed checks`` (the user may still choose to join it)
+        or ``refused`` (the machine cannot join).
 
-        After that, it is ``joining``, ``joined``, ``failed``, ``pending`` (its engine is still trying), ``gave up``
-        (its engine stopped trying) or ``ended`` (cancelled).
+        Once the join has started, it is ``joining``, ``joined``, ``failed``, ``pending`` (its engine is still trying),
+        ``gave up`` (its engine stopped trying) or ``ended`` (cancelled).
         """
         if self.progress is not None:
             statuses = {JoinPhase.RUNNING: "joining", JoinPhase.REFUSED: "failed"}

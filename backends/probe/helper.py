@@ -110,7 +110,8 @@ async def _run(
 ) -> tuple[str, EngineSession]:
     """Starts a temporary container and attaches to it. Returns (container ID, session).
 
-    ``IMAGE`` contains no programs, so the node's file system is mounted read-only to supply them.
+    dnet-tui's helper image contains no programs. If ``image`` is that image, the node's file system is mounted
+    read-only, so that the container can run the node's programs.
     """
     if image == IMAGE:
         mount: dict[str, Json] = {"Type": "bind", "ReadOnly": True}

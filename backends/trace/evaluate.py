@@ -70,7 +70,7 @@ def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...])
     for check in checks:
         hop, fault = check(pair)
         if root_fault is not None and hop.result is HopResult.FAIL and fault != root_fault:
-            hop = TraceHop(hop.name, HopResult.UNKNOWN, "caused by the failed hop", (hop.evidence,))
+            hop = TraceHop(hop.name, HopResult.UNKNOWN, "affected by an earlier failed hop", (hop.evidence,))
         elif fault is not None:
             root_fault = fault
         hops.append(hop)

@@ -145,7 +145,7 @@ def check_port(pair: Pair) -> HopOutcome:
 
 
 def _timeout_fault(pair: Pair) -> NetworkFault:
-    """Returns why a port times out on a container that responds to ping."""
+    """Diagnoses a TCP connection that timed out although the target container responds to ping."""
     assert pair.b is not None
     errors = pair.inside.errors.get("InCsumErrors", 0) if pair.inside is not None else 0
     sniffed = pair.evidence.sniffed.get(pair.b.node_id)

@@ -66,9 +66,9 @@ class ListeningPort(Value, frozen=True, kw_only=True):
 
     @property
     def where(self) -> str:
-        """The addresses that the port listens on, as display text: ``127.0.0.1 only`` or ``all its addresses``."""
+        """The addresses that the port listens on, as display text: ``127.0.0.1 only`` or ``all addresses``."""
         everywhere = not {"0.0.0.0", "::"}.isdisjoint(self.addresses)
-        return "all its addresses" if everywhere else f"{', '.join(self.addresses)} only"
+        return "all addresses" if everywhere else f"{', '.join(self.addresses)} only"
 
 
 NO_RESPONSE_YET = "no response yet"

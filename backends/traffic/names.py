@@ -40,7 +40,7 @@ class ReverseDnsCache:
         """Returns the host name of an address, or the address itself if the lookup is pending or failed."""
         if address not in self._names and len(self._names) < MAX_LOOKUPS:
             if not self._names:
-                threading.Thread(target=self._work, name="names of addresses", daemon=True).start()
+                threading.Thread(target=self._work, name="reverse-dns", daemon=True).start()
             self._names[address] = address
             self._waiting.put(address)
         return self._names.get(address, address)

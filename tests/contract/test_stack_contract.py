@@ -274,7 +274,7 @@ async def test_deploying_an_exported_file_changes_nothing(tmp_path: Path) -> Non
                 ([], ()),
                 (
                     ["network edge_public"],
-                    ("the absence of alias web on network edge_public (a deploy adds it to web)",),
+                    ("web has no alias web on network edge_public (a deploy adds it)",),
                 ),
             )
 

@@ -315,12 +315,12 @@ async def test_time_range_applies_to_the_current_log_only() -> None:
         await until(pilot, shows(app, "last 1,000 lines"))
         await pilot.press("T")
         # THEN the page says why it is empty, and what to do
-        await until(pilot, shows(app, "no lines since 1 min   T goes further back"))
+        await until(pilot, shows(app, "no lines in the last minute   T goes further back"))
         # AND after the help it is as it was
         await pilot.press("question_mark")
         await until(pilot, lambda: not isinstance(app.main.page, LogsPage))
         await pilot.press("escape")
-        await until(pilot, shows(app, "no lines since 1 min"))
+        await until(pilot, shows(app, "no lines in the last minute"))
         # WHEN another log is opened THEN it begins as the first one did
         await pilot.press("escape", "down", "l")
         await until(pilot, shows(app, "last 1,000 lines"))

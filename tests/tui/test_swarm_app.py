@@ -252,7 +252,7 @@ async def test_editing_node_labels_shows_which_tasks_move() -> None:
         await s.pilot.press("ctrl+u", *"disk")
         await s.pilot.press("equals_sign", *"ssd")
         await s.see("--label-add disk=ssd")
-        await s.see("3 services must move")
+        await s.see("3 services will be moved")
         assert "--label-rm tier" in screen_text(s.app)
 
 

@@ -118,7 +118,7 @@ EVERYWHERE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="save",
         title="save to a file",
-        help="Saves the list (tab-separated) or page to a file. In forms, this key submits.",
+        help="Saves the list (tab-separated) or page to a file.",
         keys=("ctrl+s",),
         views=TABLE_IDS | TEXT_IDS,
         verb="save",

@@ -195,8 +195,8 @@ STORAGE: tuple[ActionSpec, ...] = (
         id="storage.clean",
         title="clean up",
         help=(
-            "Removes the marked images or volumes that are unused, after a preview. With nothing marked, removes "
-            "all unused ones in the list that are on the same node as the selected row. "
+            "Removes the marked images or volumes that are unused, after a preview. With nothing marked, it acts "
+            "on the selected row's node and removes every unused one listed there. "
             "In the Disk view, prunes the node's images, stopped containers and build cache."
         ),
         keys=("X",),

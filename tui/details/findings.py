@@ -61,7 +61,7 @@ def _since(row: FindingRow, ctx: RenderContext) -> Line:
 
 
 def _under(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Returns the lines shown below a problem on the Overview page: the full error, and shortcuts to try."""
+    """Returns the lines shown below a problem on the Overview page: the full error and suggested actions."""
     f = row.finding
     rows: list[Line] = []
     if f.error:

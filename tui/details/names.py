@@ -140,9 +140,12 @@ def targets(balanced: Sequence[BackendSet], names: DnsReport, ctx: RenderContext
         sheet.grid((f"Targets of {entry.what}", "task", "runs on", *heads), rows)
     if any(one.nodes for one in balanced):
         lacking = {view.name(node) for (node, _), balancer in view.balancers.items() if not balancer.has_ipvs}
-        why = f"reachable from that node; load balancing not checked (no IPVS on {listing(sorted(lacking))})"
+        why = f"the node can reach the task; load balancing not checked (no IPVS on {listing(sorted(lacking))})"
         sheet.text(
-            (f"{sym('check')} {why if lacking else 'in the IPVS table of that node and reachable from it'}", "muted"),
+            (
+                f"{sym('check')} {why if lacking else 'the node has the task in its IPVS table and can reach it'}",
+                "muted",
+            ),
             hang=2,
         )
     return sheet.lines

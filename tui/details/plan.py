@@ -100,7 +100,7 @@ def _quorum(change: QuorumChange, cells: int) -> list[Line]:
     return [BLANK, *grid(("", "MANAGERS", "NEEDED", "TOLERANCE"), rows, cells, "llll")]
 
 
-_EFFECTS = {Effect.NONE: ("nothing restarts", "muted"), Effect.MOVES: ("may move", "warn")}
+_EFFECTS = {Effect.NONE: ("nothing restarts", "muted"), Effect.MOVES: ("tasks may move", "warn")}
 
 
 def _changes(values: Sequence[ChangedValue], cells: int) -> list[Line]:
@@ -186,7 +186,7 @@ def _moves(effects: Drain, cells: int) -> list[Line]:
     if not effects.moved:
         return []
     wide = cells >= FULL_TABLE_WIDTH
-    heads = ("SERVICE", "TASKS", *(("MAY RUN ON",) if wide else ()), "LIKELY", "DOWNTIME", "NOTE")
+    heads = ("SERVICE", "TASKS", *(("MAY RUN ON",) if wide else ()), "LIKELY ON", "DOWNTIME", "NOTE")
     rows: list[tuple[str | Line, ...]] = []
     for moved in effects.moved:
         row: list[str | Line] = [((moved.service.name, "strong"),), str(len(moved.tasks))]

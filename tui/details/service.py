@@ -304,9 +304,6 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
         rows.append(one_row("image", image_line(short_image(service.image)), cells=cells))
     if others:
         # Services on the same networks take the rows that are left.
-        named = wrap(listing(others, max_items=6), cells - 15, limit=max(1, 6 - len(rows)))
-        rows[below:below] = [
-            one_row("", ("     " if number else "with ", "muted"), part, cells=cells)
-            for number, part in enumerate(named)
-        ]
+        named = wrap(listing(others, max_items=6), cells - 10, limit=max(1, 6 - len(rows)))
+        rows[below:below] = [one_row("" if number else "peers", part, cells=cells) for number, part in enumerate(named)]
     return tuple(rows[:6])

@@ -234,7 +234,9 @@ def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
         sheet.grid((title.capitalize(), "open connections"), rows[:_MAX_ROWS], "lr", "m")
         sheet.more(len(rows) - _MAX_ROWS)
         if lopsided:
-            sheet.text((f"{sym('look')} ", "warn"), f"{100 * peak // total} % of them are held by {busiest}", hang=2)
+            sheet.text(
+                (f"{sym('look')} ", "warn"), f"{100 * peak // total} % of the connections belong to {busiest}", hang=2
+            )
     return short
 
 

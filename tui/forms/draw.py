@@ -442,7 +442,7 @@ def _state(form: Form) -> Line:
     warnings = [f for f in form.findings if f.severity is Severity.WARNING]
     if warnings:
         text = f"{sym('look')} {plural(len(warnings), 'warning')}"
-        return line((text, "warn"), (f"; you can {form.spec.button.lower()} it anyway", "muted"))
+        return line((text, "warn"), (f"; you can {form.spec.button.lower()} anyway", "muted"))
     if form.spec.edits and not form.touched:
         return (("no changes", "muted"),)
     return line((form.keys.shown("form.send"), "strong bold"), (f" {form.spec.button.lower()}", "muted"))

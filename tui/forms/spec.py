@@ -147,7 +147,9 @@ class FieldSpec:
     verdict: Verdict = no_line
     """Returns the hint shown to the right of the value, such as ``✓ free``."""
     below: Verdict = no_line
+    """Returns the hint shown under the field."""
     offer: Callable[[FormView], FieldOffer | None] = no_line
+    """Returns a proposed value, which the user accepts with ``ctrl+o``."""
     suggest: Callable[[FormView, str], Sequence[Candidate]] | None = None
     """Returns completions for the typed text, overriding the flag's completions."""
     choices: Callable[[FormView], Sequence[Candidate]] | None = None
@@ -272,7 +274,10 @@ class FormSpec:
     side: Callable[[FormView, int], Sequence[Line]] = _no_side
     """Renders the side panel, given its width in cells."""
     checks: Callable[[FormView], Sequence[Diagnostic]] = _no_findings
-    """Returns errors and warnings specific to this form, in addition to those of ``backends.change.plan``."""
+    """Returns errors and warnings specific to this form, in addition to those of ``backends.change.plan``.
+
+    Each appears at the field named by ``Diagnostic.flag``.
+    """
     compiled: Callable[[Any, CommandEnvironment], object] = lambda *_: None
     """Validates the form's request by converting it to its Docker API representation, as far as is possible without an
     engine.

@@ -116,7 +116,7 @@ def as_of(when: float, now: float) -> Line:
 def stream_ended(ctx: RenderContext) -> Line:
     """Returns the ``events stopped`` status shown in the events pane's title while the engine is disconnected."""
     when = clock(ctx.snapshot.link.since, ctx.now)
-    return line((f"{sym('look')} events stopped {when}; reloaded on reconnect", "warn"))
+    return line((f"{sym('look')} events stopped {when}; waiting to reconnect", "warn"))
 
 
 def keys(*pairs: tuple[str, str]) -> Line:

@@ -180,7 +180,8 @@ def resolve_name(
 def on_node(snapshot: Snapshot, node: str) -> Snapshot:
     """Returns the snapshot with only one node's containers and tasks.
 
-    ``node`` is a name, ID, ID prefix or ``self``; empty means all. Raises ``UsageError`` and ``NotFound``.
+    ``node`` is a name, ID, ID prefix or ``self``; empty means all. Raises ``NotFound`` if no node
+    matches, and ``UsageError`` if several do.
     """
     id = node_id(snapshot, node)
     if not id:
@@ -191,9 +192,10 @@ def on_node(snapshot: Snapshot, node: str) -> Snapshot:
 
 
 def node_id(snapshot: Snapshot, node: str) -> str:
-    """Resolves a node's name, ID, ID prefix or ``self`` to its ID.
+    """Returns the ID of the node with this name, ID or ID prefix. The string ``"self"`` means the connected node.
 
-    Returns an empty string if ``node`` is empty or names a standalone engine. Raises ``UsageError`` and ``NotFound``.
+    Returns an empty string if ``node`` is empty or names a standalone engine. Raises ``NotFound`` if no node
+    matches, and ``UsageError`` if several do.
     """
     if not node or (snapshot.engine and not snapshot.nodes and node in ("self", snapshot.engine.name)):
         return ""

@@ -115,10 +115,10 @@ def state_of(word: str) -> tuple[str, str]:
 
 
 def state(name: str, label: str = "", token: str = "") -> Line:
-    """Renders a state as a coloured symbol and a word, such as ``● healthy``.
+    """Renders the state of a Docker object as a coloured symbol and a word, such as ``● healthy``.
 
-    The word is coloured too if the state is a problem or a transition. ``label`` replaces the word, as in ``updating
-    3/8``. ``token`` names a theme colour to use instead of the state's own.
+    The word is coloured too for problems, such as ``failing``, and for states in progress, such as ``updating``.
+    ``label`` replaces the word, as in ``updating 3/8``. ``token`` names a theme colour to use instead of the default.
     """
     symbol, default_token = state_of(name)
     tone = token or default_token
@@ -128,7 +128,8 @@ def state(name: str, label: str = "", token: str = "") -> Line:
 
 def health_state(name: str, label: str = "") -> Line:
     """Renders a health state as a symbol and text, such as ``● healthy``. ``unknown`` is coloured as a warning."""
-    return state(name, label, "warn" if name == "unknown" else "")
+    # ``filling`` is a released JSON value, so only its label differs.
+    return state(name, label or ("near full" if name == "filling" else ""), "warn" if name == "unknown" else "")
 
 
 def gauge(used: float, total: float, cells: int, tone: str = "") -> Line:

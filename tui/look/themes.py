@@ -54,7 +54,7 @@ def variables(choice: ColorMode) -> dict[str, str]:
 
 
 def theme(choice: ColorMode) -> Theme:
-    """Returns the Textual theme for a colour mode; its name is ``choice.name``."""
+    """Returns the Textual theme for a colour mode. The theme is named ``choice.name``."""
 
     def c(token: str) -> str:
         return css_color(choice, token)

@@ -192,8 +192,8 @@ class Page(Widget):
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
         """Filters the page's content by ``text``.
 
-        While the user is typing the filter, ``edit`` holds the input's text and cursor position. Otherwise it is
-        ``None``.
+        While the user is typing, ``edit`` is the input box that contains ``text``; the page draws it with its cursor.
+        After the box closes, ``edit`` is ``None``.
         """
 
     def focus_pane(self) -> None:

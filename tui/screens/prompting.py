@@ -106,9 +106,9 @@ class PromptScheduler:
             self.screen.hint("no pending prompts")
 
     def offer(self, question: Prompt | Dialog, drop: Callable[[], None] = lambda: None) -> None:
-        """Opens a prompt now, or queues it if opening would interrupt the user (see ``is_free``).
+        """Shows ``question`` to the user now, or queues it if that would interrupt them (see ``is_free``).
 
-        ``drop`` is called if a queued prompt is discarded without being opened.
+        ``drop`` is called if ``question`` is later removed from the queue without being shown.
         """
         screen = self.screen
         if self.is_free:

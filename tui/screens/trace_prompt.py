@@ -64,7 +64,7 @@ def suggest_targets(snapshot: Snapshot, key: Key) -> list[TraceSuggestion]:
 
 
 def suggest_sources(snapshot: Snapshot) -> list[TraceSuggestion]:
-    """Suggests clients from which to test a connection to a published port: nodes first, then services.
+    """Lists the nodes and services from which the user can test a connection to a published port.
 
     Testing from a node imitates a client outside the swarm.
     """

@@ -115,7 +115,11 @@ def rules_lines(alarms: Alarms, cells: int) -> list[Line]:
             ]
         )
     heads = ["RULE", "CONDITION", *(channel.upper() for channel in CHANNELS), "FIRED"]
-    legend = (("message", "until a key press"), ("terminal", "notification"), ("command", "receives the alarm as JSON"))
+    legend = (
+        ("message", "shown until a key press"),
+        ("terminal", "notification"),
+        ("command", "receives the alarm as JSON"),
+    )
     return [*grid(heads, rows, cells, "llllllr"), BLANK, spaced(*(labelled(channel, text) for channel, text in legend))]
 
 

@@ -82,7 +82,7 @@ def _detail(use: DiskUse, ctx: RenderContext, cells: int) -> Detail:
     retained = [item for item in use.largest if item.keep_reason]
     if retained:
         sheet.grid(
-            ("Unused, but kept by prune", "reason"), [(item.what, item.keep_reason) for item in retained[:6]], cuts="m"
+            ("Unused, but not pruned", "reason"), [(item.what, item.keep_reason) for item in retained[:6]], cuts="m"
         )
     sheet.gap()
     sheet.text(

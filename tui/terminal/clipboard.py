@@ -47,7 +47,7 @@ async def copy_and_report(text: str, what: str, environ: Mapping[str, str]) -> s
             return f"copied {name} if set-clipboard is on (tmux < 3.2)"
         client = (await _tmux("", "display-message", "-p", "#{client_termname} #{client_termfeatures}") or "").split()
         if not any("clipboard" in word.split(",") for word in client[1:]):
-            return f"copied {name} to the tmux buffer only; paste with prefix, then ]"
+            return f"copied {name} to the tmux buffer only; paste with tmux paste-buffer"
         term = client[0]
     else:
         # On another machine or under sudo, only the terminal's name is available.

@@ -39,9 +39,9 @@ class RowLines:
         self._tops = tops
 
     def top(self, index: int) -> int:
-        """Returns the number of the first line of table row ``index``.
+        """Returns the line on which row ``index`` starts, counted from the top of the table.
 
-        If the row has a group heading above it, this is the line just below the heading.
+        A row can span several lines. A group heading above the row is not part of the row.
         """
         return index if self._tops is None else self._tops[index] + self._above.get(index, 0)
 

@@ -251,7 +251,7 @@ class TableLayout:
             self.scroll.clamp(self.row_lines.lines)
 
     def row_at(self, y: int) -> Key | None:
-        """Returns the key of the row at screen line ``y``."""
+        """Returns the identifier of the row at screen line ``y``, or ``None`` if that line shows no row."""
         if not 1 <= y <= self.scroll.height:
             return None
         index, line = self.row_lines.at(self.scroll.top + y - 1)

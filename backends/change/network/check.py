@@ -255,6 +255,8 @@ def _options(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
             if problem:
                 expected = option.accepts if option.key != MTU else "a number from 68 to 65535, such as 1400"
                 yield error(problem, "opt", expected, key)
+            elif key == ENCRYPTED and value in ("false", "0"):
+                yield warning(f"Docker encrypts the network even with {key}={value}.", "opt", "omit encrypted", key)
         elif key == ENCRYPTED:
             yield warning("Only overlays can be encrypted.", "opt", "omit encrypted", key)
         elif known_options:

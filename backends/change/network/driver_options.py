@@ -70,7 +70,7 @@ OPTIONS: Mapping[str, tuple[DriverOption, ...]] = MappingProxyType(
             _IFNAMES,
         ),
         "overlay": (
-            DriverOption(ENCRYPTED, "true, false or no value", "IPsec, slower; needs ESP (IP protocol 50)", _BOOL),
+            DriverOption(ENCRYPTED, "true or no value", "IPsec, slower; needs ESP (IP protocol 50)", _BOOL),
             _MTU,
             DriverOption(VXLAN, "numbers from 256, separated by commas", "the VXLAN IDs, one for each subnet"),
         ),

@@ -47,9 +47,8 @@ def replace_ingress(request: Request, snapshot: Snapshot) -> Request:
         ports = sorted({port.published for s in services for port in s.ports if port.mode == "ingress"})
         main = [
             (
-                f"The ingress network can be replaced only while unused, so {names} "
-                f"{'is' if len(services) == 1 else 'are'} interrupted: {it} tasks restart twice, "
-                "first without published ports, then with them."
+                f"The ingress network can be replaced only while unused. This interrupts {names}: {it} tasks restart "
+                "twice, first without published ports, then with them."
             ),
             f"{plural(len(ports), 'port')} do{'es' if len(ports) == 1 else ''} not respond meanwhile: "
             f"{listing(list(map(str, ports)), 12)}.",

@@ -135,7 +135,7 @@ def reason_to_keep(network: Network, snapshot: Snapshot) -> KeptNetwork | None:
         return KeptNetwork(network.name, reason, driver, node, at_risk=True)
     copies = [n.name for n in snapshot.networks.values() if n.config_from == network.name]
     if network.config_only and copies:
-        return KeptNetwork(network.name, f"--config-from of {listing(copies, 3)}", driver, node)
+        return KeptNetwork(network.name, f"configuration source of {listing(copies, 3)}", driver, node)
     if network.config_only:
         return KeptNetwork(network.name, "config-only, which docker never prunes", driver, node)
     if network.endpoints and any(e.container_id for e in network.endpoints):

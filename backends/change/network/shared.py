@@ -120,7 +120,7 @@ def shared_network(
         (
             f"Containers join {subnet} directly, each with its own address; nothing that is running is affected.",
             *(
-                f"{s.node}: {s.parent} allocates {s.range}, {plural(s.range.num_addresses, 'address', 'addresses')}."
+                f"{s.node} uses {s.range} on {s.parent}, {plural(s.range.num_addresses, 'address', 'addresses')}."
                 for s in used
             ),
             f"The swarm-scoped network {name} is created from the per-node networks named {source}.",

@@ -122,7 +122,7 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
         crowded = [effect for effect in overcommitted if effect.note == causes]
         nodes, owners = (listing(sorted({getattr(e, part) for e in crowded}), 3) for part in ("name", "owner"))
         yield (
-            f"Reservations exceed the resources of {nodes} (Swarm also counts pending or "
+            f"Reservations exceed the resources of {nodes} (Swarm also reserves them for pending or "
             f"completed tasks of {causes}). Swarm may repeatedly stop and replace tasks of {owners}, now or "
             "after a later change. To prevent this, lower a reservation."
         )

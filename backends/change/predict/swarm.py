@@ -100,7 +100,9 @@ def joined(snapshot: Snapshot) -> Iterator[PredictedEffect]:
     name = snapshot.node_name(snapshot.node_id)
     yield PredictedEffect(Action.JOIN, "swarm", node=name)
     yield PredictedEffect(Action.CREATE, "network", "docker_gwbridge", node=name, certain=False)
-    yield PredictedEffect(Action.START, "task", node=name, certain=False, note="global services and pending tasks")
+    yield PredictedEffect(
+        Action.START, "task", node=name, certain=False, note="tasks of global services, and pending tasks"
+    )
 
 
 def updated(before: Spec, after: Spec, params: Mapping[str, str]) -> Iterator[PredictedEffect]:

@@ -117,9 +117,10 @@ def with_step_prefix(on_progress: ProgressCallback, number: int, count: int) -> 
 async def prepare_all(
     changer: Changer, requests: Sequence[Request], *, expected: Collection[Key], in_order: bool = False
 ) -> Batch | tuple[FlagError, ...]:
-    """Plans several docker commands for one combined preview. Returns errors if a command is invalid.
+    """Predicts the effects of several docker commands without running them. Returns errors if one is invalid.
 
-    With ``in_order``, a command's predicted effects ignore the commands after it.
+    By default, each prediction assumes that all the other commands run too. With ``in_order``, it assumes only that the
+    earlier commands have run.
     """
     parts: list[tuple[Changer, Prepared]] = []
     seen: Snapshot | None = None

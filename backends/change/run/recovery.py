@@ -278,7 +278,7 @@ async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryComma
             else:
                 same = digest(current.get("Spec")) == step.before
             if not same:
-                return f"{step.name} was changed again since: a rollback would not restore its earlier version"
+                return f"{step.name} was changed again afterwards: a rollback would not restore its earlier version"
     return ""
 
 

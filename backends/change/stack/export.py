@@ -325,7 +325,7 @@ class _Writer:
 
     def _attachments(self, attachments: Sequence[Spec], service: str) -> Spec:
         if not attachments:
-            self.lost.append(f"the absence of networks on {service} (a deploy adds the default network)")
+            self.lost.append(f"{service} has no network (a deploy adds the default network)")
         result: Spec = {}
         for attached in attachments:
             target = attached.pop("Target")
@@ -337,7 +337,7 @@ class _Writer:
                 self.lost.append(f"the second attachment of {service} to {name}")
             if service not in aliases and name not in _PREDEFINED:
                 # ``docker service update --network-add`` adds no alias; a deploy always does.
-                self.lost.append(f"the absence of alias {service} on network {name} (a deploy adds it to {service})")
+                self.lost.append(f"{service} has no alias {service} on network {name} (a deploy adds it)")
             options = _take(attached, driver_opts="DriverOpts")
             self.version = max(self.version, 13 if options else 0)
             others = [alias for alias in dict.fromkeys(aliases) if alias != service or name in _PREDEFINED]
@@ -423,7 +423,7 @@ class _Writer:
             definition = _take(options.get("DriverConfig"), driver="Name", driver_opts="Options")
             definition |= _without_empty({"labels": _labels(options.pop("Labels", None))})
             if definition and not own:
-                self.lost.append(f"the absence of a stack label on volume {source} of {service} (a deploy adds it)")
+                self.lost.append(f"volume {source} of {service} has no stack label (a deploy adds it)")
             result["source"] = self._declare("volumes", source, definition if own or definition else None)
         return _without_empty(result)
 

@@ -79,7 +79,7 @@ def deployed(request: StackDeploy, compiled: Compiled) -> str:
     names = listing(compiled.ignored)
     if compiled.writes:
         return f"deployed (except for the settings of {names})"
-    return f"is unchanged: Docker does not apply the file to the existing {names}"
+    return f"is unchanged: a deploy does not update the settings of the existing {names}"
 
 
 def _outcomes(request: StackDeploy, snapshot: Snapshot, compiled: Compiled) -> Iterator[ServiceChange]:

@@ -65,7 +65,7 @@ def _pools(request: SwarmInit, routes: Sequence[SubnetRoute]) -> Iterator[Diagno
             free = listing(subnets.free_subnets(used, (("10.0.0.0/8", 16), ("172.16.0.0/12", 16)), 2))
             which = "The default pool" if not requested else "The pool"
             yield warning(
-                f"{which} {text} overlaps {other.subnet} ({other.used_by}): overlay networks may conflict.",
+                f"{which} {text} overlaps {other.subnet} ({other.used_by}): containers may not reach that subnet.",
                 "default-addr-pool",
                 f"--default-addr-pool {free}" if free else "use a pool that does not overlap",
             )

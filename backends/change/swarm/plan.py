@@ -162,7 +162,7 @@ def _force_new_cluster(snapshot: Snapshot) -> PlanSummary:
     if others:
         lines.append(f"{listing(others)} {'is' if len(others) == 1 else 'are'} permanently dropped from the managers.")
     cautions = ["If the other managers can still be started, start them instead: then nothing is lost."]
-    then = "to rejoin one, run docker swarm leave --force on it; then run docker node rm and :join HOST manager here"
+    then = "to rejoin one: run docker swarm leave --force on it, docker node rm here, then type :join HOST manager"
     facts = (
         ("others", then),
         ("workers", "reconnect to this manager automatically"),

@@ -132,7 +132,9 @@ class QuerySchedule:
                 self._kinds[name].request_full(now)
 
     def on_disconnected(self) -> None:
-        """Forgets the queries in flight, and marks all loaded data to be fetched again after reconnecting."""
+        """Stops waiting for outstanding Docker API requests, and marks all loaded data to be fetched again after
+        reconnecting.
+        """
         for kind in (*self._kinds.values(), self._endpoints):
             kind.busy = False
             kind.clean()

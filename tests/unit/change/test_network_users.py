@@ -155,7 +155,7 @@ def test_config_only_network_is_used_by_derived_networks() -> None:
     assert [(h.kind, h.name) for h in network_users(config_only, snapshot)] == [(UsageKind.NETWORK, "made")]
     pruning = plan_pruning(snapshot, {"mgr"}, now=NOW)
     assert [g.network.name for g in pruning.unused] == ["made"]
-    assert any(s.name == "plan" and s.reason == "--config-from of made" for s in pruning.kept)
+    assert any(s.name == "plan" and s.reason == "configuration source of made" for s in pruning.kept)
 
 
 def test_duplicate_network_name_falls_back_to_the_id() -> None:

@@ -113,7 +113,7 @@ async def test_undo_keeps_an_update_made_after_our_rollback(harness: ChangerHarn
     await run(harness, deploy(harness, "1"))
     await kill(harness, monkeypatch, 2, deploy(harness, "2"))
     await run(harness, "service rollback -d s_a", "service update -d --env-add THEIRS=1 s_a")
-    assert "changed again since" in await problem(harness, undo=True)
+    assert "changed again afterwards" in await problem(harness, undo=True)
 
 
 @pytest.mark.parametrize("theirs", ["s_b", "s_c"], ids=["in flight", "never sent"])
@@ -144,7 +144,7 @@ async def test_finish_rolls_back_only_the_planned_version(
     await kill(harness, monkeypatch, 1, "service rollback -d s_a", "service rollback -d s_b", arrives=True)
     if changed:
         await run(harness, "service update -d --env-add THEIRS=1 s_b")
-        assert "changed again since" in await problem(harness, undo=False)
+        assert "changed again afterwards" in await problem(harness, undo=False)
     else:
         assert (await _execute(await _planned(harness, undo=False))).ok
         assert env(harness, "s_a") == env(harness, "s_b") == ["V=1"]

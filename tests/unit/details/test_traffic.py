@@ -121,7 +121,7 @@ def test_service_rows_list_inbound_outbound_ports_and_idle_peers() -> None:
     assert summarize(lines) == [
         ("Inbound", "shop_web", 80, 89),
         ("Outbound", "shop_db", 80, 56),
-        ("Listening", "all its addresses", 80, 0),
+        ("Listening", "all addresses", 80, 0),
         ("Listening", "127.0.0.1 only", 9464, 0),
         ("Reachable, no traffic seen", "idle", 80, 0),
         ("Reachable, no traffic seen", "shop_cache", 80, 0),
@@ -147,7 +147,7 @@ def test_the_busiest_replica_of_a_pair_is_pointed_out() -> None:
     row = rows(Kind.SERVICE, "shop_api")[0]
     text = joined(row_detail(row, context(), 52).lines)
     assert "89 connections to 80/tcp" in text
-    assert "89 % of them are held by shop_api.2" in text
+    assert "89 % of the connections belong to shop_api.2" in text
 
 
 def test_unused_dependencies_ports_and_networks_are_found() -> None:

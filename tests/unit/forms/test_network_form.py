@@ -241,6 +241,16 @@ def test_local_network_is_validated_against_its_node() -> None:
     assert SPEC.engine.node(form.view) == ""
 
 
+@pytest.mark.parametrize("option", ["encrypted", "encrypted=true", "encrypted=false", "encrypted=0"])
+def test_pasted_encrypted_option_encrypts_whatever_its_value_as_in_docker(option: str) -> None:
+    assert from_flags({"opt": (option,)}) == {"encrypted": ("true",)}
+
+
+def test_encrypted_false_warns_that_docker_encrypts() -> None:
+    form = _form(NETWORK="n", driver="overlay", opt="encrypted=false")
+    assert "Docker encrypts the network even with encrypted=false." in [f.message for f in form.findings]
+
+
 @pytest.mark.parametrize(
     ("values", "field"),
     [

@@ -34,7 +34,7 @@ def test_tmux_gets_its_own_wrapping() -> None:
     ("client", "message"),
     [
         ("xterm-256color 256,clipboard,title", "copied the name"),
-        ("linux 256,title", "copied the name to the tmux buffer only; paste with prefix, then ]"),
+        ("linux 256,title", "copied the name to the tmux buffer only; paste with tmux paste-buffer"),
         ("tmux-256color 256,clipboard", "copied the name if outer tmux has set-clipboard on"),
         ("", "copied the name if set-clipboard is on (tmux < 3.2)"),
     ],

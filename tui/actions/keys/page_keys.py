@@ -82,7 +82,7 @@ JOIN_KEYS: tuple[ActionSpec, ...] = (
         mode_action(
             "join.mend",
             f"mend-{number}",
-            f"copy line {number}",
+            f"copy command {number}",
             f"Copies suggested command {number}.",
             key,
             shared=_COPY_FIX,

@@ -134,7 +134,7 @@ def _choice(form: MappingForm, field: str, value: str, selected: bool, room: int
 
 def _source(field: str, value: str, facts: Mapping[str, object]) -> str:
     if field == "name":
-        return "which nodes"
+        return "nodes to apply to"
     if value:
         return "this form"
     return str(getattr(facts.get(field), "source", ""))

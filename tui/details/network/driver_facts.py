@@ -108,7 +108,7 @@ DRIVERS: tuple[DriverFact, ...] = (
         "ipvlan",
         "both",
         "the LAN",
-        "Like macvlan, for ports limited to one MAC (clouds)",
+        "Like macvlan, where only one MAC address is allowed",
         "Containers share the MAC of the node's interface; in mode l2 they are on its LAN, in mode l3 the node "
         "routes to them, without broadcasts.",
         (("DNS", "by container name, on user-defined networks"), ("addresses", "from the LAN, or a routed subnet")),
@@ -121,7 +121,7 @@ DRIVERS: tuple[DriverFact, ...] = (
         "host",
         "local",
         "the node",
-        "For performance or port ranges; uses the node's ports",
+        "Uses the node's ports directly, without publishing",
         "The container has no separate network namespace: it uses the node's interfaces, routes and ports.",
         (("ports", "all, directly; nothing is published"),),
         (),

@@ -151,7 +151,7 @@ def _tree(sheet: Sheet, network: Network) -> None:
     services = related.services_on(network)
     if not rows and not services:
         return
-    sheet.head("Endpoints", f"network {sym('to')} endpoint {sym('to')} sandbox")
+    sheet.head("Endpoints", f"network {sym('to')} endpoint {sym('to')} container")
     sheet.text((network.name, "bold"), (f" {network.driver}, {', '.join(network.subnets) or 'no subnet'}", "muted"))
     groups: list[tuple[Line, list[EndpointRow]]] = []
     for service in services:

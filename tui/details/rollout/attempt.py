@@ -129,7 +129,7 @@ def policy_block(sheet: Sheet, run: Rollout) -> None:
     apart = f", {duration(config.delay)} apart" if config.delay else ""
     sheet.fact("parallelism", pace + apart)
     sheet.fact("order", config.order.replace("-", " "))
-    sheet.fact("monitored", f"{duration(config.monitor)} per new task" if config.monitor else "no")
+    sheet.fact("monitor", f"each new task for {duration(config.monitor)}" if config.monitor else "off")
     sheet.fact("on failure", _on_failure(run))
     if _can_roll_back(run):
         sheet.head("If it rolls back", ((sheet.ctx.hint("^l"), "strong bold"), (" now", "muted")))

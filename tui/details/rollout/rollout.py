@@ -96,7 +96,7 @@ def change_line(run: Rollout, cells: int = 0, changed_settings: Sequence[str] = 
             # The swarm updates a new service once itself, after allocating its addresses.
             is_new = created is not None and updated is not None and updated - created < _CREATION_WINDOW
             return spaced(image, ("new service" if is_new else "no update in progress", "muted"))
-        return spaced(image, (listing(changed_settings, max_items=3) or "spec changed or forced", "muted"))
+        return spaced(image, (listing(changed_settings, max_items=3) or "spec change or forced update", "muted"))
     old, new = parts.other, parts.image
     to: Span = (f" {sym('to')} ", "muted")
     back: Span = ("back to " if parts.is_rollback else "", "muted")

@@ -184,10 +184,10 @@ def priority_verdict(view: FormView) -> Line | None:
     """Returns the hint beside the gateway priority field: which network will provide the default gateway."""
     network, container = network_of(view), container_of(view)
     if network is None or container is None:
-        return quiet("highest is gateway")
+        return quiet("highest priority wins")
     name, stays = gateway_network(container, network, _priority(view), view.snapshot)
     if not name:
-        return quiet("highest is gateway")
+        return quiet("highest priority wins")
     return quiet(f"gateway {'stays' if stays else 'becomes'} {name}")
 
 

@@ -97,7 +97,7 @@ def from_flags(values: Values) -> Values:
         key, _, value = text.partition("=")
         name = next((n for n, k in KEYS.items() if k == key), "")
         if name == "encrypted":
-            result[name] = ("false" if value in ("false", "0") else "true",)
+            result[name] = ("true",)  # Docker ignores the value
         elif name and value:
             result[name] = (value,)
         else:

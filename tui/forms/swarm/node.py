@@ -137,7 +137,7 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
     admitted, excluded = fits(view)
     if not admitted and not excluded:
         out.append(quiet("no service is affected"))
-    for names, word, style in ((admitted, "may run here", good), (excluded, "must move", caution)):
+    for names, word, style in ((admitted, "can run here", good), (excluded, "will be moved", caution)):
         if names:
             out += [style(f"{plural(len(names), 'service')} {word}"), *wrapped(listing(names, 6), cells, indent=2)]
     out += [BLANK, *_role(view, node, cells), *_availability(view, node, cells)]

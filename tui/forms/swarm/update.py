@@ -88,7 +88,7 @@ def _autolock(view: FormView) -> Line | None:
     before = view.original is not None and view.original.values.get("autolock") == ("true",)
     if now and not before:
         return caution("store the key: see :tokens")
-    return quiet("managers restart locked" if now else "no unlock key")
+    return quiet("key needed after restart" if now else "no unlock key")
 
 
 def _expiry(view: FormView) -> Line | None:

@@ -182,7 +182,7 @@ class NetworkInUseDialog(Dialog):
                 - 1
             )
             more = (
-                f"{network.name} still has {plural(left, 'attachment')}"
+                f"{network.name} is still used by {plural(left, 'service or container', 'services or containers')}"
                 if left > 0
                 else f"{network.name} can be removed"
             )

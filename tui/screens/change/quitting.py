@@ -53,7 +53,8 @@ class ActiveChanges:
     planned: list[WaitingForPlan] = field(default_factory=list)
 
     def messages(self, joining: Sequence[str]) -> tuple[list[str], list[str]]:
-        """Returns the warnings to show before quitting, as (about sent commands, about unsent commands).
+        """Returns two lists of warnings to show before quitting. The first covers docker commands that were already
+        sent to the engine, the second those that were not.
 
         ``joining`` names the hosts that are still joining the swarm.
         """

@@ -46,7 +46,7 @@ class JournalPage(ListPage):
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         path = self._journal.path
-        where = folders.abbreviate(str(path)) if path is not None else "memory, until this session ends"
+        where = folders.abbreviate(str(path)) if path is not None else "memory only (lost when you quit)"
         self.spec = journal_table(self._all, where)
         self._read()
         super().open(location, ctx)

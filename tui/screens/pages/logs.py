@@ -40,11 +40,11 @@ SEARCH_DEBOUNCE = 0.12
 #: Start points that ``T`` cycles through, as in k9s: (label, seconds back, lines back).
 SINCE: tuple[tuple[str, float | None, int | None], ...] = (
     ("last 1,000 lines", None, 1000),
-    ("since 1 min", 60, None),
-    ("since 5 min", 300, None),
-    ("since 15 min", 900, None),
-    ("since 30 min", 1800, None),
-    ("since 1 h", 3600, None),
+    ("last minute", 60, None),
+    ("last 5 min", 300, None),
+    ("last 15 min", 900, None),
+    ("last 30 min", 1800, None),
+    ("last hour", 3600, None),
     ("from the beginning", None, None),
 )
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
@@ -251,7 +251,7 @@ class LogsPage(TextPage):
             at = SINCE.index(self._since) if self._since in SINCE else -1
             since = SINCE[(at + 1) % len(SINCE)]
             key = self.ui.keymap.key("logs.since") or ":since"
-            self.ui.hint(f"{key} again: {SINCE[(at + 2) % len(SINCE)][0]}; or type :since 2h")
+            self.ui.hint(f"press {key} again for: {SINCE[(at + 2) % len(SINCE)][0]}; or type :since 2h")
         elif arguments[0] == "all":
             since = SINCE[-1]
         else:
@@ -260,7 +260,7 @@ class LogsPage(TextPage):
             if unit not in _UNITS or not value.isdigit() or not int(value):
                 self.ui.show_message(f"Invalid duration {arguments[0]}: use 90s, 5m, 2h, 1d or all.", bad=True)
                 return
-            since = (f"since {value} {unit if unit != 'm' else 'min'}", float(int(value) * _UNITS[unit]), None)
+            since = (f"last {value} {unit if unit != 'm' else 'min'}", float(int(value) * _UNITS[unit]), None)
         self.location = replace(self.location, since=since)
         self.ui.nav.amend(self.current_location)
         only_hits = self.buffer.only_hits
@@ -361,7 +361,7 @@ class LogsPage(TextPage):
             state = ((f"{sym('look')} unreadable", "warn"),)
         elif self._since[1] and not self.buffer.received:
             key = self.ui.keymap.key("logs.since") or ":since"
-            state = ((f"no lines {self._since[0]}", ""), (f"   {key} goes further back", "muted"))
+            state = ((f"no lines in the {self._since[0]}", ""), (f"   {key} goes further back", "muted"))
         elif end_reason:
             state = ((f"{sym('ended')} {end_reason}", "muted"),)
         elif self.view.follow and names:

@@ -186,4 +186,6 @@ class TrafficPage(ListPage):
 
     def show_rules(self) -> None:
         super().show_rules()
-        self.pairs_rule.show((("Pairs", ""),), (("connections now and in the last 5 minutes", ""),), active=False)
+        self.pairs_rule.show(
+            (("Client and server pairs", ""),), (("connections now and in the last 5 minutes", ""),), active=False
+        )
