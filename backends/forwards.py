@@ -332,9 +332,10 @@ class Forwards:
     """Manages this process's forwards from local ports to container ports."""
 
     def __init__(self, cluster: Cluster, on_problem: Callable[[Forward], None] = lambda _: None) -> None:
-        """``on_problem`` is called when a forwarded connection fails or is refused.
+        """Creates an empty set of port forwards.
 
-        It is not called again for a repeat of the same error.
+        ``on_problem`` is called when a connection through a forwarded port fails or is refused, but not for a repeat of
+        the same error.
         """
         self._cluster, self._on_problem = cluster, on_problem
         self.open: dict[int, Forward] = {}

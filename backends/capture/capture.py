@@ -80,10 +80,9 @@ def _is_down(snapshot: Snapshot, node_id: str) -> bool:
 
 
 class Capture:
-    """Captures the network traffic of the selected services, containers or other Docker objects.
+    """Captures the network packets of the services, containers or networks listed in ``keys``.
 
-    ``keys`` holds each object's kind and ID. With two or more objects, only the packets that they exchange with each
-    other are kept.
+    For one service or container, all of its packets are kept. For several, only the packets between them are kept.
     """
 
     def __init__(

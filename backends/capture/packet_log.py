@@ -112,8 +112,8 @@ class PacketLog:
         self._resolve, self._save, self._max_packets = resolve, save, max_packets
         self.containers: dict[str, str] = {}
         self.listening: set[str] = set()
-        """IDs of the containers whose node is currently sending captured packets. For a container outside this
-        set, it is unknown whether a packet arrived.
+        """IDs of the containers that are being captured right now. For a container outside this set,
+        it is unknown whether a packet arrived.
         """
         self.packets: dict[int, Packet] = {}
         """The newest packets, by number."""

@@ -52,8 +52,9 @@ class JoinCandidate:
         Before the join starts, it is ``checking``, ``ready``, ``failed checks`` (the user may still choose to join it)
         or ``refused`` (the machine cannot join).
 
-        Once the join has started, it is ``joining``, ``joined``, ``failed``, ``pending`` (its engine is still trying),
-        ``gave up`` (its engine stopped trying) or ``ended`` (cancelled).
+        Once the join has started, it is ``joining``, then ``joined``, ``failed`` or ``ended`` (cancelled). If the join
+        request times out, it is ``pending`` while the machine's engine keeps trying, and ``gave up`` once it stops
+        trying.
         """
         if self.progress is not None:
             statuses = {JoinPhase.RUNNING: "joining", JoinPhase.REFUSED: "failed"}

@@ -108,9 +108,9 @@ async def run_in_network(engine: Engine, image: str, network: str, request: Exec
 async def _run(
     engine: Engine, image: str, command: tuple[str, ...], host: dict[str, Json]
 ) -> tuple[str, EngineSession]:
-    """Starts a temporary container and attaches to it. Returns (container ID, session).
+    """Starts a temporary container. Returns its ID and a connection to its standard input and output.
 
-    dnet-tui's helper image contains no programs. If ``image`` is that image, the node's file system is mounted
+    For the empty image that dnet-tui creates itself (the constant ``IMAGE``), the node's file system is mounted
     read-only, so that the container can run the node's programs.
     """
     if image == IMAGE:

@@ -192,10 +192,11 @@ def on_node(snapshot: Snapshot, node: str) -> Snapshot:
 
 
 def node_id(snapshot: Snapshot, node: str) -> str:
-    """Returns the ID of the node with this name, ID or ID prefix. The string ``"self"`` means the connected node.
+    """Returns the ID of the node with this name, ID or ID prefix.
 
-    Returns an empty string if ``node`` is empty or names a standalone engine. Raises ``NotFound`` if no node
-    matches, and ``UsageError`` if several do.
+    The string ``"self"`` means the node whose Docker engine dnet-tui uses. The result is empty if ``node`` is empty, or
+    if it refers to an engine that is not in a swarm. Raises ``NotFound`` if no node matches, and ``UsageError`` if
+    several do.
     """
     if not node or (snapshot.engine and not snapshot.nodes and node in ("self", snapshot.engine.name)):
         return ""

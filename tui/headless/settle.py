@@ -65,7 +65,7 @@ class SettleProgress:
 
 @dataclass(slots=True)
 class Settled:
-    """The result of waiting for cluster data: the snapshot, and the nodes whose data is missing from it."""
+    """The cluster state that a command-line subcommand has loaded, and the nodes from which it got no data."""
 
     snapshot: Snapshot
     skipped: tuple[SkippedNode, ...] = field(default=())

@@ -106,7 +106,7 @@ class PromptScheduler:
             self.screen.hint("no pending prompts")
 
     def offer(self, question: Prompt | Dialog, drop: Callable[[], None] = lambda: None) -> None:
-        """Shows ``question`` to the user now, or queues it if that would interrupt them (see ``is_free``).
+        """Shows ``question`` to the user now, or queues it if the user is busy, for example with another dialog.
 
         ``drop`` is called if ``question`` is later removed from the queue without being shown.
         """

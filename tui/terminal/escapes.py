@@ -70,9 +70,9 @@ class Escapes:
         return pieces
 
     def tick(self, now: float) -> list[str | Escape]:
-        """Handles a pause in terminal input, and returns any input that was waiting for more characters.
+        """Handles a pause in terminal input, and returns any incomplete escape sequence that was being buffered.
 
-        For example, a lone ``ESC`` now counts as the Escape key. A long pause also ends an unfinished paste.
+        For example, a lone ``ESC`` followed by a pause is the Escape key. A long pause also ends an unfinished paste.
         """
         held, self._held = self._held, ""
         if held:

@@ -119,8 +119,8 @@ async def prepare_all(
 ) -> Batch | tuple[FlagError, ...]:
     """Predicts the effects of several docker commands without running them. Returns errors if one is invalid.
 
-    By default, each prediction assumes that all the other commands run too. With ``in_order``, it assumes only that the
-    earlier commands have run.
+    By default, the prediction for each command includes the influence of all the other commands. With ``in_order``, it
+    includes only the influence of the commands before it.
     """
     parts: list[tuple[Changer, Prepared]] = []
     seen: Snapshot | None = None

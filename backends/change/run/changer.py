@@ -238,7 +238,7 @@ class Changer:
         return await _with_history_limit(await _with_tasks_of(ids, snapshot, manager), manager)
 
     async def _with_other_tasks(self, snapshot: Snapshot) -> Snapshot:
-        """Returns ``snapshot`` with more tasks loaded, so that a plan can predict side effects on other services.
+        """Returns ``snapshot`` with the tasks added that are needed to predict a docker command's side effects.
 
         For example, removing one service frees memory, which may let another service's pending task start.
         """

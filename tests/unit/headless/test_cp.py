@@ -110,7 +110,10 @@ async def test_path_through_missing_directory_is_normalized(tmp_path: Path, monk
         assert await cp.run(connection, Arguments("cp", positionals=("toolbox:/tmp/there", str(tmp_path / "out")))) == 0
         # WHEN the container has its own mount over the directory THEN the copy fails
         monkeypatch.setattr(ContainerFiles, "run", no_such_file)
-        with pytest.raises(BackendError, match=r"mount made inside the container hides /tmp.* Nothing was copied\.$"):
+        with pytest.raises(
+            BackendError,
+            match=r"cannot access /tmp: the container mounted a file system over it.* Nothing was copied\.$",
+        ):
             await cp.run(connection, Arguments("cp", positionals=(str(source), "toolbox:/tmp/a b")))
         # WHEN a folder is known to be in memory THEN the hint is a line that works
         with pytest.raises(BackendError, match="/dev is kept in memory") as caught:

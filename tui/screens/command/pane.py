@@ -379,9 +379,9 @@ class CompletionCache:
         self._requested: set[Kind] = set()
 
     def merged_into(self, snapshot: Snapshot) -> Snapshot:
-        """Returns a copy of ``snapshot`` that also contains the Docker objects fetched for tab completion.
+        """Returns a copy of the cluster state ``snapshot`` with the Docker objects fetched for tab completion added.
 
-        Only kinds that ``snapshot`` lacks are added: if it already lists volumes, the cached volumes are ignored.
+        The cache only fills gaps. For example, if ``snapshot`` already lists volumes, the cached volumes are ignored.
         """
         more: dict[str, Any] = {
             f"{kind.value}s": objects for kind, objects in self._objects.items() if kind not in snapshot.listed
