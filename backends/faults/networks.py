@@ -27,7 +27,7 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
             yield _without_subnet(view, network)
             continue
         health = network_health(network, index.addresses(network))
-        if health.word == "failing":
+        if health.state == "failing":
             yield NetworkFault(
                 FaultCause.NO_ADDRESSES,
                 f"{network.name} has no free address: {health.reason}.",

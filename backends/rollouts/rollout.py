@@ -140,7 +140,7 @@ def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float |
     phase = _phase(service, convergence)
     if phase is Phase.DONE and tasks is not None:
         health = service_health(service, tasks, snapshot.nodes, now)
-        if health.word == "failing":
+        if health.state == "failing":
             # A task that ends a moment after each start is running at almost any time.
             phase, convergence = Phase.FAILED, replace(convergence, message=f"{service.name}: {health.reason}.")
     config = policy(service, rollback=phase.is_rollback)

@@ -42,7 +42,7 @@ class Finding(Struct, frozen=True):
     key: Key
     name: str
     severity: Severity
-    word: str
+    state: str
     """State label, e.g. ``failing``, ``down`` or ``pending``."""
     message: str
     error: str = ""
@@ -183,7 +183,7 @@ def _swarm_findings(s: Snapshot, now: float) -> Iterator[Finding]:
     if not membership.control_available:
         return
     q = quorum(s)
-    if q.word == "failed":
+    if q.state == "failed":
         message = (
             f"no quorum: {q.reachable} of {plural(q.managers, 'manager')} up, {q.needed} needed; "
             "tasks keep running, but nothing can be changed"
@@ -194,7 +194,7 @@ def _swarm_findings(s: Snapshot, now: float) -> Iterator[Finding]:
         message = "no quorum: tasks keep running, but nothing can be changed"
         problem = s.manager_problem
         yield Finding("quorum", key, "swarm", "err", "failed", message, problem, None, ("nodes",))
-    elif q.word == "degraded":
+    elif q.state == "degraded":
         lost = [n.name for n in s.nodes.values() if n.manager and n.manager.reachability != "reachable"]
         message = (
             f"{q.reachable} of {plural(q.managers, 'manager')} reachable, {listing(lost)} unreachable; "
@@ -211,21 +211,21 @@ def _swarm_findings(s: Snapshot, now: float) -> Iterator[Finding]:
 
 def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: float) -> Iterator[Finding]:
     for id, h in health.items():
-        stuck = h.word == "starting" and h.since is not None and now - h.since > _STUCK
-        if not stuck and h.word not in ("failing", "pending", "degraded", "updating"):
+        stuck = h.state == "starting" and h.since is not None and now - h.since > _STUCK
+        if not stuck and h.state not in ("failing", "pending", "degraded", "updating"):
             continue
         service = s.services[id]
         message, error, suggestions, hint = h.reason, h.error, ["open"], ""
         if stuck:
             message, suggestions = f"{h.reason}; the other replicas are not starting", ["why", "open"]
-        elif h.word == "failing":
+        elif h.state == "failing":
             suggestions = ["logs", "open"]
-        elif h.word == "pending":
+        elif h.state == "pending":
             suggestions = ["why", "open"]
             why = why_pending(service, s)
             if why is not None and not why.fitting and why.nodes:
                 message = f"{count_of(h.running, h.wanted, 'replicas')}; no suitable node: {why.summary}"
-        if h.word in ("failing", "degraded") and service.rollback_may_help:
+        if h.state in ("failing", "degraded") and service.rollback_may_help:
             suggestions.append("rollback")
             hint = f"roll back to {short_image(service.previous_image)}"
         if error and error in message:
@@ -233,11 +233,11 @@ def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: flo
         if now - s.killed.get(service.id, 0.0) < RECENT:
             message += "; OOM-killed at its memory limit"
         yield Finding(
-            "updates" if h.word == "updating" or (h.word == "degraded" and h.running >= h.wanted) else "replicas",
+            "updates" if h.state == "updating" or (h.state == "degraded" and h.running >= h.wanted) else "replicas",
             service.key,
             service.name,
             "warn" if stuck or h.severity == "warn" else "chg" if h.severity == "chg" else "err",
-            h.word,
+            h.state,
             message,
             error,
             h.since,
@@ -260,17 +260,17 @@ def _node_findings(s: Snapshot) -> Iterator[Finding]:
     index = relations(s)
     for node in s.nodes.values():
         h = node_health(node)
-        if h.word not in ("down", "unknown", "degraded"):
+        if h.state not in ("down", "unknown", "degraded"):
             continue
-        if h.word == "degraded" and s.engine is not None and s.engine.swarm.control_available:
+        if h.state == "degraded" and s.engine is not None and s.engine.swarm.control_available:
             continue  # reported for the swarm as a whole
         message = "; ".join(p for p in (h.reason, _describe_rescheduled(node, index)) if p)
         yield Finding(
             "nodes",
             node.key,
             node.name,
-            "err" if h.word == "down" else "warn",
-            h.word,
+            "err" if h.state == "down" else "warn",
+            h.state,
             message,
             "",
             node.updated,
@@ -300,9 +300,9 @@ def _network_findings(s: Snapshot) -> Iterator[Finding]:
         if fullness.get(id, 1.0) < _LOW_USAGE or not network.is_swarm:
             continue
         h = network_health(network, index.addresses(network))
-        if h.word in ("filling", "failing"):
-            severity: Severity = "err" if h.word == "failing" else "warn"
-            yield Finding("networks", network.key, network.name, severity, h.word, h.reason, "", None, ("open",))
+        if h.state in ("filling", "failing"):
+            severity: Severity = "err" if h.state == "failing" else "warn"
+            yield Finding("networks", network.key, network.name, severity, h.state, h.reason, "", None, ("open",))
 
 
 def _port_findings(ports: Sequence[PublishedAt]) -> Iterator[Finding]:
@@ -319,7 +319,7 @@ def _port_findings(ports: Sequence[PublishedAt]) -> Iterator[Finding]:
 def _container_findings(troubled: Sequence[Container], index: Relations) -> Iterator[Finding]:
     for container in troubled:
         h = container_health(container)
-        word, message = h.word, h.reason
+        word, message = h.state, h.reason
         if container.state == "restarting":
             code = "" if container.exit_code is None else f" (exit {container.exit_code})"
             word, message = "failing", f"keeps restarting{code}"

@@ -16,7 +16,7 @@ from backends.state.severity import Severity, severity
 class Health(Struct, frozen=True):
     """An object's state, such as ``running`` or ``failed``, with its severity and an optional reason."""
 
-    word: str
+    state: str
     severity: Severity
     reason: str = ""
 
@@ -119,7 +119,7 @@ class Quorum(Struct, frozen=True):
         return max(0, self.reachable - self.needed) if self.held else 0
 
     @property
-    def word(self) -> str:
+    def state(self) -> str:
         """``healthy``, ``degraded`` (a manager is missing), ``failed`` (no quorum) or ``unknown`` (no data)."""
         if not self.managers:
             return "unknown"

@@ -36,7 +36,7 @@ class SlotHealth(Struct, frozen=True):
     slot: int
     """Replica number; 0 for global services."""
     node_id: str
-    word: str
+    state: str
     current: Task | None
     """The task that should be running, or else the newest task."""
     past: tuple[Task, ...] = ()
@@ -48,7 +48,7 @@ class SlotHealth(Struct, frozen=True):
 class ServiceHealth(Struct, frozen=True):
     """The state of a service."""
 
-    word: str
+    state: str
     """``failing``, ``pending``, ``degraded``, ``updating``, ``starting``, ``healthy`` or ``stopped``.
 
     Services whose tasks run to completion may also be ``running`` or ``complete``.
@@ -75,7 +75,7 @@ class ServiceHealth(Struct, frozen=True):
 
     @property
     def severity(self) -> Severity:
-        return severity(self.word)
+        return severity(self.state)
 
     @property
     def replicas(self) -> str:
@@ -177,9 +177,9 @@ def service_health(
         return _job(base, service, tasks, waiting)
     if wanted == 0:
         if service.mode is Mode.GLOBAL:
-            return replace(base, word="pending", reason="no node can run its tasks")
+            return replace(base, state="pending", reason="no node can run its tasks")
         stopped = "scaled to 0" if not running else f"scaled to 0, {running} still running"
-        return replace(base, word="stopped", reason=stopped)
+        return replace(base, state="stopped", reason=stopped)
     count = count_of(running, wanted, "replicas")
     if running < wanted and (done := len(completed_tasks(service, tasks or (), nodes))) and running + done >= wanted:
         return _one_shot(base, service, done)
@@ -188,11 +188,11 @@ def service_health(
     if running < wanted and failed:
         details = _describe_failures(slots, failed, at_least, nodes)
         reason = f"{count} {'runs' if running == 1 else 'run'}; {details}"
-        return replace(base, word="failing", reason=reason, since=first)
+        return replace(base, state="failing", reason=reason, since=first)
     if (loop := exit_loop(service, slots, nodes, now)) is not None:
         reason = f"{count} {'runs' if running == 1 else 'run'}; {loop.reason}"
         until = loop.until if until is None else min(loop.until, until)
-        return replace(base, word="failing", reason=reason, error=error or EXIT_LOOP_FIX, until=until)
+        return replace(base, state="failing", reason=reason, error=error or EXIT_LOOP_FIX, until=until)
     if running < wanted and waiting:
         return _pending(base, count, waiting)
     rollout = service.update.state if service.update else ""
@@ -204,18 +204,18 @@ def service_health(
         update_message = service.update.message
         reason = f"{count}; its {operation} is paused: {update_message or 'the engine gives no reason'}"
         since = service.update.started
-        return replace(base, word="degraded", reason=reason, since=since, error=error or update_message)
+        return replace(base, state="degraded", reason=reason, since=since, error=error or update_message)
     if running < wanted:
         reason = count if tasks is not None else f"{count}; its tasks are not loaded yet"
         changed = max((t.since or t.created or 0.0 for t in tasks or ()), default=None)
-        return replace(base, word="starting", reason=reason, since=changed)
+        return replace(base, state="starting", reason=reason, since=changed)
     settles = _recovery_time(slots, failed, now)
     if settles is not None:
         reason = (
             f"{count} {'runs' if running == 1 else 'run'} again; {_describe_failures(slots, failed, at_least, nodes)}"
         )
         until = settles if until is None else min(settles, until)
-        return replace(base, word="failing", reason=reason, since=first, until=until)
+        return replace(base, state="failing", reason=reason, since=first, until=until)
     return replace(base, reason=count if running == wanted else f"{running} running, {wanted} desired")
 
 
@@ -291,7 +291,7 @@ def _superseded(service: Service, slots: Sequence[SlotHealth]) -> set[str]:
         return {t.id for s in slots for t in s.past if (t.created or start) < start}
     # A change without a rollout, such as scaling: replicas that had recovered by then.
     limit = (service.updated or 0.0) - SETTLING
-    recovered = (s for s in slots if s.word == "running" and s.current and (s.current.since or limit) < limit)
+    recovered = (s for s in slots if s.state == "running" and s.current and (s.current.since or limit) < limit)
     return {t.id for s in recovered for t in s.past}
 
 
@@ -321,10 +321,10 @@ def _one_shot(base: ServiceHealth, service: Service, done: int) -> ServiceHealth
         reason += f", to run again after {duration(service.restart.delay)}"
     if service.ports:  # a server that was stopped exits with 0, too
         reason += "" if scheduled else " and not restarted"
-        return replace(base, word="degraded", reason=f"{reason}; a service with published ports should keep running")
+        return replace(base, state="degraded", reason=f"{reason}; a service with published ports should keep running")
     if base.running:
-        return replace(base, word="running", reason=f"{reason}, {base.running} running")
-    return replace(base, word="complete", reason=reason)
+        return replace(base, state="running", reason=f"{reason}, {base.running} running")
+    return replace(base, state="complete", reason=reason)
 
 
 def _recovery_time(slots: Sequence[SlotHealth], failed: Sequence[Task], now: float) -> float | None:
@@ -343,7 +343,7 @@ def _recovery_time(slots: Sequence[SlotHealth], failed: Sequence[Task], now: flo
 def _pending(base: ServiceHealth, count: str, waiting: Sequence[Task]) -> ServiceHealth:
     since = min((at for t in waiting if (at := t.since or t.created)), default=None)
     error = waiting[0].error
-    return replace(base, word="pending", reason=f"{count}; {error}", error=error, since=since)
+    return replace(base, state="pending", reason=f"{count}; {error}", error=error, since=since)
 
 
 def wanted_tasks(service: Service, nodes: Mapping[str, Node], tasks: Sequence[Task] | None) -> int:
@@ -409,7 +409,7 @@ def _rollout(base: ServiceHealth, service: Service, tasks: Sequence[Task] | None
     if tasks is None:
         verb = "rolling back" if back else "restarting" if same else "updating"
         reason = verb if same else f"{verb} to {image}"
-        return replace(base, word="updating", reason=reason, since=update.started)
+        return replace(base, state="updating", reason=reason, since=update.started)
     start = update.started or 0.0
     live = [t for t in tasks if t.state == "running" and _is_desired(t)]
     if same:
@@ -430,7 +430,7 @@ def _rollout(base: ServiceHealth, service: Service, tasks: Sequence[Task] | None
     if 0 < done < base.wanted and elapsed > 5:
         parts.append(f"about {duration(elapsed * (base.wanted - done) / done)} left")
     reason = "; ".join(parts)
-    return replace(base, word="updating", reason=reason, since=update.started, updated=done, until=now + 2.0)
+    return replace(base, state="updating", reason=reason, since=update.started, updated=done, until=now + 2.0)
 
 
 def _job(base: ServiceHealth, service: Service, tasks: Sequence[Task] | None, waiting: Sequence[Task]) -> ServiceHealth:
@@ -441,12 +441,12 @@ def _job(base: ServiceHealth, service: Service, tasks: Sequence[Task] | None, wa
         )
     count = f"{done} of {base.wanted} completed"
     if base.wanted and done >= base.wanted:
-        return replace(base, word="complete", reason=count)
+        return replace(base, state="complete", reason=count)
     if base.failures and not base.running:
         reason = f"{count}; failed {times(base.failures)} in {duration(FAILURE_WINDOW)}"
-        return replace(base, word="failing", reason=reason)
+        return replace(base, state="failing", reason=reason)
     if waiting and not base.running:
         return _pending(base, count, waiting)
     if base.running:
-        return replace(base, word="running", reason=f"{count}, {base.running} running")
-    return replace(base, word="starting" if base.wanted else "stopped", reason=count)
+        return replace(base, state="running", reason=f"{count}, {base.running} running")
+    return replace(base, state="starting" if base.wanted else "stopped", reason=count)

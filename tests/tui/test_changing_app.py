@@ -258,7 +258,7 @@ async def test_converging_service_is_watched_on_any_page() -> None:
         services = s.app.session.cluster.snapshot.services
         id = next(service.id for service in services.values() if service.name == "webapp1")
         seen = replace(s.app.main.page.interest, load=True, traffic=True, processes="a", visible=frozenset("b"))
-        read = s.app.main.change_flow.with_goals(seen)
+        read = s.app.main.change_flow.with_running_changes(seen)
         assert id in read.services
         # AND all that is on screen
         assert replace(read, kinds=seen.kinds, services=seen.services) == seen

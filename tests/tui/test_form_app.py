@@ -60,7 +60,7 @@ class Sender:
         self.requests.append(request)
         self.on, self.read = on, read
 
-    def with_goals(self, interest: Any) -> Any:
+    def with_running_changes(self, interest: Any) -> Any:
         return interest
 
 

@@ -26,7 +26,7 @@ class Sender:
     def request(self, request: Request, targets: Any, *, node: str, **_: Any) -> None:
         self.requests.append((request, node))
 
-    def with_goals(self, interest: Any) -> Any:
+    def with_running_changes(self, interest: Any) -> Any:
         return interest
 
 

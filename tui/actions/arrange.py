@@ -65,7 +65,7 @@ def sort_actions(tables: Tables) -> tuple[ActionSpec, ...]:
             title="sort by load",
             help="Cycles the sort order: CPU, memory, network, disk, default.",
             keys=("H",),
-            views=frozenset(table.id for table in tables.values() if _load_columns(table)),
+            views=frozenset(table.id for table in tables.values() if _metric_columns(table)),
             group="List",
             footer=13,
             short="load",
@@ -126,7 +126,7 @@ def _sort_action(table: TableSpec[Any], column: Column[Any]) -> ActionSpec:
     )
 
 
-def _load_columns(table: TableSpec[Any]) -> list[Column[Any]]:
+def _metric_columns(table: TableSpec[Any]) -> list[Column[Any]]:
     return [column for column in table.columns if column.group == LOAD and column.sort is not None]
 
 
@@ -136,7 +136,7 @@ def _next_column(tables: Tables) -> Callable[[ActionContext], None]:
 
 def _next_load(tables: Tables) -> Callable[[ActionContext], None]:
     def run(context: ActionContext) -> None:
-        _sort_after(context, _load_columns(tables[context.location.view]))
+        _sort_after(context, _metric_columns(tables[context.location.view]))
         context.ui.call("cursor-first")  # jump to the busiest row, wherever the cursor was
 
     return run

@@ -54,7 +54,7 @@ def _data_forms(noun: str) -> tuple[ActionSpec, ...]:
     )
 
 
-FORMS: tuple[ActionSpec, ...] = (
+FORM_ACTIONS: tuple[ActionSpec, ...] = (
     opens_form(
         "container.new",
         "container-run",

@@ -9,7 +9,7 @@ from tui.actions.changing import CHANGING
 from tui.actions.containers import CONTAINERS
 from tui.actions.doctor import DOCTOR_ACTIONS
 from tui.actions.files import FILES
-from tui.actions.forms import FORMS
+from tui.actions.forms import FORM_ACTIONS
 from tui.actions.forwarding import FORWARDING
 from tui.actions.handlers import CallHandler
 from tui.actions.inspection import INSPECTION, PAGE_KEYS
@@ -53,7 +53,7 @@ ACTIONS: tuple[ActionSpec, ...] = (
     *STORAGE,
     *STACKS,
     *PROJECTS,
-    *FORMS,
+    *FORM_ACTIONS,
     *ROLLOUTS,
     *INSPECTION,
     *PAGE_KEYS,

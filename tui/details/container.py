@@ -45,8 +45,8 @@ def container_status(container: Container, snapshot: Snapshot) -> tuple[str, str
         code = container.exit_code
         task = relations(snapshot).task_of(container)
         text = "exited" if code is None else f"exited {code}"
-        return "failed" if task is not None and task.failed else h.word, text
-    return h.word, ""
+        return "failed" if task is not None and task.failed else h.state, text
+    return h.state, ""
 
 
 def container_state_line(container: Container, ctx: RenderContext) -> Line:

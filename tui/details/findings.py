@@ -39,7 +39,7 @@ def _rows(snapshot: Snapshot, location: Location) -> Iterable[FindingRow]:
     for index, finding in enumerate(findings(snapshot, snapshot.taken)):
         key = finding.key
         if key in rows:
-            key = Key(Kind.ENGINE, f"finding/{finding.key.kind}/{finding.key.id}/{finding.word}/{index}")
+            key = Key(Kind.ENGINE, f"finding/{finding.key.kind}/{finding.key.id}/{finding.state}/{index}")
         rows[key] = FindingRow(key=key, position=index, finding=finding)
     return rows.values()
 
@@ -154,12 +154,12 @@ FINDINGS: TableSpec[FindingRow] = TableSpec(
             "state",
             "",
             10,
-            lambda r, m: health_state(r.finding.word),
-            lambda r, m: r.position,
+            lambda r, ctx: health_state(r.finding.state),
+            lambda r, ctx: r.position,
             keep=True,
         ),
-        Column("kind", "", 9, lambda r, m: ((r.finding.kind.value, "muted"),), drop_order=1),
-        Column("name", "", 17, lambda r, m: ((r.finding.name, "bold"),), truncate="m", keep=True),
+        Column("kind", "", 9, lambda r, ctx: ((r.finding.kind.value, "muted"),), drop_order=1),
+        Column("name", "", 17, lambda r, ctx: ((r.finding.name, "bold"),), truncate="m", keep=True),
         Column("what", "", 0, _what, truncate="w", keep=True, narrow=_WHAT, wraps=True),
         Column("since", "", 12, _since, align="r", drop_order=2),
     ),
@@ -168,12 +168,12 @@ FINDINGS: TableSpec[FindingRow] = TableSpec(
     expanded=_expanded,
     cursor_stays_on_top=True,
     filters={
-        "state": lambda r, m: r.finding.word,
-        "kind": lambda r, m: r.finding.kind.value,
-        "name": lambda r, m: r.finding.name,
+        "state": lambda r, ctx: r.finding.state,
+        "kind": lambda r, ctx: r.finding.kind.value,
+        "name": lambda r, ctx: r.finding.name,
     },
-    haystack=lambda r, m: f"{r.finding.word}\n{r.finding.kind.value}\n{r.finding.name}\n{r.finding.message}",
-    fault=lambda r, m: r.finding.severity in ("err", "warn"),
+    haystack=lambda r, ctx: f"{r.finding.state}\n{r.finding.kind.value}\n{r.finding.name}\n{r.finding.message}",
+    fault=lambda r, ctx: r.finding.severity in ("err", "warn"),
     detail=_detail,
     empty=("No problems.", ""),
     empty_override=_empty_text,

@@ -30,7 +30,7 @@ def node_state_line(node: Node, ctx: RenderContext) -> Line:
     Availability is ignored: a drained or paused node that is up shows as ``ready``.
     """
     h = node_health(node)
-    status = "ready" if h.word in ("drained", "paused") else h.word
+    status = "ready" if h.state in ("drained", "paused") else h.state
     since = f" {age(node.updated, ctx.now)}" if status == "down" and node.updated is not None else ""
     return health_state(status, status + since)
 
@@ -65,9 +65,11 @@ def node_detail(node: Node, ctx: RenderContext, cells: int, *, full: bool = Fals
     """Builds a node's detail view; ``full`` selects the longer version for the describe page."""
     sheet = Sheet(ctx, cells, full=full)
     h = node_health(node)
-    since = f", joined {duration(ctx.now - node.created)} ago" if node.created is not None and h.word == "ready" else ""
+    since = (
+        f", joined {duration(ctx.now - node.created)} ago" if node.created is not None and h.state == "ready" else ""
+    )
     sheet.fact("state", node_state_line(node, ctx), f", {_availability_text(node)}", since)
-    sheet.fact("", h.reason if h.word not in ("ready", "drained", "paused") else "")
+    sheet.fact("", h.reason if h.state not in ("ready", "drained", "paused") else "")
     sheet.fact("role", _role(node))
     sheet.fact("address", spaced(node.address, _raft_address(node)))
     engine = ctx.snapshot.engines.get(node.id)

@@ -62,10 +62,10 @@ def service_detail(service: Service, ctx: RenderContext, cells: int, *, full: bo
 def service_state_line(service: Service, h: ServiceHealth) -> Line:
     """Formats a service's state: ``● healthy, 3 of 3 replicas, 3 nodes``."""
     summary = h.reason or count_of(h.running, h.wanted, replica_noun(service))
-    nodes = {s.node_id for s in h.slots if s.word == "running" and s.node_id}
-    if h.word == "healthy" and nodes:
+    nodes = {s.node_id for s in h.slots if s.state == "running" and s.node_id}
+    if h.state == "healthy" and nodes:
         summary += f", {plural(len(nodes), 'node')}"
-    return line(health_state(h.word), f", {summary}")
+    return line(health_state(h.state), f", {summary}")
 
 
 def _summary(sheet: Sheet, service: Service, h: ServiceHealth) -> None:
@@ -100,7 +100,7 @@ def _replicas(sheet: Sheet, service: Service, h: ServiceHealth) -> None:
     for slot in _in_order(shown, snapshot):
         task = slot.current
         number = f"{slot.slot}  " if slot.slot else ""
-        status = task_state(task, sheet.ctx) if task else slot.word
+        status = task_state(task, sheet.ctx) if task else slot.state
         addresses = _addresses(task, sheet.full) if task else ""
         node = snapshot.nodes.get(slot.node_id)
         since = age(task.since, sheet.ctx.now) if task else ""
@@ -132,7 +132,7 @@ def _in_order(slots: Iterable[SlotHealth], snapshot: Snapshot) -> list[SlotHealt
 
 
 def _problems_first(slot: SlotHealth) -> tuple[int, int, str]:
-    return (1 if slot.word in ("running", "complete") else 0, slot.slot, slot.node_id)
+    return (1 if slot.state in ("running", "complete") else 0, slot.slot, slot.node_id)
 
 
 def _addresses(task: Task, show_all: bool) -> str:
@@ -275,7 +275,7 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
     for slot in _in_order(h.slots, ctx.snapshot):
         address = _addresses(slot.current, False) if slot.current else ""
         node = ctx.snapshot.nodes.get(slot.node_id)
-        status = task_state(slot.current, ctx) if slot.current else slot.word
+        status = task_state(slot.current, ctx) if slot.current else slot.state
         symbol = health_state(status)[0]
         node_name = node.name if node else slot.node_id[:12] or status
         replicas.append(line(f"{slot.slot} " if slot.slot else "", symbol, f" {node_name}", (f" {address}", "muted")))

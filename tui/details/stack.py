@@ -30,7 +30,7 @@ def stack_services(stack: Stack, snapshot: Snapshot) -> tuple[Service, ...]:
 def stack_state_counts(stack: Stack, ctx: RenderContext) -> Mapping[str, int]:
     """Counts the stack's services by state."""
     health = services_health(ctx.snapshot, ctx.now)
-    return Counter(health[s.id].word for s in stack_services(stack, ctx.snapshot) if s.id in health)
+    return Counter(health[s.id].state for s in stack_services(stack, ctx.snapshot) if s.id in health)
 
 
 def stack_state_line(stack: Stack, ctx: RenderContext) -> Line:
@@ -49,7 +49,7 @@ def stack_tasks(stack: Stack, ctx: RenderContext) -> tuple[int, int]:
     """Returns the running and desired task counts over all of the stack's services."""
     health = services_health(ctx.snapshot, ctx.now)
     healths = [health[s.id] for s in stack_services(stack, ctx.snapshot) if s.id in health]
-    return sum(h.running for h in healths), sum(h.wanted for h in healths if h.word != "complete")
+    return sum(h.running for h in healths), sum(h.wanted for h in healths if h.state != "complete")
 
 
 def stack_detail(stack: Stack, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
@@ -90,7 +90,7 @@ def _service_row(service: Service, h: ServiceHealth | None, stack: str) -> tuple
     return (
         line(_short(service.name, stack)),
         line(h.replicas),
-        health_state(h.word),
+        health_state(h.state),
         line((short_image(service.image), "muted")),
     )
 

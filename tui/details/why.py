@@ -179,7 +179,7 @@ def _failing(
     health = services_health(ctx.snapshot, ctx.now).get(service.id) if service else None
     if not errored:
         if health is not None:
-            status = health_state(health.word)
+            status = health_state(health.state)
             sheet.text(status, f"   {_as_sentence(health.reason)}" if health.reason else "", hang=2)
         if health is not None and health.error == EXIT_LOOP_FIX:
             sheet.head("To fix it")
@@ -252,7 +252,7 @@ _CHECKS = (
 def _node(node: Node, ctx: RenderContext, cells: int) -> Detail:
     sheet = Sheet(ctx, cells)
     h = node_health(node)
-    sheet.text(health_state(h.word), f"   {_as_sentence(h.reason)}" if h.reason else "", hang=2)
+    sheet.text(health_state(h.state), f"   {_as_sentence(h.reason)}" if h.reason else "", hang=2)
     if node.state != "ready":
         last = ago(node.updated, ctx.now)
         sheet.fact("updated", last)

@@ -63,20 +63,20 @@ class RenderedFields:
 class _Size:
     label: int
     value: int
-    verdict: int
+    hint: int
 
     @property
     def cells(self) -> int:
         """The total width of a form field's row, in terminal cells."""
-        return 1 + self.label + 1 + self.value + 2 + self.verdict
+        return 1 + self.label + 1 + self.value + 2 + self.hint
 
 
 def _size(form: Form, cells: int) -> _Size:
     longest = max((width(clean(field.label)) + 2 for field in form.group.fields), default=10)
     label = max(12, min(longest, cells // 3, 27))
     room = max(16, cells - label - 4)
-    verdict = max(8, min(30, room * 2 // 5))
-    return _Size(label, room - verdict, verdict)
+    hint = max(8, min(30, room * 2 // 5))
+    return _Size(label, room - hint, hint)
 
 
 def field_rows(form: Form, cells: int, *, roomy: bool) -> RenderedFields:
@@ -110,9 +110,9 @@ def _parts(form: Form, field: Field, active: bool, size: _Size) -> Iterator[list
         label = field.label + ("*" if field.required else "") if number == 0 else ""
         mark = (sym("marked") if number == 0 and form.changed(field.name) else " ", "accent")
         shown = line(mark, *fit(((label, "strong bold" if active else "muted"),), size.label))
-        verdict = _verdict(form, field, active, len(texts)) if number == 0 else ()
+        hint = _hint(form, field, active, len(texts)) if number == 0 else ()
         value = _value(form, field, text, focused, size.value)
-        rows = [line(shown, value, "  ", cut_line(verdict, size.verdict))]
+        rows = [line(shown, value, "  ", cut_line(hint, size.hint))]
         if focused and form.suggestions is not None:
             rows += _suggestion_rows(form.suggestions, size)
         problem = _row_problem(form, field, number, texts)
@@ -129,7 +129,7 @@ def _text_rows(form: Form, field: Field, active: bool, size: _Size, roomy: bool)
     first = max(0, min(cursor_line - max_lines // 2, len(texts) - max_lines))
     mark = (sym("marked") if form.changed(field.name) else " ", "accent")
     label = fit(((field.label, "strong bold" if active else "muted"),), size.label)
-    rows = [line(mark, *label, " ", cut_line(_verdict(form, field, active, 1), size.value + size.verdict))]
+    rows = [line(mark, *label, " ", cut_line(_hint(form, field, active, 1), size.value + size.hint))]
     room = size.cells - 6
     for number, text in enumerate(texts[first : first + max_lines], first):
         bar = (sym("cursor") if active and number == cursor_line else " ", "accent")
@@ -196,10 +196,10 @@ def typed(edit: LineEdit, cells: int, style: str) -> Line:
     return ((left, style), (under, f"reverse {style}"), (right, style), (" " * max(0, cells - used), style))
 
 
-def _verdict(form: Form, field: Field, active: bool, rows: int) -> Line:
-    verdict = field.spec.verdict(form.view)
-    if verdict is not None:
-        return verdict
+def _hint(form: Form, field: Field, active: bool, rows: int) -> Line:
+    hint = field.spec.hint(form.view)
+    if hint is not None:
+        return hint
     count = len(form.values.get(field.name, ()))
     if field.required and not count:
         return (("required", "muted"),)
@@ -220,7 +220,7 @@ def _suggestion_rows(suggestions: Suggestions, size: _Size) -> list[Line]:
     first = max(0, min(at - MAX_SUGGESTIONS + 1, len(items) - MAX_SUGGESTIONS)) if at >= MAX_SUGGESTIONS else 0
     shown = items[first : first + MAX_SUGGESTIONS]
     pad = (" " * (1 + size.label), "")
-    room = size.value + 2 + size.verdict
+    room = size.value + 2 + size.hint
     names = min(max((width(clean(_entry(one))) for one in shown), default=0) + 2, room * 3 // 5)
     rows: list[Line] = []
     for number, candidate in enumerate(shown, first):
@@ -272,7 +272,7 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
         rows += _text(size, f"was {was or 'empty'}", "muted", 2 if active else 1)
     below = field.spec.below(form.view) if (roomy or active) and not findings else None
     if below is not None:
-        rows.append(line((" " * (2 + size.label), ""), cut_line(below, size.value + 2 + size.verdict)))
+        rows.append(line((" " * (2 + size.label), ""), cut_line(below, size.value + 2 + size.hint)))
     if active and form.frozen:
         rows += _text(size, form.frozen, "muted", 2)
     if active and form.about:
@@ -299,7 +299,7 @@ def _finding_rows(
         spans.append((f"   {finding.suggestion}", "muted"))
     if offer is not None:
         spans += [("   ", ""), (offer[0], "strong bold"), (offer[1], "muted")]
-    room = max(20, size.value + 1 + size.verdict)
+    room = max(20, size.value + 1 + size.hint)
     rows = wrap_line(tuple(spans), room)
     if len(rows) > max_rows:
         spans[1] = (_shortened(clean(spans[1][0]), map(clean, values), room - 2), style)
@@ -310,7 +310,7 @@ def _finding_rows(
 
 
 def _text(size: _Size, text: str, style: str, max_rows: int) -> list[Line]:
-    room = max(20, size.value + 1 + size.verdict)
+    room = max(20, size.value + 1 + size.hint)
     pad = " " * (2 + size.label)
     return [line(pad, (row, style)) for row in wrap(text, room, limit=max_rows)]
 

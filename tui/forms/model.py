@@ -502,7 +502,7 @@ class Form:
         fits = bool(item.value) and not exact and not first.creates and item.value.lower() in first.text.lower()
         self.suggestions = Suggestions(items, item, 0 if fits and (field.source in _CLOSED or first.more) else -1)
 
-    def relist(self) -> None:
+    def refresh_suggestions(self) -> None:
         """Updates the focused field's suggestions after the cluster changes. The selection is kept if possible."""
         field = self.field
         if field is None or self._suggest is None or field.source is Source.FILE:

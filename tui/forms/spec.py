@@ -128,7 +128,7 @@ class FormView:
 
 
 #: A line beside a field or below it; ``None`` shows nothing.
-Verdict = Callable[[FormView], Line | None]
+FieldHint = Callable[[FormView], Line | None]
 
 
 def no_line(_: FormView) -> None:
@@ -144,9 +144,9 @@ class FieldSpec:
     """Defaults to a label derived from the flag's name."""
     about: str = ""
     """Extra help, shown after the flag's help text."""
-    verdict: Verdict = no_line
+    hint: FieldHint = no_line
     """Returns the hint shown to the right of the value, such as ``✓ free``."""
-    below: Verdict = no_line
+    below: FieldHint = no_line
     """Returns the hint shown under the field."""
     offer: Callable[[FormView], FieldOffer | None] = no_line
     """Returns a proposed value, which the user accepts with ``ctrl+o``."""
@@ -194,7 +194,7 @@ class ExtraFields:
     """The inverse of ``to_flags``, used when a docker command prefills the form."""
     locate: Callable[[FormView, Diagnostic], Diagnostic] = _same_finding
     """Reassigns an error or warning about a docker flag to the form field that supplied the flag's value."""
-    into: Callable[[Values, Request], Request] = _same_request
+    extend_request: Callable[[Values, Request], Request] = _same_request
     """Returns the request extended with the field values that no flag can express."""
 
 
@@ -221,7 +221,7 @@ class EditCallbacks:
     specs: Callable[[FormView, Request], tuple[Any, Any] | None] | None = None
     """Returns the edited object's Docker spec before and after the edit, for validation; ``None`` if either is unknown.
     """
-    impact: Verdict = no_line
+    impact: FieldHint = no_line
     """Returns the effect shown beside the submit button, such as ``3 tasks restart``."""
     fill: Callable[[FormView, Request], Values | str] | None = None
     """Returns the field values after applying a pasted update command, or an error message."""

@@ -41,7 +41,7 @@ def _done(view: FormView, outcome: Outcome) -> Location:
     return Location(view.spec.view, cursor=Key(kind, f"{node_id}/{id}"))
 
 
-_NODE = FieldSpec("On node", verdict=facts.node_verdict, choices=facts.nodes)
+_NODE = FieldSpec("On node", hint=facts.node_hint, choices=facts.nodes)
 _ENGINE = TargetEngine(facts.node_id)
 
 

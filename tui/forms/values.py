@@ -50,7 +50,7 @@ def build(spec: FormSpec, values: Values) -> BuildResult:
     table = spec.verb.table
     flags = {name: texts for name, texts in flag_values.items() if name in table}
     try:
-        request = spec.extra.into(values, spec.verb.request.read(tuple(args), OptionSet.of(table, flags)))
+        request = spec.extra.extend_request(values, spec.verb.request.read(tuple(args), OptionSet.of(table, flags)))
     except BadCommand as refused:
         return BuildResult(None, refused.errors, frozenset(missing))
     return BuildResult(request, (), frozenset(missing))

@@ -40,8 +40,8 @@ class Tally(Struct):
         if self._inputs[0] is not services or self._inputs[1] is not snapshot.nodes:
             self._inputs = (services, snapshot.nodes)
             self._last = Counts(
-                _count_notable(node_health(node).word for node in snapshot.nodes.values()),
-                _count_notable(health.word for health in services.values()),
+                _count_notable(node_health(node).state for node in snapshot.nodes.values()),
+                _count_notable(health.state for health in services.values()),
             )
         return self._last
 

@@ -133,7 +133,7 @@ async def run(cluster: Cluster, args: Arguments) -> int:
             "kind": f.kind.value,
             "id": f.key.id,
             "name": f.name,
-            "state": f.word,
+            "state": f.state,
             "text": f.message,
             "error": f.error,
             "since": stamp(f.since),
@@ -178,4 +178,4 @@ def _brief(finding: Finding, snapshot: Snapshot, now: float) -> str:
         return f"{finding.name} {health.replicas}" + (f" ({rest})" if rest and health.running >= health.wanted else "")
     container = snapshot.containers.get(finding.key.id)
     node = snapshot.nodes.get(container.node_id) if container is not None else None
-    return f"{finding.name}{f' on {node.name}' if node is not None else ''} {finding.word} ({first})"
+    return f"{finding.name}{f' on {node.name}' if node is not None else ''} {finding.state} ({first})"

@@ -59,24 +59,24 @@ _MUTED = frozenset(
 _TONES = {"unhealthy": "err", "exited": "muted", "dead": "err", "rejected": "err", "orphaned": "warn", "drain": "muted"}
 
 
-def write(records: Iterable[Record], printed: str, args: Arguments, style: plain.Style, now: float = 0.0) -> None:
-    """Prints records as JSON lines or as a table. ``printed`` lists the table's column names, separated by spaces."""
+def write(records: Iterable[Record], column_spec: str, args: Arguments, style: plain.Style, now: float = 0.0) -> None:
+    """Prints records as JSON lines or as a table. ``column_spec`` lists the column names, separated by spaces."""
     if args.json:
         for record in records:
             plain.record(record)
     else:
-        names, aligns = columns(printed, args.wide)
+        names, aligns = columns(column_spec, args.wide)
         rows = [cells(names, record, now) for record in records]
         plain.table([name.upper() for name in names], rows, style, aligns)
     plain.flush()
 
 
-def columns(printed: str, wide: bool) -> tuple[list[str], str]:
+def columns(column_spec: str, wide: bool) -> tuple[list[str], str]:
     """Returns the names and alignments of the columns to print, such as ``(["name", "size"], "lr")``.
 
-    In ``printed="name size id+"``, the ``+`` means that ``id`` appears only in wide output.
+    In ``column_spec="name size id+"``, the ``+`` means that ``id`` appears only in wide output.
     """
-    names = [name.rstrip("+") for name in printed.split() if wide or not name.endswith("+")]
+    names = [name.rstrip("+") for name in column_spec.split() if wide or not name.endswith("+")]
     return names, "".join("r" if name in _RIGHT else "l" for name in names)
 
 

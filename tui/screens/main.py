@@ -416,7 +416,9 @@ class MainScreen(Screen[None]):
         if self._alarms is not None and Kind.CONTAINER in self.cluster.snapshot.listed:
             # Alarms report new containers on every page.
             interest = replace(interest, kinds=interest.kinds | {Kind.CONTAINER})
-        self.cluster.watch(self._change_flow.with_goals(interest) if self._change_flow is not None else interest)
+        self.cluster.watch(
+            self._change_flow.with_running_changes(interest) if self._change_flow is not None else interest
+        )
         self._read_last_logs()
 
     def _read_last_logs(self) -> None:

@@ -37,7 +37,7 @@ def text_column(
     **options: Unpack[ColumnOptions],
 ) -> Column[R]:
     """Returns a table column that shows ``text(row, ctx)`` and sorts by it."""
-    cell: Callable[[R, RenderContext], Line | str] = (lambda r, m: ((text(r, m), tone),)) if tone else text
+    cell: Callable[[R, RenderContext], Line | str] = (lambda r, ctx: ((text(r, ctx), tone),)) if tone else text
     return Column(id, title, width, cell, text, **options)
 
 
@@ -51,13 +51,13 @@ def age_column(
         return -at if at is not None else float("inf")
 
     options.setdefault("align", "r")
-    return Column(id, title, width, lambda r, m: age_cell(since(r), m), sort, **options)
+    return Column(id, title, width, lambda r, ctx: age_cell(since(r), ctx), sort, **options)
 
 
 def labels_column(labels: Callable[[R], Mapping[str, str]], **options: Unpack[ColumnOptions]) -> Column[R]:
     """Returns a table column of Docker labels. By default, it is shown only in the table's wide mode."""
     options.setdefault("wide", True)
-    return Column("labels", "LABELS", 24, lambda r, m: muted(labels_text(labels(r))), **options)
+    return Column("labels", "LABELS", 24, lambda r, ctx: muted(labels_text(labels(r))), **options)
 
 
 def count_column(
@@ -70,7 +70,7 @@ def count_column(
 ) -> Column[R]:
     """Returns a table column of counts or sizes that sorts largest first. ``cell`` overrides the format."""
     options = {"align": "r", "descending": True, **options}
-    return Column(id, title, width, cell or (lambda r, m: count_cell(int(count(r, m)))), count, **options)
+    return Column(id, title, width, cell or (lambda r, ctx: count_cell(int(count(r, ctx)))), count, **options)
 
 
 def state_column(
@@ -81,7 +81,7 @@ def state_column(
 ) -> Column[R]:
     """Returns the STATE column of a table, which sorts by the severity of ``status``, worst first."""
     options = {"keep": True, "sort_key": "S", **options}
-    return Column("state", "STATE", width, cell, lambda r, m: state_sort(status(r, m)), **options)
+    return Column("state", "STATE", width, cell, lambda r, ctx: state_sort(status(r, ctx)), **options)
 
 
 def node_column(width: int, node_id: Callable[[R], str], none: str = "", **options: Unpack[ColumnOptions]) -> Column[R]:
@@ -101,7 +101,7 @@ def node_column(width: int, node_id: Callable[[R], str], none: str = "", **optio
 def image_column(width: int, image: Callable[[R], str], **options: Unpack[ColumnOptions]) -> Column[R]:
     """Returns the IMAGE column of a table, which shows image references without their digests."""
     options.setdefault("truncate", "l")
-    return Column("image", "IMAGE", width, lambda r, m: image_line(image(r)), lambda r, m: image(r), **options)
+    return Column("image", "IMAGE", width, lambda r, ctx: image_line(image(r)), lambda r, ctx: image(r), **options)
 
 
 def state_sort(status: str) -> tuple[int, str]:

@@ -21,7 +21,7 @@ from tui.tables.cells import (
     state_column,
     text_column,
 )
-from tui.tables.load import load_columns, load_measures
+from tui.tables.load import load_measures, metric_columns
 from tui.tables.spec import Column, Record, RenderContext, TableSpec
 from tui.tables.unconnected import coverage_note, unconnected_rows
 from tui.text.ago import age, stamp
@@ -195,17 +195,17 @@ def _record(row: ContainerRow, ctx: RenderContext) -> Record:
 
 
 _COLUMNS: tuple[Column[ContainerRow], ...] = (
-    Column("name", "NAME", 24, _name, lambda r, m: r.name, truncate="m", keep=True, sort_key="N", narrow=18),
+    Column("name", "NAME", 24, _name, lambda r, ctx: r.name, truncate="m", keep=True, sort_key="N", narrow=18),
     node_column(10, lambda r: r.container.node_id),
     state_column(16, _state, _status, narrow=14),
-    *load_columns(lambda r: r.key, shown=4),
+    *metric_columns(lambda r: r.key, shown=4),
     image_column(24, lambda r: r.container.image, drop_order=2, sort_key="I", narrow=18),
     text_column("addresses", "ADDRESSES", 20, _addresses, "muted", drop_order=1, sort_key="Y"),
-    text_column("command", "COMMAND", 24, lambda r, m: redacted_text(r.container.command), "muted", wide=True),
-    text_column("ports", "PORTS", 12, lambda r, m: _ports(r), wide=True, sort_key="P"),
-    Column("id", "ID", 12, lambda r, m: muted(r.container.id[:12]), lambda r, m: r.container.id, wide=True),
+    text_column("command", "COMMAND", 24, lambda r, ctx: redacted_text(r.container.command), "muted", wide=True),
+    text_column("ports", "PORTS", 12, lambda r, ctx: _ports(r), wide=True, sort_key="P"),
+    Column("id", "ID", 12, lambda r, ctx: muted(r.container.id[:12]), lambda r, ctx: r.container.id, wide=True),
     text_column(
-        "stack", "STACK", 12, lambda r, m: r.container.stack or r.container.project, "muted", wide=True, sort_key="Z"
+        "stack", "STACK", 12, lambda r, ctx: r.container.stack or r.container.project, "muted", wide=True, sort_key="Z"
     ),
     age_column("age", "AGE", 4, lambda r: r.container.created, wide=True, sort_key="B"),
 )
@@ -223,30 +223,30 @@ CONTAINERS: TableSpec[ContainerRow] = TableSpec(
     style=_style,
     measures=load_measures(lambda r: r.key),
     filters={
-        "name": lambda r, m: f"{r.name} {r.container.name}",
-        "node": lambda r, m: m.snapshot.node_name(r.container.node_id),
-        "state": lambda r, m: f"{_status(r, m)} {r.container.state}",
-        "health": lambda r, m: r.container.health,
-        "image": lambda r, m: r.container.image,
-        "service": lambda r, m: r.container.service_name,
-        "stack": lambda r, m: r.container.stack,
-        "project": lambda r, m: r.container.project,
-        "network": lambda r, m: " ".join(a.network for a in r.container.networks),
+        "name": lambda r, ctx: f"{r.name} {r.container.name}",
+        "node": lambda r, ctx: ctx.snapshot.node_name(r.container.node_id),
+        "state": lambda r, ctx: f"{_status(r, ctx)} {r.container.state}",
+        "health": lambda r, ctx: r.container.health,
+        "image": lambda r, ctx: r.container.image,
+        "service": lambda r, ctx: r.container.service_name,
+        "stack": lambda r, ctx: r.container.stack,
+        "project": lambda r, ctx: r.container.project,
+        "network": lambda r, ctx: " ".join(a.network for a in r.container.networks),
         "address": _addresses,
-        "port": lambda r, m: _ports(r),
-        "label": lambda r, m: labels_text(r.container.labels),
-        "id": lambda r, m: r.container.id,
+        "port": lambda r, ctx: _ports(r),
+        "label": lambda r, ctx: labels_text(r.container.labels),
+        "id": lambda r, ctx: r.container.id,
     },
-    haystack=lambda r, m: (
-        f"{_searched_names(r)}\n{m.snapshot.node_name(r.container.node_id)}\n{_status(r, m)}\n"
-        f"{r.container.status}\n{r.container.image}\n{_addresses(r, m)}\n{r.container.id[:12]}"
+    haystack=lambda r, ctx: (
+        f"{_searched_names(r)}\n{ctx.snapshot.node_name(r.container.node_id)}\n{_status(r, ctx)}\n"
+        f"{r.container.status}\n{r.container.image}\n{_addresses(r, ctx)}\n{r.container.id[:12]}"
     ),
     fault=_fault,
     record=_record,
     cli_columns="id name node state health since image addresses ports exit+ service+ stack+ command+",
-    detail=lambda r, m, cells: container_detail(r.container, m, cells),
+    detail=lambda r, ctx, cells: container_detail(r.container, ctx, cells),
     note=coverage_note,
-    footer=lambda m, p, cells: unconnected_rows(m, p, Kind.CONTAINER, cells),
+    footer=lambda ctx, p, cells: unconnected_rows(ctx, p, Kind.CONTAINER, cells),
     empty=("No containers on the connected nodes.", "Press n to run one from an image, like docker run."),
     needs=frozenset({Kind.CONTAINER}),
 )

@@ -40,8 +40,8 @@ def _amount(id: str, title: str, width: int, of: Callable[[DiskUse], int], drop:
         id,
         title,
         width,
-        lambda r, m: _number(of(r)),
-        lambda r, m: of(r),
+        lambda r, ctx: _number(of(r)),
+        lambda r, ctx: of(r),
         align="r",
         keep=drop == 99,
         drop_order=drop,
@@ -125,9 +125,14 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
     """
     disk_columns: tuple[Column[DiskUse], ...] = (
         Column(
-            "disk", "DISK", 13, lambda r, m: _gauge(r, 13), lambda r, m: (-_used_fraction(r), -r.total), drop_order=2
+            "disk",
+            "DISK",
+            13,
+            lambda r, ctx: _gauge(r, 13),
+            lambda r, ctx: (-_used_fraction(r), -r.total),
+            drop_order=2,
         ),
-        Column("used", "USED", 12, lambda r, m: _used(r), lambda r, m: -_used_fraction(r), align="r", drop_order=3),
+        Column("used", "USED", 12, lambda r, ctx: _used(r), lambda r, ctx: -_used_fraction(r), align="r", drop_order=3),
     )
     return TableSpec(
         id="disk",
@@ -136,7 +141,7 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
         rows=lambda _, __: [one for one in uses() or () if not one.problem],
         affected=lambda _, __, ___: (),
         columns=(
-            text_column("name", "NODE", 12, lambda r, m: r.node, truncate="m", keep=True, sort_key="N"),
+            text_column("name", "NODE", 12, lambda r, ctx: r.node, truncate="m", keep=True, sort_key="N"),
             *(disk_columns if disks else ()),
             _amount("images", "IMAGES", 7, lambda r: r.images),
             _amount("containers", "CONTAINERS", 10, lambda r: r.containers, 1),
@@ -146,11 +151,11 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
             _amount("frees", "PRUNE", 6, lambda r: r.frees),
         ),
         order=("disk",) if disks else ("total",),
-        filters={"name": lambda r, m: r.node},
-        fault=lambda r, m: _used_fraction(r) >= _FULL,
+        filters={"name": lambda r, ctx: r.node},
+        fault=lambda r, ctx: _used_fraction(r) >= _FULL,
         detail=_detail,
-        note=lambda m, p: "measured, in GiB",
-        footer=lambda m, p, cells: _footer(uses() or (), cells),
+        note=lambda ctx, p: "measured, in GiB",
+        footer=lambda ctx, p, cells: _footer(uses() or (), cells),
         empty=("No node could be measured.", "Press ^r to retry."),
         needs=frozenset({Kind.IMAGE, Kind.VOLUME, Kind.CONTAINER, Kind.SERVICE}),
         shows_ages=False,

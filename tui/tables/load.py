@@ -27,7 +27,7 @@ _METRICS: tuple[tuple[str, int, Callable[[Load], Line], Callable[[Load], float]]
 )
 
 
-def load_columns(
+def metric_columns(
     key: Callable[[R], Key],
     *,
     shown: int = 0,
@@ -45,7 +45,7 @@ def load_columns(
             ids[at],
             title,
             width,
-            lambda r, m: cell(load) if (load := load_of(m.snapshot, key(r))) is not None else (),
+            lambda r, ctx: cell(load) if (load := load_of(ctx.snapshot, key(r))) is not None else (),
             _value(key, value),
             align="r",
             descending=True,
@@ -82,4 +82,4 @@ def load_measures(key: Callable[[R], Key]) -> Mapping[str, Callable[[R, RenderCo
 
 def _value(key: Callable[[R], Key], value: Callable[[Load], float]) -> Callable[[R, RenderContext], float]:
     """Returns a function that reads one resource metric for a table row, or -1 if the row has no metrics."""
-    return lambda r, m: value(load) if (load := load_of(m.snapshot, key(r))) is not None else -1.0
+    return lambda r, ctx: value(load) if (load := load_of(ctx.snapshot, key(r))) is not None else -1.0

@@ -82,13 +82,13 @@ def names_table(names: Callable[[], DnsReport | None]) -> TableSpec[NameComparis
             Column("answered", "RESOLVES TO", 19, _resolved, keep=True, narrow=16),
             text_column("meant", "EXPECTED", 27, _expected, "muted", keep=True, narrow=20),
             text_column(
-                "used", "USED BY", 14, lambda r, m: r.entry.host.variable if r.entry.host else "", "muted", narrow=10
+                "used", "USED BY", 14, lambda r, ctx: r.entry.host.variable if r.entry.host else "", "muted", narrow=10
             ),
         ),
         order=("name",),
         group=_group,
-        haystack=lambda r, m: "\n".join((*r.entry.query_names, *(a for one in r.answers for a in one.addresses))),
-        fault=lambda r, m: r.fault is not None,
+        haystack=lambda r, ctx: "\n".join((*r.entry.query_names, *(a for one in r.answers for a in one.addresses))),
+        fault=lambda r, ctx: r.fault is not None,
         detail=detail,
         empty=("Not on any network with DNS.", "Only user-defined overlay and bridge networks have DNS."),
         empty_override=empty,

@@ -83,7 +83,7 @@ def _health(network: Network, ctx: RenderContext) -> Health:
 
 
 def _used(network: Network, ctx: RenderContext) -> Line:
-    return used_line(addresses(network, ctx.snapshot), _health(network, ctx).word)
+    return used_line(addresses(network, ctx.snapshot), _health(network, ctx).state)
 
 
 def _used_fraction(network: Network, ctx: RenderContext) -> float:
@@ -114,9 +114,9 @@ def _services(network: Network, ctx: RenderContext) -> Line:
 def _flags(network: Network, ctx: RenderContext) -> Line:
     flags_cell: Line = ((flags(network), "muted"),)
     h = _health(network, ctx)
-    if h.word not in ("filling", "failing"):
+    if h.state not in ("filling", "failing"):
         return flags_cell
-    tone, label = ("warn", "near full") if h.word == "filling" else ("err", "full" if network.subnets else "no subnet")
+    tone, label = ("warn", "near full") if h.state == "filling" else ("err", "full" if network.subnets else "no subnet")
     return ((f"{sym('look')} {label} ", tone), *flags_cell)
 
 
@@ -170,35 +170,35 @@ def _record(n: Network, ctx: RenderContext) -> Record:
 
 
 _COLUMNS: tuple[Column[Network], ...] = (
-    text_column("name", "NAME", 17, lambda r, m: r.name, truncate="m", keep=True, sort_key="N"),
-    text_column("driver", "DRIVER", 8, lambda r, m: r.driver, "muted", drop_order=3, sort_key="I"),
+    text_column("name", "NAME", 17, lambda r, ctx: r.name, truncate="m", keep=True, sort_key="N"),
+    text_column("driver", "DRIVER", 8, lambda r, ctx: r.driver, "muted", drop_order=3, sort_key="I"),
     Column(
         "subnet",
         "SUBNET",
         16,
-        lambda r, m: muted(_subnet(r) or "none"),
-        lambda r, m: _subnet(r),
+        lambda r, ctx: muted(_subnet(r) or "none"),
+        lambda r, ctx: _subnet(r),
         drop_order=4,
         sort_key="B",
     ),
     count_column("used", "USED", 11, _used_fraction, _used, keep=True, sort_key="U"),
-    count_column("endpoints", "ENDPTS", 6, lambda r, m: endpoint_count(r, m.snapshot), drop_order=2, sort_key="P"),
+    count_column("endpoints", "ENDPTS", 6, lambda r, ctx: endpoint_count(r, ctx.snapshot), drop_order=2, sort_key="P"),
     count_column(
         "services",
         "SVCS",
         4,
-        lambda r, m: len(relations(m.snapshot).services_on(r)),
+        lambda r, ctx: len(relations(ctx.snapshot).services_on(r)),
         _services,
         drop_order=1,
         sort_key="S",
     ),
-    Column("flags", "FLAGS", 21, _flags, lambda r, m: flags(r), keep=True, sort_key="L", narrow=14),
-    Column("gateway", "GATEWAY", 14, lambda r, m: muted(", ".join(filter(None, _gateways(r)))), wide=True),
-    text_column("vni", "VNI", 6, lambda r, m: _vni(r), "muted", align="r", wide=True),
+    Column("flags", "FLAGS", 21, _flags, lambda r, ctx: flags(r), keep=True, sort_key="L", narrow=14),
+    Column("gateway", "GATEWAY", 14, lambda r, ctx: muted(", ".join(filter(None, _gateways(r)))), wide=True),
+    text_column("vni", "VNI", 6, lambda r, ctx: _vni(r), "muted", align="r", wide=True),
     Column(
-        "mtu", "MTU", 5, lambda r, m: muted(r.options.get("com.docker.network.driver.mtu", "")), align="r", wide=True
+        "mtu", "MTU", 5, lambda r, ctx: muted(r.options.get("com.docker.network.driver.mtu", "")), align="r", wide=True
     ),
-    Column("id", "ID", 12, lambda r, m: muted(r.id[:12]), lambda r, m: r.id, wide=True),
+    Column("id", "ID", 12, lambda r, ctx: muted(r.id[:12]), lambda r, ctx: r.id, wide=True),
     age_column("age", "AGE", 4, lambda r: r.created, wide=True, sort_key="Z"),
 )
 
@@ -213,27 +213,29 @@ NETWORKS: TableSpec[Network] = TableSpec(
     columns=_COLUMNS,
     order=("name",),
     group=_group,
-    measures={"used": _used_count, "used%": lambda r, m: 100 * _used_fraction(r, m)},
+    measures={"used": _used_count, "used%": lambda r, ctx: 100 * _used_fraction(r, ctx)},
     filters={
-        "name": lambda r, m: r.name,
-        "driver": lambda r, m: r.driver,
-        "scope": lambda r, m: r.scope,
-        "subnet": lambda r, m: _subnet(r),
-        "state": lambda r, m: _health(r, m).word,
-        "flag": lambda r, m: flags(r),
-        "stack": lambda r, m: r.stack,
-        "node": lambda r, m: m.snapshot.node_name(r.node_id),
-        "service": lambda r, m: " ".join(s.name for s in relations(m.snapshot).services_on(r)),
-        "label": lambda r, m: labels_text(r.labels),
-        "id": lambda r, m: r.id,
+        "name": lambda r, ctx: r.name,
+        "driver": lambda r, ctx: r.driver,
+        "scope": lambda r, ctx: r.scope,
+        "subnet": lambda r, ctx: _subnet(r),
+        "state": lambda r, ctx: _health(r, ctx).state,
+        "flag": lambda r, ctx: flags(r),
+        "stack": lambda r, ctx: r.stack,
+        "node": lambda r, ctx: ctx.snapshot.node_name(r.node_id),
+        "service": lambda r, ctx: " ".join(s.name for s in relations(ctx.snapshot).services_on(r)),
+        "label": lambda r, ctx: labels_text(r.labels),
+        "id": lambda r, ctx: r.id,
     },
-    haystack=lambda r, m: f"{r.name}\n{r.driver}\n{_subnet(r)}\n{flags(r)}\n{r.id[:12]}",
-    fault=lambda r, m: _health(r, m).word in ("filling", "failing"),
+    haystack=lambda r, ctx: f"{r.name}\n{r.driver}\n{_subnet(r)}\n{flags(r)}\n{r.id[:12]}",
+    fault=lambda r, ctx: _health(r, ctx).state in ("filling", "failing"),
     record=_record,
     cli_columns="id name driver scope node subnets services flags labels+",
     detail=network_detail,
     note=_note,
-    footer=lambda m, p, cells: unconnected_rows(m, p, Kind.NETWORK, cells) if m.snapshot.links and not p.scope else (),
+    footer=lambda ctx, p, cells: (
+        unconnected_rows(ctx, p, Kind.NETWORK, cells) if ctx.snapshot.links and not p.scope else ()
+    ),
     empty=("No networks yet.", "Every engine has bridge, host and none: they appear once it responds."),
     needs=frozenset({Kind.NETWORK}),
 )

@@ -13,7 +13,7 @@ from tui.details.machines.access import access_line, access_text
 from tui.details.node import availability_line, node_detail, node_state_line, role_line, running_on, tasks_known
 from tui.locations import Location
 from tui.tables.cells import count_column, labels_text, muted, state_column, text_column
-from tui.tables.load import LOAD, load_columns, load_measures
+from tui.tables.load import LOAD, load_measures, metric_columns
 from tui.tables.spec import Column, Record, RenderContext, TableSpec
 from tui.text.ago import size
 from tui.text.span import Line, plain
@@ -105,7 +105,7 @@ def _record(n: Node, ctx: RenderContext) -> Record:
         "role": n.role,
         "leader": n.is_leader,
         "state": n.state,
-        "status": node_health(n).word,
+        "status": node_health(n).state,
         "availability": n.availability,
         "message": n.message,
         "address": n.address,
@@ -124,30 +124,30 @@ def _record(n: Node, ctx: RenderContext) -> Record:
 
 
 _COLUMNS: tuple[Column[Node], ...] = (
-    text_column("name", "NAME", 10, lambda r, m: r.name, truncate="m", keep=True, sort_key="N"),
-    Column("role", "ROLE", 8, lambda r, m: role_line(r), _order, keep=True, sort_key="O"),
-    state_column(10, node_state_line, lambda r, m: node_health(r).word),
+    text_column("name", "NAME", 10, lambda r, ctx: r.name, truncate="m", keep=True, sort_key="N"),
+    Column("role", "ROLE", 8, lambda r, ctx: role_line(r), _order, keep=True, sort_key="O"),
+    state_column(10, node_state_line, lambda r, ctx: node_health(r).state),
     Column(
         "availability",
         "AVAIL",
         7,
-        lambda r, m: availability_line(r),
-        lambda r, m: r.availability,
+        lambda r, ctx: availability_line(r),
+        lambda r, ctx: r.availability,
         drop_order=4,
         sort_key="V",
     ),
     count_column(
-        "tasks", "TASKS", 5, lambda r, m: len(running_on(r.id, m.snapshot)), _tasks, drop_order=3, sort_key="C"
+        "tasks", "TASKS", 5, lambda r, ctx: len(running_on(r.id, ctx.snapshot)), _tasks, drop_order=3, sort_key="C"
     ),
-    *load_columns(lambda r: r.key, shown=2, drop_order=1, ids=("cpu-used", "memory-used", "net")),
+    *metric_columns(lambda r: r.key, shown=2, drop_order=1, ids=("cpu-used", "memory-used", "net")),
     Column("disk", "FREE DISK", 11, _disk_free, _disk_left, align="r", drop_order=1, wide=True, group=LOAD),
-    Column("engine", "ENGINE", 7, _engine, lambda r, m: r.engine_version, drop_order=2, sort_key="P"),
-    text_column("address", "ADDRESS", 15, lambda r, m: r.address, "muted", drop_order=1, sort_key="I"),
-    Column("reached", "ACCESS", 24, access_line, lambda r, m: plain(access_line(r, m)), keep=True),
-    count_column("cpu", "CORES", 5, lambda r, m: r.nano_cpus, lambda r, m: _cores(r), wide=True, sort_key="U"),
-    count_column("memory", "SIZE", 9, lambda r, m: r.memory, lambda r, m: _memory(r), wide=True, sort_key="Y"),
-    text_column("platform", "PLATFORM", 14, lambda r, m: _platform(r), "muted", wide=True),
-    Column("labels", "LABELS", 24, lambda r, m: muted(labels_text(r.labels)), wide=True, sort_key="L"),
+    Column("engine", "ENGINE", 7, _engine, lambda r, ctx: r.engine_version, drop_order=2, sort_key="P"),
+    text_column("address", "ADDRESS", 15, lambda r, ctx: r.address, "muted", drop_order=1, sort_key="I"),
+    Column("reached", "ACCESS", 24, access_line, lambda r, ctx: plain(access_line(r, ctx)), keep=True),
+    count_column("cpu", "CORES", 5, lambda r, ctx: r.nano_cpus, lambda r, ctx: _cores(r), wide=True, sort_key="U"),
+    count_column("memory", "SIZE", 9, lambda r, ctx: r.memory, lambda r, ctx: _memory(r), wide=True, sort_key="Y"),
+    text_column("platform", "PLATFORM", 14, lambda r, ctx: _platform(r), "muted", wide=True),
+    Column("labels", "LABELS", 24, lambda r, ctx: muted(labels_text(r.labels)), wide=True, sort_key="L"),
 )
 
 NODES: TableSpec[Node] = TableSpec(
@@ -162,18 +162,18 @@ NODES: TableSpec[Node] = TableSpec(
     order=("role", "name"),
     measures={
         **load_measures(lambda r: r.key),
-        **dict.fromkeys(("disk", "disk%"), lambda r, m: 100 * (1 - _disk_left(r, m))),
+        **dict.fromkeys(("disk", "disk%"), lambda r, ctx: 100 * (1 - _disk_left(r, ctx))),
     },
     filters={
-        "name": lambda r, m: r.name,
-        "role": lambda r, m: "leader manager" if r.is_leader else r.role,
-        "state": lambda r, m: node_health(r).word,
-        "availability": lambda r, m: r.availability,
-        "engine": lambda r, m: r.engine_version,
-        "address": lambda r, m: r.address,
-        "label": lambda r, m: f"{labels_text(r.labels)} {labels_text(r.engine_labels)}".strip(),
-        "platform": lambda r, m: _platform(r),
-        "id": lambda r, m: r.id,
+        "name": lambda r, ctx: r.name,
+        "role": lambda r, ctx: "leader manager" if r.is_leader else r.role,
+        "state": lambda r, ctx: node_health(r).state,
+        "availability": lambda r, ctx: r.availability,
+        "engine": lambda r, ctx: r.engine_version,
+        "address": lambda r, ctx: r.address,
+        "label": lambda r, ctx: f"{labels_text(r.labels)} {labels_text(r.engine_labels)}".strip(),
+        "platform": lambda r, ctx: _platform(r),
+        "id": lambda r, ctx: r.id,
     },
     fault=_fault,
     record=_record,

@@ -167,18 +167,25 @@ _COLUMNS: tuple[Column[AttemptRow], ...] = (
         "slot",
         "SLOT",
         4,
-        lambda r, m: (str(r.slot) if r.slot else "-") if r.first else "",
+        lambda r, ctx: (str(r.slot) if r.slot else "-") if r.first else "",
         _slot_sort,
         keep=True,
         sort_key="N",
     ),
     Column("step", "STEP", 11, _step, _step_sort, keep=True, sort_key="S"),
     node_column(12, lambda r: r.task.node_id, "none yet", narrow=10),
-    Column("image", "IMAGE", 14, _image, lambda r, m: r.task.image, truncate="m", keep=True, sort_key="I", narrow=10),
+    Column("image", "IMAGE", 14, _image, lambda r, ctx: r.task.image, truncate="m", keep=True, sort_key="I", narrow=10),
     Column(
-        "state", "STATE", 13, lambda r, m: task_state_line(r.task, m), lambda r, m: task_state(r.task, m), keep=True
+        "state",
+        "STATE",
+        13,
+        lambda r, ctx: task_state_line(r.task, ctx),
+        lambda r, ctx: task_state(r.task, ctx),
+        keep=True,
     ),
-    Column("since", "FOR", 5, lambda r, m: age_cell(r.task.since, m), lambda r, m: -(r.task.since or 0.0), align="r"),
+    Column(
+        "since", "FOR", 5, lambda r, ctx: age_cell(r.task.since, ctx), lambda r, ctx: -(r.task.since or 0.0), align="r"
+    ),
     Column("health", "HEALTH", 12, _health, drop_order=1),
 )
 
@@ -230,17 +237,19 @@ def rollout_table(run_of: Callable[[Snapshot, str], Rollout | None]) -> TableSpe
         columns=_COLUMNS,
         order=("slot",),
         extra_lines=_under,
-        style=lambda r, m: "faint" if r.task.is_over and not r.task.failed and r.step == "failed" else "",
+        style=lambda r, ctx: "faint" if r.task.is_over and not r.task.failed and r.step == "failed" else "",
         filters={
-            "slot": lambda r, m: str(r.slot),
-            "step": lambda r, m: str(r.step),
-            "node": lambda r, m: m.snapshot.node_name(r.task.node_id),
-            "state": lambda r, m: task_state(r.task, m),
-            "error": lambda r, m: r.error,
-            "id": lambda r, m: r.task.id,
+            "slot": lambda r, ctx: str(r.slot),
+            "step": lambda r, ctx: str(r.step),
+            "node": lambda r, ctx: ctx.snapshot.node_name(r.task.node_id),
+            "state": lambda r, ctx: task_state(r.task, ctx),
+            "error": lambda r, ctx: r.error,
+            "id": lambda r, ctx: r.task.id,
         },
-        haystack=lambda r, m: f"{r.slot}\n{r.step}\n{m.snapshot.node_name(r.task.node_id)}\n{r.task.image}\n{r.error}",
-        fault=lambda r, m: r.step in ("failed", "pending", "to revert"),
+        haystack=lambda r, ctx: (
+            f"{r.slot}\n{r.step}\n{ctx.snapshot.node_name(r.task.node_id)}\n{r.task.image}\n{r.error}"
+        ),
+        fault=lambda r, ctx: r.step in ("failed", "pending", "to revert"),
         detail=detail,
         empty=("No replicas yet.", "The service is scaled to 0, or its tasks are still loading."),
         needs=frozenset({Kind.SERVICE, Kind.NODE}),

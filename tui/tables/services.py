@@ -13,7 +13,7 @@ from tui.details.service import service_detail
 from tui.locations import Location
 from tui.look.symbols import health_state
 from tui.tables.cells import age_column, image_column, labels_text, stack_name, state_column, text_column
-from tui.tables.load import load_columns, load_measures
+from tui.tables.load import load_measures, metric_columns
 from tui.tables.spec import Column, Record, RenderContext, TableSpec
 from tui.text.ago import stamp
 from tui.text.span import Line
@@ -88,17 +88,17 @@ def health(service: Service, ctx: RenderContext) -> ServiceHealth:
 def replicas_cell(service: Service, ctx: RenderContext) -> Line:
     """Formats a service's running and desired replicas, such as ``3/4``; highlighted if some are missing."""
     h = health(service, ctx)
-    if h.word == "complete":
+    if h.state == "complete":
         return ((f"{h.wanted}/{h.wanted}", ""),)
-    tone = severity(h.word)
+    tone = severity(h.state)
     highlight = tone in ("err", "warn") and h.running < h.wanted
-    return ((h.replicas, f"{tone} bold" if highlight else "muted" if h.word == "stopped" else ""),)
+    return ((h.replicas, f"{tone} bold" if highlight else "muted" if h.state == "stopped" else ""),)
 
 
 def state_line(service: Service, ctx: RenderContext) -> Line:
     """Formats a service's state, with its progress during an update: ``◐ updating 3/8``."""
     h = health(service, ctx)
-    return health_state(h.word, f"updating {h.updated}/{h.wanted}" if h.word == "updating" and h.wanted else "")
+    return health_state(h.state, f"updating {h.updated}/{h.wanted}" if h.state == "updating" and h.wanted else "")
 
 
 def ports_cell(service: Service) -> Line:
@@ -122,12 +122,12 @@ def _missing(row: ServiceRow, ctx: RenderContext) -> tuple[int, int]:
 
 
 def _fault(row: ServiceRow, ctx: RenderContext) -> bool:
-    return severity(health(row.service, ctx).word) in ("err", "warn")
+    return severity(health(row.service, ctx).state) in ("err", "warn")
 
 
 def _haystack(row: ServiceRow, ctx: RenderContext) -> str:
     s = row.service
-    return f"{s.name}\n{s.image}\n{s.mode.value}\n{health(s, ctx).word}\n{s.id[:12]}"
+    return f"{s.name}\n{s.image}\n{s.mode.value}\n{health(s, ctx).state}\n{s.id[:12]}"
 
 
 def _record(row: ServiceRow, ctx: RenderContext) -> Record:
@@ -140,7 +140,7 @@ def _record(row: ServiceRow, ctx: RenderContext) -> Record:
         "mode": s.mode.value,
         "running": h.running,
         "wanted": h.wanted,
-        "state": h.word,
+        "state": h.state,
         "reason": h.reason,
         "error": h.error,
         "image": s.image,
@@ -161,40 +161,40 @@ _COLUMNS: tuple[Column[ServiceRow], ...] = (
         "name",
         "NAME",
         22,
-        lambda r, m: stack_name(r.service.name, r.service.stack, r.in_stack),
-        lambda r, m: r.service.name,
+        lambda r, ctx: stack_name(r.service.name, r.service.stack, r.in_stack),
+        lambda r, ctx: r.service.name,
         truncate="m",
         keep=True,
         sort_key="N",
         narrow=17,
     ),
-    text_column("mode", "MODE", 6, lambda r, m: MODES[r.service.mode], "muted", drop_order=2, sort_key="O"),
+    text_column("mode", "MODE", 6, lambda r, ctx: MODES[r.service.mode], "muted", drop_order=2, sort_key="O"),
     Column(
         "replicas",
         "REPLICAS",
         8,
-        lambda r, m: replicas_cell(r.service, m),
+        lambda r, ctx: replicas_cell(r.service, ctx),
         _missing,
         align="r",
         keep=True,
         sort_key="C",
     ),
-    state_column(14, lambda r, m: state_line(r.service, m), lambda r, m: health(r.service, m).word),
-    *load_columns(lambda r: r.key, shown=2, drop_order=0),
+    state_column(14, lambda r, ctx: state_line(r.service, ctx), lambda r, ctx: health(r.service, ctx).state),
+    *metric_columns(lambda r: r.key, shown=2, drop_order=0),
     image_column(24, lambda r: r.service.image, drop_order=6, narrow=17, sort_key="I"),
     Column(
         "ports",
         "PORTS",
         10,
-        lambda r, m: ports_cell(r.service),
-        lambda r, m: min((p.published or 65536 for p in r.service.ports), default=70000),
+        lambda r, ctx: ports_cell(r.service),
+        lambda r, ctx: min((p.published or 65536 for p in r.service.ports), default=70000),
         drop_order=5,
         sort_key="P",
         narrow=8,
     ),
     text_column("networks", "NETWORKS", 26, _networks, "muted", wide=True, sort_key="W"),
     age_column("updated", "UPDATED", 7, lambda r: r.service.updated, wide=True, sort_key="U"),
-    text_column("stack", "STACK", 12, lambda r, m: r.service.stack, "muted", wide=True, sort_key="Z"),
+    text_column("stack", "STACK", 12, lambda r, ctx: r.service.stack, "muted", wide=True, sort_key="Z"),
     age_column("age", "AGE", 4, lambda r: r.service.created, drop_order=1, sort_key="B"),
 )
 
@@ -210,21 +210,21 @@ SERVICES: TableSpec[ServiceRow] = TableSpec(
     order=("name",),
     measures=load_measures(lambda r: r.key),
     filters={
-        "name": lambda r, m: r.service.name,
-        "state": lambda r, m: health(r.service, m).word,
-        "mode": lambda r, m: r.service.mode.value,
-        "image": lambda r, m: r.service.image,
-        "stack": lambda r, m: r.service.stack,
+        "name": lambda r, ctx: r.service.name,
+        "state": lambda r, ctx: health(r.service, ctx).state,
+        "mode": lambda r, ctx: r.service.mode.value,
+        "image": lambda r, ctx: r.service.image,
+        "stack": lambda r, ctx: r.service.stack,
         "network": _networks,
-        "port": lambda r, m: " ".join(str(p.published) for p in r.service.ports),
-        "label": lambda r, m: labels_text(r.service.labels),
-        "id": lambda r, m: r.service.id,
+        "port": lambda r, ctx: " ".join(str(p.published) for p in r.service.ports),
+        "label": lambda r, ctx: labels_text(r.service.labels),
+        "id": lambda r, ctx: r.service.id,
     },
     haystack=_haystack,
     fault=_fault,
     record=_record,
     cli_columns="id name mode replicas state updated+ image networks+ ports reason+",
-    detail=lambda r, m, cells: service_detail(r.service, m, cells),
+    detail=lambda r, ctx, cells: service_detail(r.service, ctx, cells),
     empty=("No services in this swarm yet.", "Press n to create one, like docker service create."),
     needs=frozenset({Kind.SERVICE}),
 )

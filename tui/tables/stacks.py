@@ -7,7 +7,7 @@ from backends.state.severity import rank, severity
 from tui.details.stack import stack_detail, stack_services, stack_state_counts, stack_state_line, stack_tasks
 from tui.locations import Location
 from tui.tables.cells import age_column, count_column, text_column
-from tui.tables.load import load_columns, load_measures
+from tui.tables.load import load_measures, metric_columns
 from tui.tables.spec import Column, Record, RenderContext, TableSpec
 from tui.text.ago import stamp
 from tui.text.span import Line
@@ -75,26 +75,28 @@ STACKS: TableSpec[Stack] = TableSpec(
     affected=_affected,
     depends=frozenset({Kind.SERVICE, Kind.TASK, Kind.NODE}),
     columns=(
-        text_column("name", "NAME", 20, lambda r, m: r.name, truncate="m", keep=True, sort_key="N"),
+        text_column("name", "NAME", 20, lambda r, ctx: r.name, truncate="m", keep=True, sort_key="N"),
         Column("state", "STATE", 28, stack_state_line, _worst, keep=True, sort_key="S"),
         count_column(
-            "services", "SERVICES", 8, lambda r, m: len(stack_services(r, m.snapshot)), drop_order=3, sort_key="C"
+            "services", "SERVICES", 8, lambda r, ctx: len(stack_services(r, ctx.snapshot)), drop_order=3, sort_key="C"
         ),
-        count_column("tasks", "TASKS", 9, lambda r, m: stack_tasks(r, m)[1], _tasks, drop_order=4, sort_key="O"),
-        count_column("networks", "NETWORKS", 8, lambda r, m: len(r.networks), drop_order=2, sort_key="W"),
+        count_column("tasks", "TASKS", 9, lambda r, ctx: stack_tasks(r, ctx)[1], _tasks, drop_order=4, sort_key="O"),
+        count_column("networks", "NETWORKS", 8, lambda r, ctx: len(r.networks), drop_order=2, sort_key="W"),
         age_column("age", "AGE", 4, lambda r: r.created, drop_order=1, sort_key="B"),
-        *load_columns(lambda r: r.key, shown=2, drop_order=0),
+        *metric_columns(lambda r: r.key, shown=2, drop_order=0),
         text_column("maker", "DEPLOYED WITH", 20, _deployed_by, "muted", wide=True),
     ),
     order=("name",),
     measures=load_measures(lambda r: r.key),
     filters={
-        "name": lambda r, m: r.name,
-        "state": lambda r, m: " ".join(stack_state_counts(r, m)),
-        "service": lambda r, m: " ".join(s.name for s in stack_services(r, m.snapshot)),
-        "network": lambda r, m: " ".join(m.snapshot.networks[i].name for i in r.networks if i in m.snapshot.networks),
+        "name": lambda r, ctx: r.name,
+        "state": lambda r, ctx: " ".join(stack_state_counts(r, ctx)),
+        "service": lambda r, ctx: " ".join(s.name for s in stack_services(r, ctx.snapshot)),
+        "network": lambda r, ctx: " ".join(
+            ctx.snapshot.networks[i].name for i in r.networks if i in ctx.snapshot.networks
+        ),
     },
-    fault=lambda r, m: any(severity(word) in ("err", "warn") for word in stack_state_counts(r, m)),
+    fault=lambda r, ctx: any(severity(word) in ("err", "warn") for word in stack_state_counts(r, ctx)),
     record=_record,
     cli_columns="name state replicas services age networks configs+ secrets+",
     detail=stack_detail,

@@ -21,7 +21,7 @@ from tui.tables.cells import (
     state_column,
     text_column,
 )
-from tui.tables.load import load_columns, load_measures
+from tui.tables.load import load_measures, metric_columns
 from tui.tables.spec import Column, Record, RenderContext, TableSpec
 from tui.text.ago import stamp
 from tui.text.fit import width, wrap
@@ -265,28 +265,28 @@ def _record(row: TaskRow, ctx: RenderContext) -> Record:
 
 
 _SHARED: tuple[Column[TaskRow], ...] = (
-    state_column(14, lambda r, m: task_state_line(r.task, m), lambda r, m: task_state(r.task, m), narrow=11),
+    state_column(14, lambda r, ctx: task_state_line(r.task, ctx), lambda r, ctx: task_state(r.task, ctx), narrow=11),
     node_column(10, lambda r: r.task.node_id, "none yet"),
-    text_column("desired", "DESIRED", 9, lambda r, m: r.task.desired_state, "muted", drop_order=1, sort_key="W"),
+    text_column("desired", "DESIRED", 9, lambda r, ctx: r.task.desired_state, "muted", drop_order=1, sort_key="W"),
     age_column("since", "SINCE", 6, lambda r: r.task.since, drop_order=4, sort_key="B"),
     Column(
         "container",
         "CONTAINER",
         13,
-        lambda r, m: muted(r.task.container_id[:12] or "-"),
-        lambda r, m: r.task.container_id,
+        lambda r, ctx: muted(r.task.container_id[:12] or "-"),
+        lambda r, ctx: r.task.container_id,
         drop_order=2,
         sort_key="C",
     ),
-    *load_columns(lambda r: r.key, shown=2, drop_order=0),
+    *metric_columns(lambda r: r.key, shown=2, drop_order=0),
     image_column(24, lambda r: r.task.image, wide=True),
     text_column("addresses", "ADDRESSES", 20, _addresses, "muted", wide=True),
     Column(
         "exit",
         "EXIT",
         4,
-        lambda r, m: "" if r.task.exit_code is None or not r.task.is_over else str(r.task.exit_code),
-        lambda r, m: -1 if r.task.exit_code is None else r.task.exit_code,
+        lambda r, ctx: "" if r.task.exit_code is None or not r.task.is_over else str(r.task.exit_code),
+        lambda r, ctx: -1 if r.task.exit_code is None else r.task.exit_code,
         align="r",
         wide=True,
     ),
@@ -303,35 +303,35 @@ TASKS: TableSpec[TaskRow] = TableSpec(
     affected=_affected,
     depends=frozenset({Kind.SERVICE, Kind.NODE}),
     columns=(
-        Column("task", "TASK", 22, lambda r, m: r.name, _name_sort, truncate="m", keep=True, sort_key="N", narrow=18),
+        Column("task", "TASK", 22, lambda r, ctx: r.name, _name_sort, truncate="m", keep=True, sort_key="N", narrow=18),
         *_SHARED,
     ),
     order=("task", "since"),
     group=_group,
     extra_lines=_under,
-    style=lambda r, m: "faint" if r.past else "",
+    style=lambda r, ctx: "faint" if r.past else "",
     measures=load_measures(lambda r: r.key),
     filters={
-        "name": lambda r, m: r.name,
-        "state": lambda r, m: task_state(r.task, m),
-        "node": lambda r, m: m.snapshot.node_name(r.task.node_id),
+        "name": lambda r, ctx: r.name,
+        "state": lambda r, ctx: task_state(r.task, ctx),
+        "node": lambda r, ctx: ctx.snapshot.node_name(r.task.node_id),
         "service": _service,
         "stack": _stack,
         "slot": _slot,
-        "image": lambda r, m: short_image(r.task.image),
-        "desired": lambda r, m: r.task.desired_state,
-        "error": lambda r, m: error_text(r.task),
-        "label": lambda r, m: labels_text(r.task.labels),
-        "id": lambda r, m: r.task.id,
+        "image": lambda r, ctx: short_image(r.task.image),
+        "desired": lambda r, ctx: r.task.desired_state,
+        "error": lambda r, ctx: error_text(r.task),
+        "label": lambda r, ctx: labels_text(r.task.labels),
+        "id": lambda r, ctx: r.task.id,
     },
-    haystack=lambda r, m: (
-        f"{r.name}\n{task_state(r.task, m)}\n{m.snapshot.node_name(r.task.node_id)}\n{r.task.image}\n"
+    haystack=lambda r, ctx: (
+        f"{r.name}\n{task_state(r.task, ctx)}\n{ctx.snapshot.node_name(r.task.node_id)}\n{r.task.image}\n"
         f"{error_text(r.task)}\n{r.task.container_id[:12]}\n{r.task.id[:12]}"
     ),
     fault=_fault,
     record=_record,
     cli_columns="id name node state desired since container+ image+ error",
-    detail=lambda r, m, cells: task_detail(r.task, m, cells),
+    detail=lambda r, ctx, cells: task_detail(r.task, ctx, cells),
     empty=("No tasks in this swarm yet.", "Create a service to run tasks."),
     needs=frozenset({Kind.TASK, Kind.SERVICE, Kind.NODE}),
 )

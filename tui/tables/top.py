@@ -158,7 +158,7 @@ TOP = replace(
     rows=_rows,
     row=None,
     columns=(
-        text_column("name", "NAME", 22, lambda r, m: r.name, truncate="m", keep=True, sort_key="N", narrow=18),
+        text_column("name", "NAME", 22, lambda r, ctx: r.name, truncate="m", keep=True, sort_key="N", narrow=18),
         node_column(10, lambda r: r.container.node_id),
         Column("past", "HISTORY", _GRAPH, _cpu_history, drop_order=2, group=LOAD),
         *_LOAD[:2],

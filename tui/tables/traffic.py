@@ -85,15 +85,17 @@ def _affected(_: Snapshot, __: Location, changes: Changes) -> Iterable[Key] | No
 def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *, pairs: bool) -> TableSpec[TrafficRow]:
     """Builds the traffic table. With ``pairs``, it has CLIENT and SERVER columns; otherwise a single PEER column."""
     first: tuple[Column[TrafficRow], ...] = (
-        Column("caller", "PEER", 24, _peer, lambda r, m: r.names[2], truncate="m", keep=True, sort_key="N", narrow=22),
+        Column(
+            "caller", "PEER", 24, _peer, lambda r, ctx: r.names[2], truncate="m", keep=True, sort_key="N", narrow=22
+        ),
     )
     if pairs:
         first = (
             text_column(
-                "caller", "CLIENT", 18, lambda r, m: r.names[0], truncate="m", keep=True, sort_key="N", narrow=14
+                "caller", "CLIENT", 18, lambda r, ctx: r.names[0], truncate="m", keep=True, sort_key="N", narrow=14
             ),
             text_column(
-                "called", "SERVER", 21, lambda r, m: r.names[1], truncate="m", keep=True, sort_key="I", narrow=14
+                "called", "SERVER", 21, lambda r, ctx: r.names[1], truncate="m", keep=True, sort_key="I", narrow=14
             ),
         )
     return TableSpec(
@@ -110,7 +112,7 @@ def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *,
                 "PORT",
                 8,
                 _port,
-                lambda r, m: (r.flow.port, r.flow.protocol),
+                lambda r, ctx: (r.flow.port, r.flow.protocol),
                 align="r",
                 keep=True,
                 sort_key="P",
@@ -120,8 +122,8 @@ def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *,
                 "now",
                 "OPEN",
                 5,
-                lambda r, m: r.flow.now,
-                lambda r, m: _count(r.flow.now, r, ""),
+                lambda r, ctx: r.flow.now,
+                lambda r, ctx: _count(r.flow.now, r, ""),
                 keep=True,
                 sort_key="C",
             ),
@@ -129,35 +131,35 @@ def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *,
                 "recent",
                 "5 MIN",
                 6,
-                lambda r, m: r.flow.recent,
-                lambda r, m: _count(r.flow.recent, r, "muted"),
+                lambda r, ctx: r.flow.recent,
+                lambda r, ctx: _count(r.flow.recent, r, "muted"),
                 keep=True,
             ),
             text_column(
                 "over",
                 "NETWORK",
                 16,
-                lambda r, m: r.flow.network,
+                lambda r, ctx: r.flow.network,
                 "muted",
                 truncate="m",
                 drop_order=2,
                 sort_key="W",
                 narrow=12,
             ),
-            text_column("how", "DETAILS", 0, lambda r, m: r.via_text, "muted", drop_order=1),
+            text_column("how", "DETAILS", 0, lambda r, ctx: r.via_text, "muted", drop_order=1),
         ),
         order=("recent", "caller", "called"),
-        group=lambda r, m: r.section,
+        group=lambda r, ctx: r.section,
         filters={
-            "caller": lambda r, m: r.names[0],
-            "called": lambda r, m: r.names[1],
-            "port": lambda r, m: str(r.flow.port),
-            "network": lambda r, m: r.flow.network,
+            "caller": lambda r, ctx: r.names[0],
+            "called": lambda r, ctx: r.names[1],
+            "port": lambda r, ctx: str(r.flow.port),
+            "network": lambda r, ctx: r.flow.network,
         },
-        haystack=lambda r, m: (
+        haystack=lambda r, ctx: (
             f"{r.names[0]}\n{r.names[1]}\n{r.flow.port}/{r.flow.protocol}\n{r.flow.network}\n{r.via_text}"
         ),
-        fault=lambda r, m: r.fault,
+        fault=lambda r, ctx: r.fault,
         detail=_detail,
         note=_since,
         footer=_gaps,

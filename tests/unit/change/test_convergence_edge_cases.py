@@ -40,7 +40,7 @@ def test_finished_one_shot_service_converges_and_is_complete(policy: RestartPoli
     snapshot = _world(_ended("a", 1), _ended("b", 2), restart=policy)
     convergence = evaluate_convergence(CREATE, snapshot, elapsed=4.0)
     assert (convergence.progress, convergence.completed) == (ConvergenceState.CONVERGED, 2)
-    assert _health(snapshot).word == "complete"
+    assert _health(snapshot).state == "complete"
 
 
 def test_a_completed_task_that_is_restarted_does_not_end_the_wait() -> None:
@@ -52,13 +52,13 @@ def test_a_completed_task_that_is_restarted_does_not_end_the_wait() -> None:
 
 def test_a_server_that_exited_with_zero_is_not_complete() -> None:
     ports = world().services["s-web"].ports
-    assert _health(_world(_ended("a", 1), _ended("b", 2), restart=ONCE, ports=ports)).word == "degraded"
+    assert _health(_world(_ended("a", 1), _ended("b", 2), restart=ONCE, ports=ports)).state == "degraded"
 
 
 def test_one_failed_replica_fails_a_one_shot_service() -> None:
     snapshot = _world(_ended("a", 1), _ended("b", 2, "failed"), restart=RestartPolicy(condition="none"))
     assert evaluate_convergence(CREATE, snapshot, elapsed=4.0).progress is ConvergenceState.FAILED
-    assert _health(snapshot).word == "failing"
+    assert _health(snapshot).state == "failing"
 
 
 def test_paused_one_shot_update_converges_only_if_all_replicas_ran() -> None:
@@ -77,14 +77,14 @@ def test_paused_one_shot_update_converges_only_if_all_replicas_ran() -> None:
 
 def test_a_finished_global_job_is_complete_without_its_tasks() -> None:
     snapshot = _world(mode=Mode.GLOBAL_JOB, replicas=None, desired=0, completed=3)
-    assert service_health(snapshot.services["s-web"], None, snapshot.nodes, NOW).word == "complete"
+    assert service_health(snapshot.services["s-web"], None, snapshot.nodes, NOW).state == "complete"
 
 
 def test_a_global_job_that_failed_on_one_node_is_not_complete() -> None:
     tasks = (_ended("a", 0, desired_state="complete"), _ended("b", 0, "failed", "w1"))
     snapshot = _world(*tasks, mode=Mode.GLOBAL_JOB, replicas=None, desired=0, completed=1)
     assert evaluate_convergence(CREATE, snapshot, elapsed=4.0).progress is ConvergenceState.FAILED
-    assert _health(snapshot).word == "failing"
+    assert _health(snapshot).state == "failing"
 
 
 def test_an_earlier_run_of_a_job_does_not_count() -> None:
@@ -97,14 +97,14 @@ def test_rolled_back_errors_do_not_fail_a_later_change() -> None:
     failed = [_ended(f"bad{n}", 1, "failed", created=NOW - 200 + n, since=NOW - 190) for n in range(3)]
     starting = task("new", "s-web", 1, "mgr", "starting", created=NOW - 1, since=NOW - 1)
     updating = _world(*failed, starting, replicas=1, update=UpdateStatus(state="updating", started=NOW - 2))
-    assert (_health(updating).word, _health(updating).error) == ("updating", "")
+    assert (_health(updating).state, _health(updating).error) == ("updating", "")
     watch = Watch("s-web", False, frozenset(t.id for t in failed), 0.0, version=8)
     assert (
         evaluate_convergence(watch, _world(*failed, starting, replicas=1), elapsed=4.0).progress
         is ConvergenceState.WORKING
     )
     second = msgspec.structs.replace(starting, slot=2)
-    assert _health(_world(*failed, task("ok", "s-web", 1, "mgr"), second, updated=NOW - 2)).word == "starting"
+    assert _health(_world(*failed, task("ok", "s-web", 1, "mgr"), second, updated=NOW - 2)).state == "starting"
 
 
 ROLLBACK = replace(UPDATE, rolling_back=True)
@@ -143,7 +143,7 @@ def test_open_rollback_is_evaluated_by_its_tasks(watch: Watch) -> None:
         evaluate_convergence(watch, world_of(_ended("new", 0, "failed", created=NOW + 1))).progress
         is ConvergenceState.FAILED
     )
-    assert (_health(world_of(new)).word, _health(world_of(old)).word) == ("healthy", "updating")
+    assert (_health(world_of(new)).state, _health(world_of(old)).state) == ("healthy", "updating")
 
 
 def test_the_rollout_view_ends_a_rollback_that_swarm_leaves_open() -> None:
@@ -169,7 +169,7 @@ def test_untouched_tasks_do_not_block_a_rollout() -> None:
         "web keeps its old task on paused node w1",
     )
     active = msgspec.structs.replace(paused, availability="active", updated=NOW + 60)
-    assert _health(replace(snapshot, nodes={**snapshot.nodes, "w1": active})).word == "healthy"
+    assert _health(replace(snapshot, nodes={**snapshot.nodes, "w1": active})).state == "healthy"
 
 
 def _spec(image: str, replicas: int = 1) -> dict[str, Any]:

@@ -26,7 +26,7 @@ def test_repeated_quick_exits_are_a_failure(state: str, restart: RestartPolicy) 
     snapshot = _world(*_runs(state=state), replicas=1, restart=restart)
     convergence, health = evaluate_convergence(CREATE, snapshot, elapsed=20.0, steady=20.0), _health(snapshot)
     assert (convergence.progress, convergence.hint) == (ConvergenceState.FAILED, EXIT_LOOP_FIX)
-    assert (health.word, health.error, health.until) == ("failing", EXIT_LOOP_FIX, NOW + 14 + restart.delay)
+    assert (health.state, health.error, health.until) == ("failing", EXIT_LOOP_FIX, NOW + 14 + restart.delay)
     assert all("slot 1 has exited with code 0" in text for text in (convergence.message, health.reason))
 
 
@@ -52,7 +52,7 @@ def test_exit_loop_of_a_global_service_names_the_node() -> None:
 )
 def test_exits_that_are_not_a_loop(tasks: list[Task], service: dict[str, Any]) -> None:
     snapshot = _world(*tasks, replicas=1, **service)
-    assert _health(snapshot).word != "failing"
+    assert _health(snapshot).state != "failing"
     assert evaluate_convergence(CREATE, snapshot, elapsed=20.0).progress is not ConvergenceState.FAILED
 
 
@@ -60,19 +60,19 @@ def test_exits_that_are_not_a_loop(tasks: list[Task], service: dict[str, Any]) -
 def test_long_restart_delay_is_complete_between_runs(state: str) -> None:
     snapshot = _world(*_runs(cycle=61, state=state), replicas=1, restart=RestartPolicy(delay=60))
     assert evaluate_convergence(CREATE, snapshot, elapsed=4.0).progress is ConvergenceState.CONVERGED
-    assert _health(snapshot).word == "complete"
+    assert _health(snapshot).state == "complete"
 
 
 def test_server_waiting_for_a_long_restart_delay_is_degraded() -> None:
     ports = world().services["s-web"].ports
     health = _health(_world(*_runs(exits=1), replicas=1, restart=RestartPolicy(delay=60), ports=ports))
-    assert (health.word, "to run again after 1 min" in health.reason) == ("degraded", True)
+    assert (health.state, "to run again after 1 min" in health.reason) == ("degraded", True)
 
 
 def test_a_scheduled_service_whose_last_run_failed_is_failing() -> None:
     last, *others = _runs(cycle=61)
     snapshot = _world(replace(last, state="failed"), *others, replicas=1, restart=RestartPolicy(delay=60))
-    assert _health(snapshot).word == "failing"
+    assert _health(snapshot).state == "failing"
 
 
 @pytest.mark.parametrize("state", ["paused", "rollback_completed"])

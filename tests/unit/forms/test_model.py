@@ -261,20 +261,20 @@ def test_suggestions_update_when_the_snapshot_changes() -> None:
     assert suggested(form) == []
     # WHEN they are listed
     form.ctx = replace(form.ctx, snapshot=replace(before, images={tags[1]: images[tags[1]]}))
-    form.relist()
+    form.refresh_suggestions()
     # THEN they can be chosen, with no further key
     assert suggested(form) == [tags[1]]
     # WHEN one is chosen and others come THEN it is still the chosen one
     keys(form, "down")
     form.ctx = replace(form.ctx, snapshot=replace(before, images=images))
-    form.relist()
+    form.refresh_suggestions()
     assert suggested(form) == list(tags)
     assert form.suggestions is not None
     assert form.suggestions.chosen is not None
     assert form.suggestions.chosen.text == tags[1]
     # WHEN the list is closed THEN new data does not reopen it
     keys(form, "escape")
-    form.relist()
+    form.refresh_suggestions()
     assert suggested(form) == []
 
 

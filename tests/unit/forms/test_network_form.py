@@ -119,7 +119,7 @@ def test_subnet_is_checked_against_networks_and_routes() -> None:
     assert form.accept_offer()
     assert form.values["subnet"] == ("10.0.3.0/24",)
     assert not form.validation.errors
-    assert _text(SPEC.fields["subnet"].verdict(form.view)) == "✓ 253 addresses"
+    assert _text(SPEC.fields["subnet"].hint(form.view)) == "✓ 253 addresses"
 
 
 def test_offer_fixes_host_bits() -> None:
@@ -145,7 +145,7 @@ def test_several_subnets_each_with_gateway_range_and_reserved_addresses() -> Non
     assert form.findings == () or all(f.severity < Severity.ERROR for f in form.findings), form.findings
     assert "--subnet 10.20.0.0/16 --subnet 2001:db8::/64" in form.validation.line
     assert "--aux-address router=10.20.9.1" in form.validation.line
-    assert _text(SPEC.fields["parent"].verdict(form.view)) == "✓ on mgr and w1"
+    assert _text(SPEC.fields["parent"].hint(form.view)) == "✓ on mgr and w1"
     # WHEN this node has no such interface THEN the field has an error
     form.fill({**form.values, "parent": ("eth7",)})
     finding = next(f for f in form.findings if f.flag == "parent")
@@ -161,7 +161,7 @@ def test_oversized_mtu_is_reported_with_an_offer() -> None:
     assert finding.message.startswith("eth0 on w1 has an MTU of 1400, and VXLAN adds 50 bytes")
     assert form.accept_offer()
     assert form.values["mtu"] == ("1350",)
-    assert _text(SPEC.fields["mtu"].verdict(form.view)) == "✓ fits eth0, 1400"
+    assert _text(SPEC.fields["mtu"].hint(form.view)) == "✓ fits eth0, 1400"
     # WHEN it is not a number THEN the same field has an error
     form.fill({**form.values, "mtu": ("lots",)})
     assert [f.flag for f in form.findings if f.severity is Severity.ERROR] == ["mtu"]
@@ -290,8 +290,8 @@ def test_a_subnet_is_not_approved_where_no_routes_were_read() -> None:
     form = _form(NETWORK="n", subnet="10.77.0.0/24")
     form.load(FormData())
     form.fill({"NETWORK": ("n",), "subnet": ("10.77.0.0/24",)})
-    assert _text(SPEC.fields["subnet"].verdict(form.view)) == "253 addresses"
+    assert _text(SPEC.fields["subnet"].hint(form.view)) == "253 addresses"
     form.load(FormData(extra=KnownRoutes((), (("m1", "not checked: reached over the network"),), NOW)))
     form.fill({"NETWORK": ("n",), "subnet": ("10.77.0.0/24",)})
-    assert SPEC.fields["subnet"].verdict(form.view) is None
+    assert SPEC.fields["subnet"].hint(form.view) is None
     assert "Not checked against any node's routes. m1: not checked" in str(form.view.errors("subnet"))

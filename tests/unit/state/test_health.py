@@ -95,7 +95,7 @@ def health_of(service: Service, *tasks: Task, nodes: dict[str, Node] | None = No
 def test_failing_service_reports_replicas_slots_and_failures() -> None:
     tasks = [running(1), *(failed(slot, NOW - 10 * n) for slot in (2, 3, 4) for n in range(1, 4))]
     h = health_of(WORKER, *tasks)
-    assert (h.word, h.replicas, h.failures, h.severity) == ("failing", "1/4", 9, "err")
+    assert (h.state, h.replicas, h.failures, h.severity) == ("failing", "1/4", 9, "err")
     assert h.reason == "1 of 4 replicas runs; slots 2, 3 and 4 have failed 9 times in 10 min"
     assert h.error == "task: non-zero exit (126)"
     assert h.since == NOW - 30
@@ -109,12 +109,12 @@ def test_failure_count_is_a_minimum_when_history_is_full() -> None:
 
 def test_old_failures_do_not_count() -> None:
     h = health_of(WORKER, *(running(i) for i in range(1, 4)), failed(4, NOW - 700))
-    assert (h.word, h.failures) == ("starting", 0)
+    assert (h.state, h.failures) == ("starting", 0)
 
 
 def test_all_replicas_running_is_healthy_despite_a_failure() -> None:
     h = health_of(WORKER, *(running(i) for i in range(1, 5)), failed(4, NOW - 5))
-    assert (h.word, h.failures, h.error) == ("healthy", 1, "task: non-zero exit (126)")
+    assert (h.state, h.failures, h.error) == ("healthy", 1, "task: non-zero exit (126)")
     assert h.until == NOW + 595
 
 
@@ -123,16 +123,16 @@ def test_crash_looping_replica_is_not_healthy_right_after_start() -> None:
     ended = [failed(1, NOW - 10 * n) for n in range(1, 4)]
     h = health_of(replace(WORKER, replicas=1), running(1, since=NOW - 2), *ended)
     # THEN it is failing until it has run for a while
-    assert (h.word, h.replicas, h.until) == ("failing", "1/1", NOW + 28)
+    assert (h.state, h.replicas, h.until) == ("failing", "1/1", NOW + 28)
     assert h.reason == "1 of 1 replicas runs again; slot 1 has failed 3 times in 10 min"
     # AND healthy after that, or if it failed only once
-    assert health_of(replace(WORKER, replicas=1), running(1, since=NOW - 31), *ended).word == "healthy"
-    assert health_of(replace(WORKER, replicas=1), running(1, since=NOW - 2), ended[0]).word == "healthy"
+    assert health_of(replace(WORKER, replicas=1), running(1, since=NOW - 31), *ended).state == "healthy"
+    assert health_of(replace(WORKER, replicas=1), running(1, since=NOW - 2), ended[0]).state == "healthy"
 
 
 def test_pending_service_keeps_the_scheduler_message() -> None:
     h = health_of(replace(WORKER, replicas=1), pending(1))
-    assert (h.word, h.replicas) == ("pending", "0/1")
+    assert (h.state, h.replicas) == ("pending", "0/1")
     assert h.error.startswith("no suitable node")
     assert h.since == NOW - 60
 
@@ -146,7 +146,7 @@ def test_rollout_reports_its_progress() -> None:
     )
     old = [running(i, image="shop/worker:1.9") for i in (2, 3, 4)]
     h = health_of(s, running(1, created=NOW - 20), *old, failed(1, NOW - 25))
-    assert (h.word, h.updated) == ("updating", 1)
+    assert (h.state, h.updated) == ("updating", 1)
     assert h.reason == "1 of 4 replicas on shop/worker:1.10; 1 failure (2 allowed); about 1 min left"
 
 
@@ -166,15 +166,15 @@ def test_a_rollout_of_the_same_image_counts_new_tasks(state: str, done: str, doe
 def test_a_paused_update_is_degraded_with_the_engines_message() -> None:
     s = replace(WORKER, replicas=1, update=UpdateStatus(state="paused", message="update paused due to failure"))
     h = health_of(s, running(1))
-    assert (h.word, h.error) == ("degraded", "update paused due to failure")
+    assert (h.state, h.error) == ("degraded", "update paused due to failure")
 
 
 def test_states_of_stopped_starting_and_global_services() -> None:
-    assert health_of(replace(WORKER, replicas=0)).word == "stopped"
-    assert health_of(WORKER, running(1)).word == "starting"
+    assert health_of(replace(WORKER, replicas=0)).state == "stopped"
+    assert health_of(WORKER, running(1)).state == "starting"
     glob = Service(id="s", mode=Mode.GLOBAL, desired=2, running=2, has_counts=True)
-    assert health_of(glob, running(0, "n1"), running(0, "n2")).word == "healthy"
-    assert health_of(replace(glob, desired=0)).word == "pending"
+    assert health_of(glob, running(0, "n1"), running(0, "n2")).state == "healthy"
+    assert health_of(replace(glob, desired=0)).state == "pending"
 
 
 def test_global_service_desires_one_task_per_eligible_node() -> None:
@@ -194,7 +194,7 @@ def test_global_service_desires_one_task_per_eligible_node() -> None:
 
 def test_health_from_counts_without_tasks() -> None:
     counted = replace(WORKER, running=4, desired=4, has_counts=True)
-    assert service_health(counted, None, {}, NOW).word == "healthy"
+    assert service_health(counted, None, {}, NOW).state == "healthy"
     assert (
         service_health(replace(counted, running=3), None, {}, NOW).reason
         == "3 of 4 replicas; its tasks are not loaded yet"
@@ -217,15 +217,15 @@ def test_newer_counts_win_except_for_down_nodes() -> None:
 
 def test_jobs() -> None:
     job = Service(id="s", mode=Mode.REPLICATED_JOB, replicas=2, completed=2, has_counts=True)
-    assert health_of(job).word == "complete"
-    assert health_of(replace(job, completed=1), running(1)).word == "running"
-    assert health_of(replace(job, completed=0), failed(1, NOW - 5)).word == "failing"
+    assert health_of(job).state == "complete"
+    assert health_of(replace(job, completed=1), running(1)).state == "running"
+    assert health_of(replace(job, completed=0), failed(1, NOW - 5)).state == "failing"
 
 
 def test_slots_have_a_current_task_and_history() -> None:
     h = health_of(replace(WORKER, replicas=1), running(1, created=NOW), failed(1, NOW - 20), failed(1, NOW - 40))
     (slot,) = h.slots
-    assert (slot.word, slot.failures, [t.since for t in slot.past]) == ("running", 2, [NOW - 20, NOW - 40])
+    assert (slot.state, slot.failures, [t.since for t in slot.past]) == ("running", 2, [NOW - 20, NOW - 40])
 
 
 @pytest.mark.parametrize(
@@ -263,7 +263,7 @@ def test_task_states(state: str, word: str) -> None:
     ],
 )
 def test_node_states(more: dict[str, Any], word: str) -> None:
-    assert node_health(Node(id="n", **more)).word == word
+    assert node_health(Node(id="n", **more)).state == word
 
 
 @pytest.mark.parametrize(
@@ -281,20 +281,20 @@ def test_node_states(more: dict[str, Any], word: str) -> None:
 )
 def test_container_states(more: dict[str, Any], word: str, level: str) -> None:
     h = container_health(Container(id="c", **more))
-    assert (h.word, h.severity) == (word, level)
-    assert severity(h.word) == level
+    assert (h.state, h.severity) == (word, level)
+    assert severity(h.state) == level
 
 
 def test_network_health_follows_address_usage() -> None:
     net = overlay("net", "10.0.12.0/27")
     h = network_health(net, AddressUse("10.0.12.0/27", 27, 29))
-    assert (h.word, h.reason) == ("filling", "27 of 29 addresses used in 10.0.12.0/27; 2 more fit")
-    assert network_health(net, AddressUse("10.0.12.0/27", 29, 29)).word == "failing"
-    assert network_health(net, AddressUse("10.0.12.0/27", 5, 29)).word == "ready"
+    assert (h.state, h.reason) == ("filling", "27 of 29 addresses used in 10.0.12.0/27; 2 more fit")
+    assert network_health(net, AddressUse("10.0.12.0/27", 29, 29)).state == "failing"
+    assert network_health(net, AddressUse("10.0.12.0/27", 5, 29)).state == "ready"
 
 
 def test_an_overlay_without_a_subnet_fails() -> None:
-    assert network_health(replace(overlay("net"), ipam=Ipam()), AddressUse("", 0, None)).word == "failing"
+    assert network_health(replace(overlay("net"), ipam=Ipam()), AddressUse("", 0, None)).state == "failing"
 
 
 def manager(id: str, reachability: str = "reachable", leader: bool = False) -> Node:
@@ -316,7 +316,7 @@ def cluster(*objects: Any, error: str = "", control: bool = True) -> Snapshot:
 
 def test_quorum_counts() -> None:
     q = quorum(cluster(manager("m1", leader=True), manager("m2"), manager("m3")))
-    assert (q.word, q.managers, q.reachable, q.needed, q.survives, q.leader and q.leader.id) == (
+    assert (q.state, q.managers, q.reachable, q.needed, q.survives, q.leader and q.leader.id) == (
         "healthy",
         3,
         3,
@@ -325,10 +325,10 @@ def test_quorum_counts() -> None:
         "m1",
     )
     q = quorum(cluster(manager("m1", leader=True), manager("m2"), manager("m3", "unreachable")))
-    assert (q.word, q.survives) == ("degraded", 0)
+    assert (q.state, q.survives) == ("degraded", 0)
     q = quorum(cluster(manager("m1", leader=True), manager("m2"), manager("m3"), error="no leader"))
-    assert (q.word, q.reachable, q.held, q.problem) == ("failed", 1, False, "no leader")
-    assert quorum(cluster(control=False)).word != "healthy"
+    assert (q.state, q.reachable, q.held, q.problem) == ("failed", 1, False, "no leader")
+    assert quorum(cluster(control=False)).state != "healthy"
 
 
 # -- placement ------------------------------------------------------------------------------------------
@@ -513,7 +513,7 @@ def test_findings_come_worst_first() -> None:
         *(Task(id=f"a{i}", service_id="a", slot=1, state="running", networks=()) for i in range(1)),
     ]
     problems = findings(cluster(*objects), NOW)
-    assert [(f.word, f.name) for f in problems] == [
+    assert [(f.state, f.name) for f in problems] == [
         ("failing", "shop_worker"),
         ("down", "worker-5"),
         ("pending", "observe_loki"),
@@ -536,7 +536,7 @@ def test_rollback_is_not_suggested_after_a_rollback(state, suggested):
 
 def test_a_lost_quorum_is_the_first_finding() -> None:
     problems = findings(cluster(manager("m1"), manager("m2"), manager("m3"), error="no leader at all"), NOW)
-    assert (problems[0].kind, problems[0].word, problems[0].error) == (Kind.SWARM, "failed", "no leader at all")
+    assert (problems[0].kind, problems[0].state, problems[0].error) == (Kind.SWARM, "failed", "no leader at all")
 
 
 def test_leaderless_swarm_without_data_is_a_finding() -> None:
@@ -550,7 +550,7 @@ def test_leaderless_swarm_without_data_is_a_finding() -> None:
 def test_restarting_container_on_a_plain_engine_is_a_finding() -> None:
     s = snapshot(Container(id="c", name="loop", node_id="node-1", state="restarting", exit_code=1))
     (finding,) = findings(s, NOW)
-    assert (finding.word, finding.message) == ("failing", "keeps restarting (exit 1)")
+    assert (finding.state, finding.message) == ("failing", "keeps restarting (exit 1)")
 
 
 def test_stalled_replicas_are_a_finding() -> None:
@@ -584,11 +584,11 @@ def test_service_health_is_recomputed_only_on_change() -> None:
     later = fold(s, [Listing(Kind.TASK, (failed(1, NOW),), 6.0, "", Scope(services=frozenset({"s"})))]).snapshot
     second = services_health(later, NOW + 1)
     assert second["b"] is first["b"]
-    assert second["s"].word == "failing"
+    assert second["s"].state == "failing"
     # AND the failure expires with time
-    assert services_health(later, NOW + 601)["s"].word == "starting"
+    assert services_health(later, NOW + 601)["s"].state == "starting"
 
 
 def test_a_network_without_configs() -> None:
-    assert network_health(Network(id="h", driver="host"), AddressUse("", 0, None)).word == "ready"
+    assert network_health(Network(id="h", driver="host"), AddressUse("", 0, None)).state == "ready"
     assert IpamConfig().subnet == ""

@@ -214,7 +214,7 @@ def _note(name: str, ctx: RenderContext) -> tuple[str, str]:
     if network is None or network.ingress:
         return ("routing mesh" if network is not None else ""), "muted"
     use = addresses(network, ctx.snapshot)
-    tight = network_health(network, use).word in ("filling", "failing") and use.size
+    tight = network_health(network, use).state in ("filling", "failing") and use.size
     return (f"{use.used} of {use.size} {sym('look')}", "warn") if tight else ("", "")
 
 

@@ -169,7 +169,7 @@ def endpoint_state(row: EndpointRow, ctx: RenderContext) -> tuple[str, str]:
     if row.task is not None:
         status = task_state(row.task, ctx)
     elif row.container is not None:
-        status = container_health(row.container).word
+        status = container_health(row.container).state
     else:
         return "unknown", "not listed"
     return status, "in use" if status in ("running", "healthy") else status

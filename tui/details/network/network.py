@@ -64,8 +64,8 @@ def network_state_line(network: Network, ctx: RenderContext) -> Line:
     """Formats a network's usage: ``● in use by 2 services, 4 endpoints, on 3 nodes``."""
     use = addresses(network, ctx.snapshot)
     h = network_health(network, use)
-    if h.word in ("filling", "failing"):
-        return line(health_state(h.word), f", {h.reason}")
+    if h.state in ("filling", "failing"):
+        return line(health_state(h.state), f", {h.reason}")
     if network.config_only:
         return state("none", "config-only: a template for other networks")
     rows = [r for r in endpoints_of(network, ctx.snapshot) if not r.balancer]
@@ -120,7 +120,7 @@ def _addresses(sheet: Sheet, network: Network) -> None:
         if index == 0 and use.size:
             text = f"  {number(use.used)} used, {number(use.free)} free"
             cells = max(8, min(30, sheet.cells - width(config.subnet) - 3 - width(text)))
-            tone = {"filling": "warn", "failing": "err"}.get(h.word, "ok")
+            tone = {"filling": "warn", "failing": "err"}.get(h.state, "ok")
             bar = line("   ", gauge(use.used, use.size, cells, tone), text)
         sheet.text(line(config.subnet, bar), hang=2)
         sheet.text(
@@ -217,8 +217,8 @@ def _compact(network: Network, ctx: RenderContext, cells: int) -> tuple[Line, ..
     ends = [f"{r.name} {host(r.ipv4)}" for r in endpoints]
     bar: Line = ()
     if use.size:
-        tone = {"filling": "warn", "failing": "err"}.get(h.word, "")
-        bar = line("  ", gauge(use.used, use.size, max(8, min(24, cells - 56)), tone), "  ", used_line(use, h.word))
+        tone = {"filling": "warn", "failing": "err"}.get(h.state, "")
+        bar = line("  ", gauge(use.used, use.size, max(8, min(24, cells - 56)), tone), "  ", used_line(use, h.state))
     return (
         one_row("state", network_state_line(network, ctx), cells=cells),
         one_row("scope", _scope(network, ctx.snapshot), cells=cells),

@@ -285,7 +285,7 @@ def _notes(service: Service, networks: Sequence[Network], ctx: RenderContext) ->
         notes.append((("ingress carries published ports only; services cannot reach each other over it.", "muted"),))
     for network in networks:
         use = addresses(network, ctx.snapshot)
-        if network_health(network, use).word in ("filling", "failing"):
+        if network_health(network, use).state in ("filling", "failing"):
             warning = (
                 f" {network.name} is nearly full: {use.used} of {use.size}"
                 if use.size

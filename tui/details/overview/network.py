@@ -53,7 +53,7 @@ def networks_block(ctx: RenderContext, cells: int, height: int) -> Block:
 
 
 def _network_row(network: Network, use: AddressUse, names: int, bar: int) -> Line:
-    status = network_health(network, use).word
+    status = network_health(network, use).state
     tone = {"filling": "warn", "failing": "err"}.get(status, "")
     parts: list[Span] = [
         *fit(line(network.name), names, truncate="m"),
@@ -75,7 +75,7 @@ def compact_networks(ctx: RenderContext, cells: int, height: int) -> tuple[Line,
     """Renders the networks with the highest address usage, one per row, for 80-column screens."""
     rows: list[Line] = []
     for network, use in _fullest(ctx, _counted(ctx), height):
-        status = network_health(network, use).word
+        status = network_health(network, use).state
         tone = {"filling": "warn", "failing": "err"}.get(status, "")
         bar = max(6, min(22, cells - 18 - 2 - 16 - 3 - 20))
         gauge_line = fit(gauge(use.used, use.size, bar, tone) if use.size else (), bar)

@@ -30,10 +30,10 @@ from tui.text.span import Align, Line, Span, line
 def quorum_line(ctx: RenderContext) -> Line:
     """Formats the quorum state: ``● healthy, 3 of 3 managers``."""
     q = quorum(ctx.snapshot)
-    if q.word == "unknown":
+    if q.state == "unknown":
         return state("unknown", "unknown")
     counts = f", {q.reachable} of {plural(q.managers, 'manager')}"
-    return line(health_state(q.word), counts)
+    return line(health_state(q.state), counts)
 
 
 def fault_tolerance(ctx: RenderContext) -> str:
@@ -54,7 +54,7 @@ def task_counts(ctx: RenderContext) -> Line:
     s = ctx.snapshot
     if not tasks_known(s):
         health = services_health(s, ctx.now).values()
-        running, desired = sum(h.running for h in health), sum(h.wanted for h in health if h.word != "complete")
+        running, desired = sum(h.running for h in health), sum(h.wanted for h in health if h.state != "complete")
         return line(count_of(running, desired, "running")) if s.services else ()
     states: Counter[str] = Counter()
     for task in s.tasks.values():
@@ -111,7 +111,7 @@ def nodes_block(ctx: RenderContext, cells: int, height: int, *, summary: bool = 
     nodes = sorted(s.nodes.values(), key=_node_order)
     room = max(height - (4 if summary else 2), 1)
     if len(nodes) > room:
-        nodes = sorted(nodes, key=lambda n: (rank(node_health(n).word), *_node_order(n)))[: room - 1]
+        nodes = sorted(nodes, key=lambda n: (rank(node_health(n).state), *_node_order(n)))[: room - 1]
     columns = _node_columns(ctx, nodes)
     sizes = {title: max([len(title), *map(line_width, values)]) for title, values in columns.items()}
     sizes["NAME"] = min(sizes["NAME"], max(16, cells // 3))
@@ -200,7 +200,7 @@ def node_counts(nodes: Iterable[Node]) -> str:
     """Counts nodes by state, such as ``6 active, 1 drained, 1 down``."""
     states: Counter[str] = Counter()
     for node in nodes:
-        states["active" if node.takes_tasks else node_health(node).word] += 1
+        states["active" if node.takes_tasks else node_health(node).state] += 1
     order = sorted(states.items(), key=lambda item: (item[0] != "active", rank(item[0]), item[0]))
     return ", ".join(f"{count} {word}" for word, count in order)
 
@@ -213,8 +213,8 @@ def services_block(ctx: RenderContext, cells: int, height: int) -> Block:
     for service in sorted(s.services.values(), key=lambda x: x.name):
         h = health.get(service.id)
         if h is not None:
-            shown = f"{h.wanted}/{h.wanted}" if h.word == "complete" else h.replicas
-            groups.setdefault(h.word, []).append(((service.name, ""), (f" {shown}", "muted")))
+            shown = f"{h.wanted}/{h.wanted}" if h.state == "complete" else h.replicas
+            groups.setdefault(h.state, []).append(((service.name, ""), (f" {shown}", "muted")))
     states = sorted(groups, key=lambda w: (rank(w), w))
     rows: list[Line] = []
     left = height - 1
@@ -286,16 +286,16 @@ def compact_summary(ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     s = ctx.snapshot
     q = quorum(s)
     parts: list[Line] = []
-    if q.word != "unknown":
+    if q.state != "unknown":
         spare = fault_tolerance(ctx)
-        parts.append(line(health_state(q.word, f"{q.reachable} of {q.managers}, {spare}")))
+        parts.append(line(health_state(q.state, f"{q.reachable} of {q.managers}, {spare}")))
     if q.leader is not None:
         leader = line(("leader ", "muted"), (sym("leader"), "accent"), f" {q.leader.name}")
         local = line(leader, ", this node" if q.leader.id == s.node_id else "")
         # Leave out the note, and then the leader, rather than cut the row.
         parts += [variant for variant in (local, leader) if 10 + line_width(spaced(*parts, variant)) <= cells][:1]
-    nodes = Counter(node_health(n).word for n in s.nodes.values())
-    services = Counter(h.word for h in services_health(s, ctx.now).values())
+    nodes = Counter(node_health(n).state for n in s.nodes.values())
+    services = Counter(h.state for h in services_health(s, ctx.now).values())
     rows = (
         ("quorum", spaced(*parts)),
         ("nodes", tally(nodes)),

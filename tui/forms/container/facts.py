@@ -85,7 +85,7 @@ def node_list(view: FormView, typed: str) -> Sequence[Candidate]:
     return tuple(one for *_, one in sorted(ranked, key=lambda row: row[:2]))
 
 
-def node_verdict(view: FormView) -> Line | None:
+def node_hint(view: FormView) -> Line | None:
     """Returns the hint beside the form's node field, such as ``3 eligible`` (nodes that can run the container).
 
     If the field is empty, the hint is ``this node`` or ``this engine``.
@@ -128,7 +128,7 @@ def checks(view: FormView) -> Sequence[Diagnostic]:
 # Name, networks, ports and the rest
 
 
-def name_verdict(view: FormView) -> Line | None:
+def name_hint(view: FormView) -> Line | None:
     """Returns the hint beside the container name field, such as ``✓ free on worker-3``."""
     if not view.list("name"):
         return quiet("random if empty")
@@ -163,7 +163,7 @@ def _networks(view: FormView) -> list[Network]:
     return [network for network in _usable(view) if {network.name, network.id} & set(names)]
 
 
-def network_verdict(view: FormView) -> Line | None:
+def network_hint(view: FormView) -> Line | None:
     """Returns the hint beside the network field: how many addresses are free in the chosen network."""
     networks = _networks(view)
     if not view.list("network"):
@@ -173,7 +173,7 @@ def network_verdict(view: FormView) -> Line | None:
     return good(describe_capacity(networks[0], view.snapshot) or networks[0].driver)
 
 
-def publish_verdict(view: FormView) -> Line | None:
+def publish_hint(view: FormView) -> Line | None:
     """Returns the hint beside the published ports field, such as ``✓ on worker-3 only``."""
     if not view.is_valid("publish"):
         return None
@@ -207,19 +207,19 @@ def restart_list(view: FormView, typed: str) -> Sequence[Candidate]:
     return tuple(Candidate(text, about) for text, about in _RESTART if typed in text)
 
 
-def restart_verdict(view: FormView) -> Line | None:
+def restart_hint(view: FormView) -> Line | None:
     """Returns the hint beside the restart policy field, such as ``never restarted``."""
     about = dict(_RESTART).get(view.text("restart") or "no", "")
     return quiet(about.partition(",")[0]) if about else None
 
 
-def memory_verdict(view: FormView) -> Line | None:
+def memory_hint(view: FormView) -> Line | None:
     """Returns the hint beside the memory limit field: the chosen node's total memory."""
     node = _node(view)
     return quiet(f"of {size(node.memory)}") if node is not None and node.memory else None
 
 
-def command_verdict(view: FormView) -> Line | None:
+def command_hint(view: FormView) -> Line | None:
     """Returns the hint beside the command field: ``image default`` while it is empty."""
     return None if view.text("COMMAND") else quiet("image default")
 

@@ -10,7 +10,7 @@ from backends.change.container.run_compile import new_container
 from backends.change.container.run_requests import ContainerRun
 from backends.change.verbs import verb_for
 from tui.forms.container import facts
-from tui.forms.service.facts import env_verdict, image_offer, image_verdict
+from tui.forms.service.facts import env_hint, image_hint, image_offer
 from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, TargetEngine
 
 NODE = Flag("node", types.STRING, "Node to run it on", Section.BASIC, source=Source.NODE)
@@ -19,40 +19,40 @@ FIELDS = MappingProxyType(
         "IMAGE": FieldSpec(
             "Image",
             "NAME:TAG. The node pulls it first if it is missing.",
-            verdict=image_verdict,
+            hint=image_hint,
             offer=image_offer,
             placeholder="image-not-typed-yet",
         ),
         "COMMAND": FieldSpec(
             "Command",
             "Replaces the image's default command; quoted as in a shell.",
-            verdict=facts.command_verdict,
+            hint=facts.command_hint,
             section=Section.CONTAINER,
         ),
         "node": FieldSpec(
-            "Node", verdict=facts.node_verdict, below=facts.node_below, suggest=facts.node_list, offer=facts.node_offer
+            "Node", hint=facts.node_hint, below=facts.node_below, suggest=facts.node_list, offer=facts.node_offer
         ),
-        "name": FieldSpec(verdict=facts.name_verdict),
+        "name": FieldSpec(hint=facts.name_hint),
         "network": FieldSpec(
             "Networks",
             "A swarm network must be attachable. DNS names resolve on user-defined networks, not on the default one.",
-            verdict=facts.network_verdict,
+            hint=facts.network_hint,
             suggest=facts.network_list,
         ),
         "publish": FieldSpec(
             "Publish",
             "8080:80 publishes port 80 of the container as port 8080 of its node.",
-            verdict=facts.publish_verdict,
+            hint=facts.publish_hint,
             offer=facts.publish_offer,
         ),
         "publish-all": FieldSpec("Publish all"),
-        "env": FieldSpec("Environment", verdict=env_verdict),
+        "env": FieldSpec("Environment", hint=env_hint),
         "volume": FieldSpec(
             "Volumes", "NAME:/PATH is a volume, /DIR:/PATH a bind mount from the node.", suggest=facts.volume_list
         ),
         "mount": FieldSpec("Mounts"),
-        "restart": FieldSpec("Restart", verdict=facts.restart_verdict, suggest=facts.restart_list),
-        "memory": FieldSpec("Memory limit", verdict=facts.memory_verdict),
+        "restart": FieldSpec("Restart", hint=facts.restart_hint, suggest=facts.restart_list),
+        "memory": FieldSpec("Memory limit", hint=facts.memory_hint),
         "cpus": FieldSpec("CPU limit"),
         "pids-limit": FieldSpec("PIDs limit"),
         "rm": FieldSpec("Remove on exit"),

@@ -86,11 +86,11 @@ def _text_flag(noun: str) -> Flag:
     return Flag("text", types.STRING, about, Section.BASIC, secret=noun == "secret")
 
 
-def _name_verdict(view: FormView) -> Line | None:
+def _name_hint(view: FormView) -> Line | None:
     return good("free") if view.is_valid(view.spec.essentials[0]) else None
 
 
-def _text_verdict(view: FormView) -> Line:
+def _text_hint(view: FormView) -> Line:
     text, noun = view.text("text"), noun_of(view)
     editor = line((view.ctx.keys.get("form.editor", "^x"), "strong bold"), (" opens your editor", "muted"))
     if not text or noun == "secret":
@@ -120,9 +120,9 @@ def _spec(request: type[DataCreate]) -> FormSpec:
         essentials=(name, "text", "FILE", "label"),
         fields=MappingProxyType(
             {
-                name: FieldSpec("Name", verdict=_name_verdict, placeholder=f"{noun}-not-typed-yet"),
+                name: FieldSpec("Name", hint=_name_hint, placeholder=f"{noun}-not-typed-yet"),
                 "FILE": FieldSpec("Or a file", "Path of a local file with the content.", required=False),
-                "text": FieldSpec("Text" if noun == "config" else "Value", verdict=_text_verdict, lines=True),
+                "text": FieldSpec("Text" if noun == "config" else "Value", hint=_text_hint, lines=True),
                 "label": FieldSpec("Labels"),
             }
         ),

@@ -114,7 +114,7 @@ def _about(container: Container, snapshot: Snapshot) -> str:
     return f"{container.state}{where}{task}"
 
 
-def network_verdict(view: FormView) -> Line | None:
+def network_hint(view: FormView) -> Line | None:
     """Returns the hint beside the network field: how many addresses are free in the chosen network."""
     network = network_of(view)
     if network is None or not view.is_valid("NETWORK"):
@@ -135,15 +135,15 @@ def network_below(view: FormView) -> Line | None:
     return quiet(f"not listed: {reasons}")
 
 
-def alias_verdict(view: FormView) -> Line | None:
+def alias_hint(view: FormView) -> Line | None:
     """Returns the hint beside the alias field: ``✓ free`` if the network alias is not in use."""
     if not view.list("alias"):
         return quiet("extra DNS name")
     return good("free") if not view.errors("alias") else None
 
 
-def _address_verdict(flag: str, version: int) -> Callable[[FormView], Line | None]:
-    def verdict(view: FormView) -> Line | None:
+def _address_hint(flag: str, version: int) -> Callable[[FormView], Line | None]:
+    def hint(view: FormView) -> Line | None:
         network, text = network_of(view), view.text(flag)
         if not text:
             if network is not None and not subnets_of(network, version):
@@ -153,7 +153,7 @@ def _address_verdict(flag: str, version: int) -> Callable[[FormView], Line | Non
             return None
         return good("free")
 
-    return verdict
+    return hint
 
 
 def _address_list(version: int) -> Callable[[FormView, str], Sequence[Candidate]]:
@@ -180,7 +180,7 @@ def _address_offer(flag: str, version: int) -> Callable[[FormView], FieldOffer |
     return offer
 
 
-def priority_verdict(view: FormView) -> Line | None:
+def priority_hint(view: FormView) -> Line | None:
     """Returns the hint beside the gateway priority field: which network will provide the default gateway."""
     network, container = network_of(view), container_of(view)
     if network is None or container is None:
@@ -256,21 +256,21 @@ SPEC = FormSpec(
     essentials=("NETWORK", "CONTAINER", "alias", "ip", "gw-priority"),
     fields=MappingProxyType(
         {
-            "NETWORK": FieldSpec(verdict=network_verdict, below=network_below, suggest=network_list),
+            "NETWORK": FieldSpec(hint=network_hint, below=network_below, suggest=network_list),
             "CONTAINER": FieldSpec(suggest=container_list),
             "alias": FieldSpec(
                 about="A DNS name of the container on this network, besides its name and its short ID.",
-                verdict=alias_verdict,
+                hint=alias_hint,
             ),
             "ip": FieldSpec(
                 "IPv4",
-                verdict=_address_verdict("ip", 4),
+                hint=_address_hint("ip", 4),
                 offer=_address_offer("ip", 4),
                 suggest=_address_list(4),
             ),
             "ip6": FieldSpec(
                 "IPv6",
-                verdict=_address_verdict("ip6", 6),
+                hint=_address_hint("ip6", 6),
                 offer=_address_offer("ip6", 6),
                 suggest=_address_list(6),
             ),
@@ -278,7 +278,7 @@ SPEC = FormSpec(
             "gw-priority": FieldSpec(
                 "Gateway priority",
                 "The network with the highest priority provides the default gateway; ties go to the first by name.",
-                verdict=priority_verdict,
+                hint=priority_hint,
             ),
             "link": FieldSpec("Links"),
             "driver-opt": FieldSpec(

@@ -27,35 +27,35 @@ EXTRA = (
 )
 FIELDS = MappingProxyType(
     {
-        "NETWORK": FieldSpec("Name", verdict=facts.name_verdict, placeholder="network-not-typed-yet"),
-        "driver": FieldSpec(verdict=facts.driver_verdict, below=facts.driver_below, choices=facts.drivers),
+        "NETWORK": FieldSpec("Name", hint=facts.name_hint, placeholder="network-not-typed-yet"),
+        "driver": FieldSpec(hint=facts.driver_hint, below=facts.driver_below, choices=facts.drivers),
         "subnet": FieldSpec(
             about="IPv4 and IPv6; each has its own gateway and range.",
-            verdict=facts.subnet_verdict,
+            hint=facts.subnet_hint,
             offer=facts.subnet_offer,
             suggest=facts.subnet_list,
         ),
-        "gateway": FieldSpec(verdict=facts.gateway_verdict, offer=facts.gateway_offer, suggest=facts.gateway_list),
+        "gateway": FieldSpec(hint=facts.gateway_hint, offer=facts.gateway_offer, suggest=facts.gateway_list),
         "ip-range": FieldSpec(
             "IP range",
             "The part of the subnet from which containers get their addresses.",
-            verdict=facts.range_verdict,
+            hint=facts.range_hint,
         ),
         "attachable": FieldSpec(
             about="Standalone containers can connect to it too, not only services.", below=facts.attachable_below
         ),
         "encrypted": FieldSpec(
             about="Uses IPsec, which reduces throughput. Needs IP protocol 50 (ESP) between the nodes.",
-            verdict=facts.encrypted_verdict,
+            hint=facts.encrypted_hint,
         ),
         "mtu": FieldSpec(
             "MTU",
             "VXLAN adds 50 bytes to each packet: 1450 suits interfaces with an MTU of 1500.",
-            verdict=facts.mtu_verdict,
+            hint=facts.mtu_hint,
             offer=facts.mtu_offer,
         ),
-        "parent": FieldSpec(verdict=facts.parent_verdict, suggest=facts.parent_list),
-        "node": FieldSpec("On node", verdict=facts.node_verdict, choices=facts.nodes),
+        "parent": FieldSpec(hint=facts.parent_hint, suggest=facts.parent_list),
+        "node": FieldSpec("On node", hint=facts.node_hint, choices=facts.nodes),
         "aux-address": FieldSpec(
             "Reserved addresses", "Addresses never assigned to containers: router=192.168.1.1 for a macvlan on a LAN."
         ),

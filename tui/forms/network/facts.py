@@ -83,7 +83,7 @@ def nodes(view: FormView) -> Sequence[Candidate]:
     return tuple(options + sorted((Candidate(snapshot.nodes[i].name) for i in live), key=lambda one: one.text))
 
 
-def node_verdict(view: FormView) -> Line | None:
+def node_hint(view: FormView) -> Line | None:
     """Returns the hint shown beside the node field of the form that creates a network.
 
     Examples: ``all nodes`` for an overlay network, or ``← → 3 choices`` while the user is picking a node.
@@ -118,7 +118,7 @@ def drivers(view: FormView) -> Sequence[Candidate]:
     return tuple(Candidate(name, purpose(name)) for name in (*built_in, *sorted(plugins(view))))
 
 
-def driver_verdict(view: FormView) -> Line | None:
+def driver_hint(view: FormView) -> Line | None:
     """Returns the hint ``← → other drivers`` while the form's driver field has the focus; else ``None``."""
     if view.focused == "driver":
         return line(("← → ", ""), ("other drivers", "muted"))
@@ -136,7 +136,7 @@ def driver_below(view: FormView) -> Line | None:
     return ((purpose(name), "muted"),)
 
 
-def name_verdict(view: FormView) -> Line | None:
+def name_hint(view: FormView) -> Line | None:
     """Returns the hint beside the name field: ``✓ free`` if the network name is available."""
     return good("free") if view.is_valid("NETWORK") else None
 
@@ -151,7 +151,7 @@ def size_of(text: str) -> str:
     return f"{number(max(0, subnet.num_addresses - 3))} addresses"
 
 
-def subnet_verdict(view: FormView) -> Line | None:
+def subnet_hint(view: FormView) -> Line | None:
     """Returns the hint beside the subnet field: the size of the entered subnet.
 
     If the field is empty, the hint shows the subnet that would be used by default.
@@ -192,7 +192,7 @@ def _overlapped(view: FormView, subnet: subnets.Subnet) -> bool:
     return bool(subnets.overlapping(subnet, used(view)))
 
 
-def gateway_verdict(view: FormView) -> Line | None:
+def gateway_hint(view: FormView) -> Line | None:
     """Returns the hint beside the gateway field, such as ``✓ in the subnet``.
 
     While the field is empty, the hint names Docker's default: ``first address``.
@@ -211,7 +211,7 @@ def gateway_offer(view: FormView) -> FieldOffer | None:
     return FieldOffer(first, (first,))
 
 
-def range_verdict(view: FormView) -> Line | None:
+def range_hint(view: FormView) -> Line | None:
     """Returns the hint beside the IP range field: the number of addresses in the range."""
     texts = view.list("ip-range")
     if not texts:
@@ -252,7 +252,7 @@ def _overhead(view: FormView) -> int:
     return VXLAN_BYTES + (ESP_BYTES if view.text("encrypted") == "true" else 0)
 
 
-def mtu_verdict(view: FormView) -> Line | None:
+def mtu_hint(view: FormView) -> Line | None:
     """Returns the hint beside the MTU field, such as ``✓ fits eth0, 1500`` (a node's interface and its MTU).
 
     While the field is empty, the hint shows the default MTU.
@@ -278,12 +278,12 @@ def mtu_offer(view: FormView) -> FieldOffer | None:
     return FieldOffer(str(mtu - _overhead(view)), (str(mtu - _overhead(view)),))
 
 
-def encrypted_verdict(view: FormView) -> Line | None:
+def encrypted_hint(view: FormView) -> Line | None:
     """Returns the hint beside the "encrypted" field: firewalls must allow ESP (IP protocol 50)."""
     return quiet("needs ESP, protocol 50") if is_overlay(view) else quiet("overlays only")
 
 
-def parent_verdict(view: FormView) -> Line | None:
+def parent_hint(view: FormView) -> Line | None:
     """Returns a hint such as ``on worker-1`` for the ``parent`` field of a macvlan or ipvlan network.
 
     The hint lists the nodes that have the network interface named in that field.

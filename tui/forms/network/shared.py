@@ -209,7 +209,7 @@ def _to_flags(values: Values) -> Values:
     return {**{name: texts for name, texts in values.items() if name not in local_fields}, "config-only": ("true",)}
 
 
-def _node_verdict(field: str, view: FormView) -> Line | None:
+def _node_hint(field: str, view: FormView) -> Line | None:
     row = next(one for one in _rows(view) if one.field == field)
     if row.allocation is None or row.problem is not None:
         return None
@@ -226,11 +226,11 @@ def _default_hint(name: str, value: Callable[[FormView], object]) -> Callable[[F
     While the field is empty, the hint shows the default, which is ``value(view)``.
     """
 
-    def verdict(view: FormView) -> Line | None:
+    def hint(view: FormView) -> Line | None:
         default = None if view.list(name) else value(view)
         return quiet(f"default {default}") if default is not None else None
 
-    return verdict
+    return hint
 
 
 def _side(view: FormView, cells: int) -> Sequence[Line]:
@@ -252,17 +252,17 @@ _FIELDS = {
     "opt": FieldSpec("Other options", "Such as macvlan_mode=bridge or ipvlan_mode=l2."),
     "kind": FieldSpec("Kind", "Use ipvlan if a switch or hypervisor drops unknown MAC addresses."),
     "vlan": FieldSpec(
-        "VLAN", "Docker creates a subinterface: eth0.130 for VLAN 130.", verdict=_default_hint("vlan", lambda _: "none")
+        "VLAN", "Docker creates a subinterface: eth0.130 for VLAN 130.", hint=_default_hint("vlan", lambda _: "none")
     ),
-    "subnet": FieldSpec(about="The subnet of the LAN.", verdict=_default_hint("subnet", _subnet)),
+    "subnet": FieldSpec(about="The subnet of the LAN.", hint=_default_hint("subnet", _subnet)),
     "gateway": FieldSpec(
         about="The router of the LAN.",
-        verdict=_default_hint("gateway", lambda view: subnet[1] if (subnet := _subnet(view)) is not None else None),
+        hint=_default_hint("gateway", lambda view: subnet[1] if (subnet := _subnet(view)) is not None else None),
     ),
     "ip-range": FieldSpec(
         "IP range",
         "Divided among the nodes. Nothing else on the LAN may use these addresses.",
-        verdict=_default_hint("ip-range", _pool),
+        hint=_default_hint("ip-range", _pool),
     ),
 }
 
@@ -274,7 +274,7 @@ def _for_cluster(spec: FormSpec, snapshot: Snapshot) -> FormSpec:
     )
     about = f"An interface, a range or both: eth0 10.30.130.16/28. {_EXCLUDE} excludes the node."
     fields = {
-        f"{_NODE_PREFIX}{name}": FieldSpec(name, about, verdict=partial(_node_verdict, f"{_NODE_PREFIX}{name}"))
+        f"{_NODE_PREFIX}{name}": FieldSpec(name, about, hint=partial(_node_hint, f"{_NODE_PREFIX}{name}"))
         for name in names
     }
     return replace(

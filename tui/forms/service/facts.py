@@ -70,7 +70,7 @@ def service(view: FormView) -> Service | None:
     return checked.service if checked is not None else None
 
 
-def image_verdict(view: FormView) -> Line | None:
+def image_hint(view: FormView) -> Line | None:
     """Returns the hint for the image field: how many nodes have the image, or ``will be pulled``."""
     if not view.is_valid("IMAGE"):
         return None
@@ -136,7 +136,7 @@ def image_offer(view: FormView) -> FieldOffer | None:
     return None
 
 
-def name_verdict(view: FormView) -> Line | None:
+def name_hint(view: FormView) -> Line | None:
     """Returns the hint for the name field: ``✓ free`` if the service name is available."""
     if not view.list("name"):
         return quiet("random if empty")
@@ -155,7 +155,7 @@ def name_offer(view: FormView) -> FieldOffer | None:
     return FieldOffer(free, (free,))
 
 
-def replicas_verdict(view: FormView) -> Line | None:
+def replicas_hint(view: FormView) -> Line | None:
     """Returns the hint for the replicas field: how many nodes can run the service."""
     svc, where = service(view), placement_of(view)
     if svc is None or where is None:
@@ -171,7 +171,7 @@ def replicas_verdict(view: FormView) -> Line | None:
     return quiet(f"on up to {plural(fitting, 'node')}" if view.text("replicas") else f"{desired} if empty")
 
 
-def network_verdict(view: FormView) -> Line | None:
+def network_hint(view: FormView) -> Line | None:
     """Returns the hint shown beside the network field of the service form.
 
     If one network is chosen, the hint is its driver and subnets. Otherwise it says how many of the swarm's networks are
@@ -187,7 +187,7 @@ def network_verdict(view: FormView) -> Line | None:
     return quiet(f"{len(svc.networks)} of {total}")
 
 
-def publish_verdict(view: FormView) -> Line | None:
+def publish_hint(view: FormView) -> Line | None:
     """Returns the hint for the published ports, such as ``✓ port 8080 free, ingress, tcp``."""
     ports = [port for text in view.list("publish") for port in _ports(text)]
     if not ports:
@@ -234,7 +234,7 @@ def publish_offer(view: FormView) -> FieldOffer | None:
     return None
 
 
-def env_verdict(view: FormView) -> Line | None:
+def env_hint(view: FormView) -> Line | None:
     """Returns the hint for the environment field, such as ``2 variables``."""
     count = len(view.list("env"))
     return quiet(plural(count, "variable")) if count else None
@@ -243,16 +243,16 @@ def env_verdict(view: FormView) -> Line | None:
 def exist(name: str) -> Callable[[FormView], Line | None]:
     """Returns a function that builds the ``✓ exists`` hint for a form's ``secret`` or ``config`` field."""
 
-    def verdict(view: FormView) -> Line | None:
+    def hint(view: FormView) -> Line | None:
         if not view.is_valid(name):
             return None
         count = len(view.list(name))
         return good("exists" if count == 1 else f"{count} {name}s exist")
 
-    return verdict
+    return hint
 
 
-def constraint_verdict(view: FormView) -> Line | None:
+def constraint_hint(view: FormView) -> Line | None:
     """Returns the hint for the placement constraints: how many nodes match, such as ``✓ matches 2 of 6``."""
     texts = view.list("constraint")
     if not texts:
@@ -277,13 +277,13 @@ def _matching(view: FormView) -> tuple[list[str], int]:
     return sorted(n.name for n in nodes if all(satisfies(n, one) for one in constraints)), len(nodes)
 
 
-def memory_verdict(name: str) -> Callable[[FormView], Line | None]:
+def memory_hint(name: str) -> Callable[[FormView], Line | None]:
     """Returns a function that builds the hint for the memory field ``name``: ``fits on 3 of 5 nodes``.
 
     The hint compares the entered amount with the total memory of each node that could run the service.
     """
 
-    def verdict(view: FormView) -> Line | None:
+    def hint(view: FormView) -> Line | None:
         try:
             amount = parse_size(view.text(name)) if view.list(name) else 0
         except BadValue:
@@ -298,7 +298,7 @@ def memory_verdict(name: str) -> Callable[[FormView], Line | None]:
             return ((f"{sym('look')} largest node has {size(largest)}", "warn"),)
         return good(f"fits on {fitting} of {plural(len(nodes), 'node')}")
 
-    return verdict
+    return hint
 
 
 def checks(view: FormView) -> Sequence[Diagnostic]:

@@ -87,7 +87,7 @@ def _shown(address: str) -> str:
     return f"[{address}]" if ":" in address else address
 
 
-def advertise_verdict(view: FormView) -> Line | None:
+def advertise_hint(view: FormView) -> Line | None:
     """Returns the hint for the advertise address: ``✓ eth0``, or why other nodes cannot reach it."""
     if not view.text("advertise-addr"):
         if not machine(view).addresses:
@@ -122,7 +122,7 @@ def advertise_offer(view: FormView) -> FieldOffer | None:
     return FieldOffer(addresses[0].text, (addresses[0].text,))
 
 
-def listen_verdict(view: FormView) -> Line | None:
+def listen_hint(view: FormView) -> Line | None:
     """Returns the hint for the listen address: whether its port is available, such as ``✓ 2377 is free``."""
     return _tcp(view, _port(view.text("listen-addr") or "0.0.0.0:2377"))
 
@@ -134,7 +134,7 @@ def _tcp(view: FormView, port: int) -> Line | None:
     return bad(f"{port} is in use") if port in facts.tcp else good(f"{port} is free")
 
 
-def data_verdict(view: FormView) -> Line | None:
+def data_hint(view: FormView) -> Line | None:
     """Returns the hint beside the ``--data-path-addr`` field: the name of the interface that has this address."""
     if not view.text("data-path-addr"):
         return quiet("the advertise address")
@@ -142,7 +142,7 @@ def data_verdict(view: FormView) -> Line | None:
     return None if address is None else bad(address.interface) if address.local_only else good(address.interface)
 
 
-def port_verdict(view: FormView) -> Line | None:
+def port_hint(view: FormView) -> Line | None:
     """Returns the hint beside the data path port field: whether that UDP port is free on the engine's host."""
     text = view.text("data-path-port")
     port = int(text) if text.isdecimal() and text != "0" else 4789
@@ -191,7 +191,7 @@ def pool_list(view: FormView, typed: str) -> Sequence[Candidate]:
     return tuple(one for one in options if one.text.startswith(typed))
 
 
-def pool_verdict(view: FormView) -> Line | None:
+def pool_hint(view: FormView) -> Line | None:
     """Returns the hint for the ``--default-addr-pool`` field, such as ``✓ no overlap``.
 
     The hint warns if a pool overlaps a subnet in use. Returns ``None`` if the field's value is invalid.
@@ -210,7 +210,7 @@ def pool_offer(view: FormView) -> FieldOffer | None:
     return FieldOffer(free[0], (free[0],)) if overlapped(view) and free else None
 
 
-def size_verdict(view: FormView) -> Line | None:
+def size_hint(view: FormView) -> Line | None:
     """Returns a hint with the number of networks that fit in the address pools."""
     text = view.text("default-addr-pool-mask-length") or "24"
     if not text.isdecimal() or view.errors("default-addr-pool-mask-length"):
@@ -219,12 +219,12 @@ def size_verdict(view: FormView) -> Line | None:
     return quiet(f"{number(count)} networks")
 
 
-def availability_verdict(view: FormView) -> Line | None:
+def availability_hint(view: FormView) -> Line | None:
     effects = {"pause": "gets no new tasks", "drain": "runs no tasks"}
     return quiet(effects.get(view.text("availability"), "accepts tasks"))
 
 
-def autolock_verdict(view: FormView) -> Line | None:
+def autolock_hint(view: FormView) -> Line | None:
     if view.text("autolock") == "true":
         return caution("save the unlock key")
     return quiet("no unlock key")

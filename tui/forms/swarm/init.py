@@ -35,7 +35,7 @@ FIELDS = MappingProxyType(
         "advertise-addr": FieldSpec(
             "Advertise address",
             "The address or interface on which the other nodes reach this one.",
-            verdict=facts.advertise_verdict,
+            hint=facts.advertise_hint,
             below=facts.advertise_below,
             offer=facts.advertise_offer,
             suggest=facts.address_list,
@@ -43,36 +43,36 @@ FIELDS = MappingProxyType(
         "listen-addr": FieldSpec(
             "Listen address",
             "The address on which this manager accepts connections from nodes.",
-            verdict=facts.listen_verdict,
+            hint=facts.listen_hint,
             suggest=facts.listen_list,
         ),
         "data-path-addr": FieldSpec(
             "Data path address",
             "The address for container traffic between nodes; by default the advertised one.",
-            verdict=facts.data_verdict,
+            hint=facts.data_hint,
             suggest=facts.address_list,
         ),
         "data-path-port": FieldSpec(
             "Data path port",
             "The UDP port for container traffic on all nodes. It cannot be changed later.",
-            verdict=facts.port_verdict,
+            hint=facts.port_hint,
         ),
         "default-addr-pool": FieldSpec(
             "Address pools",
             "Overlay networks get their subnets from these. They cannot be changed later.",
-            verdict=facts.pool_verdict,
+            hint=facts.pool_hint,
             offer=facts.pool_offer,
             suggest=facts.pool_list,
         ),
         "default-addr-pool-mask-length": FieldSpec(
-            "Subnet size", "Prefix length of overlay subnets: 24 gives about 250 addresses.", verdict=facts.size_verdict
+            "Subnet size", "Prefix length of overlay subnets: 24 gives about 250 addresses.", hint=facts.size_hint
         ),
         "availability": FieldSpec(
             about="active accepts tasks, pause accepts no new ones, drain runs none.",
-            verdict=facts.availability_verdict,
+            hint=facts.availability_hint,
         ),
         "autolock": FieldSpec(
-            about="A restarted manager stays locked until it gets the unlock key.", verdict=facts.autolock_verdict
+            about="A restarted manager stays locked until it gets the unlock key.", hint=facts.autolock_hint
         ),
         "force-new-cluster": FieldSpec(
             about="Only after losing quorum: keeps the swarm's state and makes this node its only manager."

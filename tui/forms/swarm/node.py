@@ -173,7 +173,7 @@ def _availability(view: FormView, node: Node, cells: int) -> list[Line]:
     return out
 
 
-def _label_verdict(view: FormView) -> Line | None:
+def _label_hint(view: FormView) -> Line | None:
     admitted, excluded = fits(view)
     if excluded:
         return caution(f"{plural(len(excluded), 'service')} must move")
@@ -233,7 +233,7 @@ SPEC = FormSpec(
             "label": FieldSpec(
                 "Labels",
                 "zone=a, disk=ssd: services select them by constraints like node.labels.zone==a.",
-                verdict=_label_verdict,
+                hint=_label_hint,
                 suggest=_label_list,
             ),
             "availability": FieldSpec(

@@ -137,9 +137,9 @@ SPEC = FormSpec(
         {
             **SETTINGS,
             "autolock": FieldSpec(
-                about="A restarted manager stays locked until it gets the unlock key.", verdict=_autolock
+                about="A restarted manager stays locked until it gets the unlock key.", hint=_autolock
             ),
-            "cert-expiry": replace(SETTINGS["cert-expiry"], verdict=_expiry),
+            "cert-expiry": replace(SETTINGS["cert-expiry"], hint=_expiry),
         }
     ),
     sections=MappingProxyType({Section.SWARM: "Raft, tasks, CA"}),

@@ -375,7 +375,7 @@ class ChangeFlow:
             self._sent.remove(change)
             self._underway.sent.remove(change)
 
-    def with_goals(self, interest: Interest) -> Interest:
+    def with_running_changes(self, interest: Interest) -> Interest:
         """Extends ``interest`` (the cluster data to keep refreshing) to track running docker commands.
 
         For example, ``docker service update web`` adds the tasks of ``web``.

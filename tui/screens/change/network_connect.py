@@ -96,7 +96,7 @@ class ConnectDialog(Dialog):
                 self.at == 0 and form.field is not None and form.field.name in _AUTO_SUGGEST and not form.edit.text
             )
             if suggest and form.suggestions is not None:
-                form.relist()  # keeps the selection
+                form.refresh_suggestions()  # keeps the selection
             elif suggest:
                 form.list_all()
             self._screen.dialog.redraw()
@@ -108,7 +108,7 @@ class ConnectDialog(Dialog):
         now = self._form.ctx.snapshot
         if now.containers is not snapshot.containers or now.engine is not snapshot.engine:
             self._form.ctx = replace(ctx, snapshot=snapshot)
-            self._form.relist()
+            self._form.refresh_suggestions()
 
     @property
     def _node_id(self) -> str:

@@ -145,7 +145,7 @@ class FormPage(OwnKeysPage):
         self.form = draft = self.drafts.pop(self._key, None)
         if draft is not None:
             draft.ctx, draft.keys = ctx, screen.keymap.mode_keys
-            draft.relist()
+            draft.refresh_suggestions()
             return
         spec = form(name)
         spec = spec.for_cluster(spec, ctx.snapshot)
@@ -200,7 +200,7 @@ class FormPage(OwnKeysPage):
         self.form.ctx = frame.ctx
         changes = frame.changes
         if changes is None or changes.links or (changes.kinds | {key.kind for key in changes.keys}) & _VALIDATED_KINDS:
-            self.form.relist()
+            self.form.refresh_suggestions()
             self._show()
 
     def close(self) -> None:
