@@ -13,7 +13,7 @@ import warnings
 from backends import folders
 from tui.frame import tabs
 
-VERSION = "0.10.1"
+VERSION = "0.10.2"
 PURPOSE = "the cockpit for Docker Swarm and Docker networks in a terminal"
 
 #: (option, short, value name or empty, help); an empty help hides it.

@@ -43,12 +43,23 @@ def note(message: str, flag: str = "", suggestion: str = "") -> Diagnostic:
     return Diagnostic(message, flag, Severity.NOTE, suggestion)
 
 
+def choose_from(listed: str) -> str:
+    """Turns a list of valid values into a suggestion; empty if there are none."""
+    return f"choose from {listed}" if listed else ""
+
+
+def with_suggestion(text: str, suggestion: str) -> str:
+    """Appends a suggested fix to a message. A form shows "such as 5s" beside its field, but a sentence needs a verb."""
+    lead_in = "use a value " if suggestion.startswith("such as ") else ""
+    return f"{text}; {lead_in}{suggestion}" if suggestion else text
+
+
 def format_diagnostic(problem: Diagnostic | FlagError) -> str:
     """Joins the problem and its suggested fix into one sentence."""
     text = problem.message.rstrip(".")
     if isinstance(problem, FlagError) and problem.file is not None:
         text = f"{problem.file}: {text}"
-    text = f"{text}; {problem.suggestion.rstrip('.')}" if problem.suggestion else text
+    text = with_suggestion(text, problem.suggestion.rstrip("."))
     return text if text.endswith("?") else f"{text}."
 
 

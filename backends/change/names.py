@@ -166,14 +166,14 @@ def check_name(name: str, flag: str) -> Iterator[Diagnostic]:
     """Checks the name of a service or a swarm network."""
     if not _NAME.match(name):
         yield error(
-            "name must be valid as a DNS name component", flag, "letters and digits, with - or _ only between them"
+            "name must be valid as a DNS name component", flag, "use letters and digits, with - or _ only between them"
         )
     elif len(name) > _MAX_NAME:
-        yield error(f"name must be {_MAX_NAME} characters or fewer", flag, f"{name[:20]}…")
+        yield error(f"name must be {_MAX_NAME} characters or fewer", flag, f"shorten it: {name[:20]}…")
 
 
 def check_data_name(name: str, flag: str) -> Iterator[Diagnostic]:
     """Checks the name of a secret or config."""
     if len(name) > _MAX_DATA_NAME or not _DATA.match(name):
         message = f"invalid name, only {_MAX_DATA_NAME} [a-zA-Z0-9-_.] characters allowed"
-        yield error(message, flag, "letters and digits at both ends")
+        yield error(message, flag, "use letters and digits at both ends")

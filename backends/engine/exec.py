@@ -400,7 +400,7 @@ async def find_shell(engine: Caller, container_id: str, *, user: str = "") -> st
             return name
     raise NoShell(
         f"There is no shell in this container: none of {', '.join(SHELLS)} is in its PATH.",
-        hint="Open a debug shell (press X, or use exec --tools), or specify a program that is in the image.",
+        hint="Open a debug shell: press X, or run dnet-tui exec --tools.",
     )
 
 

@@ -285,11 +285,14 @@ def _port(ports: PortResults, port: int, protocol: str, role: str) -> Check:
 
 
 def _untested(probes: Sequence[Probe]) -> str:
-    """Returns the rest of a "Not tested" message, such as ``with worker-4: its host key has changed``."""
+    """Returns the rest of a "Not tested" message, such as ``with node worker-4: its host key has changed``."""
     by_reason: dict[str, dict[str, None]] = {}
     for probe in probes:
         by_reason.setdefault(probe.note, {})[probe.node] = None
-    return "; ".join(f"with {listing(list(nodes), 3)}: {reason}" for reason, nodes in by_reason.items())
+    return "; ".join(
+        f"with {'node' if len(nodes) == 1 else 'nodes'} {listing(list(nodes), 3)}: {reason}"
+        for reason, nodes in by_reason.items()
+    )
 
 
 def _describe_failures(

@@ -1,4 +1,4 @@
-"""Forms, verbs and pages hold together: names that are declared are used, keys that are shown work."""
+"""Forms, verbs and pages are consistent: declared names are used, and displayed keys work."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tui.screens.page import Page
 from tui.screens.registry import PAGES
 from tui.text.span import plain
 
-#: Pages on which a person types, and lists of secrets and machines, with what does their keys. No page more.
+#: The only pages whose actions get keys first (text input, secrets and machines), with the modules that handle them.
 OWN = {
     "form": (
         "tui.screens.form.page",
@@ -40,7 +40,7 @@ def test_form_messages_refer_to_existing_fields(name: str) -> None:
     spec = form(name)
     assert spec.id == name
     fields = all_fields(spec)
-    # THEN its additions, the cursor and hidden flags name fields and flags that exist
+    # THEN its field options, initial focus and hidden flags refer to fields and flags that exist
     assert set(spec.fields) <= set(fields)
     assert not spec.first or spec.first in fields
     assert spec.hidden <= set(spec.verb.table)
@@ -58,7 +58,7 @@ def test_every_flag_is_drawn_and_explained(name: str) -> None:
         made.open_page(number)
         shown = [plain(row) for row in field_rows(made, 120, roomy=True).lines]
         for field in group.fields:
-            # THEN each field is on it, and its flag with the CLI's words is a key away
+            # THEN it shows each field, and one key shows the field's flag and docker's help text
             assert any(field.label in row for row in shown), field.name
             told = " ".join(plain(row) for row in about_rows(made, field, 400))
             if field.flag is not None:
@@ -68,7 +68,7 @@ def test_every_flag_is_drawn_and_explained(name: str) -> None:
 
 def test_command_lines_map_to_forms() -> None:
     # GIVEN the docker commands that have a form
-    # THEN each changes something, and its form is there and sends a line with these words
+    # THEN each is a change, and its form exists and sends that subcommand
     assert set(BY_SUBCOMMAND.values()) <= set(FORMS)
     for line, name in BY_SUBCOMMAND.items():
         verb = verb_named(*line)
@@ -94,9 +94,9 @@ def test_keys_are_actions_except_in_text_inputs(name: str) -> None:
 
 @pytest.mark.parametrize("module", [module for modules in OWN.values() for module in modules])
 def test_no_page_hard_codes_a_key(module: str) -> None:
-    # GIVEN what takes keys before all others WHEN its source is searched
+    # GIVEN the code that receives keys first WHEN its source is searched
     source = getsource(import_module(module))
-    # THEN no key stands in it but the one that always leads out: they are declared with their actions
+    # THEN it names no key except Escape: all others are declared with their actions
     found = re.findall(r'"(?:ctrl\+.|f\d+|tab|enter|escape|up|down|page(?:up|down)|shift\+tab|\^[a-z]|F\d+)"', source)
     assert set(found) <= {'"escape"'}
 
@@ -105,7 +105,7 @@ def test_no_page_hard_codes_a_key(module: str) -> None:
 def test_declared_page_actions_have_handlers(name: str) -> None:
     # GIVEN the actions that a page takes before all others
     declared = {action.id for action in ACTIONS if action.mode and name in action.views}
-    # WHEN what does them is searched, with what a form does by itself
+    # WHEN their handlers are searched, including a form's built-in ones
     source = "\n".join(getsource(import_module(module)) for module in (*OWN[name], "tui.forms.keys"))
     done = set(re.findall(rf'"((?:{"|".join({one.partition(".")[0] for one in declared})})\.[a-z-]+)"', source))
     # THEN none is there that is not declared (a name may be made of parts)

@@ -46,6 +46,16 @@ async def test_the_usual_exit_keys_say_how_to_quit(key: str) -> None:
         await until(pilot, shows(app, ":q or ^q quits"))
 
 
+async def test_escape_that_closes_a_message_does_not_say_how_to_quit() -> None:
+    app = make_app(view="overview")
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, lambda: app.main.page.ready)
+        app.main.toast.show_message("Something failed.")
+        await pilot.press("escape")
+        await until(pilot, lambda: not app.main.toast.text)
+        assert not shows(app, "quits")()
+
+
 def test_the_quit_hint_names_only_keys_that_work() -> None:
     keymap = Keymap(actions_for(TABLES), preset="lazydocker")
     assert (keymap.quit_hint(), keymap.quit_hint(typing=True)) == (":q or q quits", "^q quits")

@@ -122,6 +122,7 @@ def _sort_action(table: TableSpec[Any], column: Column[Any]) -> ActionSpec:
         keys=(column.sort_key.upper(),),
         views=frozenset({table.id}),
         group="List",
+        low_priority=True,
         run=run,
     )
 

@@ -153,7 +153,7 @@ FINDINGS: TableSpec[FindingRow] = TableSpec(
         Column(
             "state",
             "",
-            10,
+            11,
             lambda r, ctx: health_state(r.finding.state),
             lambda r, ctx: r.position,
             keep=True,

@@ -70,7 +70,7 @@ def _unusual(settings: Sequence[UnusualSetting], cells: int) -> list[Line]:
     if serious:
         rows.append(line("  ", (f"{sym('look')} {plural(len(serious), 'warning')}", "warn bold")))
     else:
-        rows.append(line("  ", (sym("check"), "ok"), " Nothing unusual." if not settings else " No warnings."))
+        rows.append(line("  ", (sym("check"), "ok"), " Nothing unusual." if not settings else " Only minor notes."))
     names = min(max((width(u.what) for u in settings), default=0), max(20, cells // 3))
     for setting in settings:
         fix = line(("to fix  ", "muted"), setting.fix) if setting.fix else BLANK

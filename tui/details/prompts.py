@@ -72,7 +72,7 @@ def _capacity_rows(service: Service, more: int, snapshot: Snapshot, cells: int) 
     if not fits.nodes:
         warning = f"no node has capacity for another task: {fits.reason}" if fits.node_count else "no nodes known"
         return _warning_rows(warning, cells)
-    nodes = plural(len(fits.nodes), "node") + (f" of {fits.node_count}" if len(fits.nodes) < fits.node_count else "")
+    nodes = (f"{len(fits.nodes)} of " if len(fits.nodes) < fits.node_count else "") + plural(fits.node_count, "node")
     parts: list[Line] = [line(nodes)]
     parts += [_limit(limit, more) for limit in fits.limits]
     out: list[Span] = []

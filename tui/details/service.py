@@ -278,7 +278,7 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
         status = task_state(slot.current, ctx) if slot.current else slot.state
         symbol = health_state(status)[0]
         node_name = node.name if node else slot.node_id[:12] or status
-        replicas.append(line(f"{slot.slot} " if slot.slot else "", symbol, f" {node_name}", (f" {address}", "muted")))
+        replicas.append(line(f"#{slot.slot} " if slot.slot else "", symbol, f" {node_name}", (f" {address}", "muted")))
     unread = listed_tasks(service, ctx.snapshot) is None
     rows.append(one_row("replicas", _loading() if unread else spaced(*replicas), cells=cells))
     if load := load_row(ctx, service.key, cells):
@@ -305,5 +305,7 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
     if others:
         # Services on the same networks take the rows that are left.
         named = wrap(listing(others, max_items=6), cells - 10, limit=max(1, 6 - len(rows)))
-        rows[below:below] = [one_row("" if number else "peers", part, cells=cells) for number, part in enumerate(named)]
+        rows[below:below] = [
+            one_row("" if number else "shared by", part, cells=cells) for number, part in enumerate(named)
+        ]
     return tuple(rows[:6])

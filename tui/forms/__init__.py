@@ -9,5 +9,8 @@ This package does not use Textual; ``tui.screens.form.page`` displays the forms.
 2. Add the form to ``tui.forms.registry.FORMS``. Also add it to the dictionary ``BY_SUBCOMMAND``, so that a docker
    command typed by the user can be opened in the form.
 
-3. Add an ``ActionSpec`` in ``tui/actions/forms.py`` that opens the form with ``context.ui.go(form_location(id))``.
+3. In ``tui/actions/forms.py``, add an action that opens the form. ``opens_form`` builds the usual new, edit and
+   duplicate actions; any other ``ActionSpec`` takes ``run=OpensForm(form_id)``.
+
+4. Run ``python -m tui.actions.docs`` and ``pytest tests/hygiene/test_forms.py``.
 """

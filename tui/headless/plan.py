@@ -18,7 +18,7 @@ from backends.change.cli.environment import MAX_INPUT_BYTES, CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.positions import locate_in_words
 from backends.change.cli.usage import help_target, usage_lines
-from backends.change.diagnostic import Severity, format_diagnostic
+from backends.change.diagnostic import Severity, format_diagnostic, with_suggestion
 from backends.change.line import parse_words
 from backends.change.plan import Plan
 from backends.change.predict.summary import lost_volumes, mounted_at, when_deleted
@@ -147,7 +147,7 @@ async def _wait_for_connection(connection: ConnectedCluster, limit: float) -> No
 def _print_errors(errors: Sequence[FlagError], argv: Sequence[str]) -> int:
     line = shlex.join(argv)
     for error in locate_in_words(errors, argv):
-        plain.print_message(f"{error.message.rstrip('.')}{f'; {error.suggestion}' if error.suggestion else ''}")
+        plain.print_message(with_suggestion(error.message.rstrip("."), error.suggestion))
         if error.file is not None and error.file.line <= len(error.file.text):
             plain.note(clean(f"  {error.file}"))
             _point_at(error.file.text[error.file.line - 1], error.file.column, error.file.column + 1)

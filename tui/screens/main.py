@@ -281,7 +281,7 @@ class MainScreen(Screen[None]):
         if parent is not None:
             self.nav.go_up(parent)
             self.show_location()
-        else:
+        elif not self.toast.dismissed_text:
             self.hint(f"already at the top level; {self.keymap.quit_hint()}")
 
     def history(self, step: int) -> None:

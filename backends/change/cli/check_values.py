@@ -12,7 +12,7 @@ from contextlib import suppress
 from backends.change.cli.environment import requires_newer_api
 from backends.change.cli.flag_error import BadValue
 from backends.change.cli.flags import FlagTable, OptionSet
-from backends.change.diagnostic import Diagnostic, error, warning
+from backends.change.diagnostic import Diagnostic, choose_from, error, warning
 
 #: Linux capabilities (``capabilities(7)``, up to kernel 6.12) without their prefix.
 CAPABILITIES = (
@@ -63,7 +63,7 @@ def check_values(options: OptionSet, table: FlagTable, api_version: str) -> Iter
                 message = f"sysctl '{name}' cannot be set per container: tasks may not start."
                 yield warning(message, flag, "use net.*, fs.mqueue.*, kernel.msg* or kernel.shm*")
             elif not value:
-                yield error(f"sysctl '{name}' has no value.", flag, f"{name}=1")
+                yield error(f"sysctl '{name}' has no value.", flag, f"give it a value, such as {name}=1")
 
 
 def check_api_version(
@@ -100,7 +100,7 @@ def _choices(options: OptionSet, table: FlagTable) -> Iterator[Diagnostic]:
             continue  # isolation is Windows-only; mode has already been validated
         for text in values:
             if choices and text and text.lower() not in choices:
-                yield error(f'invalid {name.replace("-", " ")}: "{text}"', name, ", ".join(choices))
+                yield error(f'invalid {name.replace("-", " ")}: "{text}"', name, choose_from(", ".join(choices)))
 
 
 #: Durations that must not be negative.
@@ -120,28 +120,32 @@ def _ranges(options: OptionSet, table: FlagTable) -> Iterator[Diagnostic]:
     for name, value in values.items():
         plain = name.replace("-", " ")
         if name in ("limit-memory", "reserve-memory") and 0 < value < 4 * _MIB:
-            yield error(f"invalid memory value {value:.0f}: Must be at least 4MiB", name, "4m or more, or 0 to unset")
+            yield error(
+                f"invalid memory value {value:.0f}: Must be at least 4MiB", name, "use 4m or more, or 0 to unset"
+            )
         elif name in ("limit-cpu", "reserve-cpu") and (value < 0 or 0 < value < 1e6):
             message = f"invalid cpu value {value / 1e9:g}: Must be at least 0.001"
-            yield error(message, name, "0.001 or more, or 0 to unset")
+            yield error(message, name, "use 0.001 or more, or 0 to unset")
         elif name == "oom-score-adj" and not -1000 <= value <= 1000:
             message = f"Invalid value {value:.0f}, range for oom score adj is [-1000, 1000]"
-            yield error(message, name, "-1000 to 1000")
+            yield error(message, name, "use a value from -1000 to 1000")
         elif name.endswith("-max-failure-ratio") and not 0 <= value <= 1:
             yield error(f"{plain} must be between 0 and 1", name, "such as 0.25")
         elif name == "health-retries" and value < 0:
-            yield error("Retries in healthcheck cannot be negative", name, "1 or more, or 0 for the image's value")
+            yield error("Retries in healthcheck cannot be negative", name, "use 1 or more, or 0 for the image's value")
         elif name.startswith("health-") and name != "health-retries" and 0 < value < 1e6:
-            yield error(f"{plain} cannot be less than 1ms", name, "1ms or more, or 0 for the image's value")
+            yield error(f"{plain} cannot be less than 1ms", name, "use 1ms or more, or 0 for the image's value")
         elif name in _DURATION_FLAGS and value < 0:
-            yield error(f"{plain} cannot be negative", name, "0s or more")
+            yield error(f"{plain} cannot be negative", name, "use 0s or more")
         elif name == "limit-pids" and value < 0:
-            yield error("PidsLimit cannot be negative", name, "1 or more, or 0 for no limit")
+            yield error("PidsLimit cannot be negative", name, "use 1 or more, or 0 for no limit")
         elif name == "replicas" and value > 10_000:
             yield warning(f"{value:.0f} replicas is more than a swarm can usually handle.", name, "use fewer replicas")
     for resource in ("memory", "cpu"):
         limit, reservation = values.get(f"limit-{resource}"), values.get(f"reserve-{resource}")
         if limit and reservation and reservation > limit:
             yield warning(
-                f"More {resource} is reserved than the limit allows.", f"reserve-{resource}", "at most the limit"
+                f"More {resource} is reserved than the limit allows.",
+                f"reserve-{resource}",
+                "reserve at most the limit",
             )

@@ -52,7 +52,7 @@ def remove(request: ContainerRemove, snapshot: Snapshot, context: CheckContext) 
 def valid_name(name: str, field: str) -> Iterator[Diagnostic]:
     """Rejects a container name that the engine would reject."""
     if not _NAME.match(name):
-        hint = "two or more characters: a letter or digit, then also _ . and -"
+        hint = "use two or more characters: a letter or digit, then also _ . and -"
         yield error(f"Invalid container name ({name})", field, hint)
 
 
@@ -86,8 +86,10 @@ def update(request: ContainerUpdate, snapshot: Snapshot, context: CheckContext) 
     options = request.options
     if not _POLICY.match(options.text("restart")):
         yield error(
-            f"invalid restart policy: {options.text('restart')}", "restart", "no, always, unless-stopped or on-failure"
+            f"invalid restart policy: {options.text('restart')}",
+            "restart",
+            "use no, always, unless-stopped or on-failure",
         )
     memory = options.parsed(request.flags).get("memory", [0])[-1]
     if 0 < memory < _MIN_MEMORY:
-        yield error("Minimum memory limit allowed is 6MB", "memory", "6m or more")
+        yield error("Minimum memory limit allowed is 6MB", "memory", "use 6m or more")

@@ -245,7 +245,7 @@ def prune(request: ContainerPrune, snapshot: Snapshot, compiled: Compiled | None
     ]
     reason = "stopped container matches the filter" if "filter" in request.options else "container is stopped"
     task_count = sum(bool(one.service_id) for one in targets)
-    notes = (f"Includes {plural(task_count, 'container')} of past tasks: their logs are deleted.",)
+    notes = (f"Includes {plural(task_count, 'container')} of Swarm tasks: the logs are deleted too.",)
     return PlanSummary(
         f"Remove {plural(len(targets), 'stopped container')}{on_node(snapshot)}",
         tuple(lines) or (f"Nothing to remove: no {reason}.",),

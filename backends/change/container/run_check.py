@@ -34,7 +34,7 @@ def check(request: ContainerCreate, snapshot: Snapshot, context: CheckContext) -
             yield error(f'"--{flag}" is only supported on a Docker daemon running on windows', flag, "leave it out")
     if options.flag("use-api-socket"):
         message = "The container gets full control of this node's engine. Registry logins are not copied into it."
-        yield warning(message, "use-api-socket", "docker login inside it, if it pulls private images")
+        yield warning(message, "use-api-socket", "run docker login inside it, if it pulls private images")
     for text in options.values("mount"):
         with suppress(BadValue):  # reported when the flag is parsed
             yield from check_versions(request.flags["mount"].type.parse(text), context.env.api_version, "mount")

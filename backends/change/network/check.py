@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from ipaddress import ip_address
 
-from backends.change.diagnostic import Diagnostic, Severity, error, note, warning
+from backends.change.diagnostic import Diagnostic, Severity, choose_from, error, note, warning
 from backends.change.names import check_name, find_container, find_network, matching, not_found, unknown
 from backends.change.network import subnets
 from backends.change.network.addresses import address_problem, free_addresses, holders_of_addresses, reserved_kind
@@ -80,7 +80,7 @@ def _driver(driver: str, swarm_scope: bool, snapshot: Snapshot) -> Iterator[Diag
     engine = snapshot.engine
     if engine is not None and driver not in (*BUILT_IN, *SINGLE, *engine.network_plugins):
         message = f'plugin "{driver}" not found: the command would hang for 15 s, then fail.'
-        yield error(message, "driver", listing(sorted(set(engine.network_plugins) - set(SINGLE)), 8))
+        yield error(message, "driver", choose_from(listing(sorted(set(engine.network_plugins) - set(SINGLE)), 8)))
     if driver in SINGLE:
         yield error(f'only one instance of "{driver}" network is allowed', "driver", "use the existing one")
     if not swarm_scope or engine is None:
@@ -99,11 +99,11 @@ def _ingress(request: NetworkCreate, snapshot: Snapshot) -> Iterator[Diagnostic]
     if options.flag("attachable"):
         yield error("Ingress network cannot be attachable.", "attachable", "omit --attachable")
     if options.text("driver", "bridge") != "overlay":
-        yield error("The ingress network must be an overlay.", "driver", "overlay")
+        yield error("The ingress network must be an overlay.", "driver", "use overlay")
     present = next((n for n in snapshot.networks.values() if n.ingress), None)
     if present is not None:
         message = f"There is already an ingress network: {present.name}."
-        yield error(message, "ingress", f"{command_line('docker network rm', present.name)} first")
+        yield error(message, "ingress", f"run {command_line('docker network rm', present.name)} first")
 
 
 def _subnets(
@@ -125,7 +125,7 @@ def _subnets(
             yield error(f"invalid subnet {text}: it is not in CIDR form", "subnet", "such as 10.20.0.0/24")
             continue
         if str(subnet) != text and subnet.version == 4:
-            yield error(f"invalid subnet {text}: it should be {subnet}", "subnet", str(subnet))
+            yield error(f"invalid subnet {text}: it should be {subnet}", "subnet", f"use {subnet}")
         if overlay and subnet.version == 4 and subnet.prefixlen > 29:
             holds = max(0, subnet.num_addresses - 3)
             yield warning(f"{subnet} has room for only {plural(holds, 'address', 'addresses')}.", "subnet", "use a /24")
@@ -133,7 +133,7 @@ def _subnets(
             yield note(
                 f"{subnet} is larger than a /24: Docker advises against that for services with virtual IPs.",
                 "subnet",
-                "several networks, or --endpoint-mode dnsrr",
+                "use several networks, or --endpoint-mode dnsrr",
             )
         yield from _overlaps(subnet, request, overlay, snapshot, used)
     for flag in ("gateway", "ip-range"):
@@ -142,7 +142,9 @@ def _subnets(
                 ip_address(text.partition("/")[0])
             except ValueError:
                 yield error(
-                    f"{text} is not an IP address.", flag, "10.20.0.1" if flag == "gateway" else "10.20.0.128/25"
+                    f"{text} is not an IP address.",
+                    flag,
+                    "such as 10.20.0.1" if flag == "gateway" else "such as 10.20.0.128/25",
                 )
     if options.flag("ipv6") and requested and all(":" not in text for text in requested):
         message = "IPv6 is enabled without an IPv6 subnet: older engines reject that."
@@ -180,7 +182,7 @@ def _overlaps(
 def _overlapped(
     subnet: Subnet, request: NetworkCreate, overlay: bool, snapshot: Snapshot, used: Sequence[subnets.UsedSubnet]
 ) -> Iterator[Diagnostic]:
-    offered = listing(suggest_subnets(subnet, snapshot, used, overlay))
+    offered = choose_from(listing(suggest_subnets(subnet, snapshot, used, overlay)))
     parent = parent_of(request)
     for other in subnets.overlapping(subnet, used):
         same = f"{subnet} overlaps {other.subnet} of {other.used_by}"
@@ -254,7 +256,7 @@ def _options(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
             problem = value_problem(option, value)
             if problem:
                 expected = option.accepts if option.key != MTU else "a number from 68 to 65535, such as 1400"
-                yield error(problem, "opt", expected, key)
+                yield error(problem, "opt", f"use {expected}", key)
             elif key == ENCRYPTED and value in ("false", "0"):
                 yield warning(f"Docker encrypts the network even with {key}={value}.", "opt", "omit encrypted", key)
         elif key == ENCRYPTED:
@@ -265,7 +267,7 @@ def _options(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
             yield warning(message, "opt", f"did you mean {close}?" if close else f"such as {known_options[0].key}", key)
     if driver in ("macvlan", "ipvlan") and PARENT not in driver_opts and not request.options.text("config-from"):
         message = "Without a parent interface, it cannot reach anything outside the node."
-        yield warning(message, "opt", f"parent=eth0 for {driver}", PARENT)
+        yield warning(message, "opt", f"set it, such as parent=eth0 for {driver}", PARENT)
 
 
 def _config_only(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
@@ -289,7 +291,7 @@ def _config_only(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
                 yield error("The config-only network already sets this.", flag, f"omit --{flag}")
     elif options.text("scope") == "swarm" and driver in ("bridge", "macvlan", "ipvlan"):
         message = f"A swarm-scoped {driver} network needs a config-only network on each node."
-        yield warning(message, "scope", "--config-from, with a network created with --config-only on each node")
+        yield warning(message, "scope", "use --config-from, with a network created with --config-only on each node")
 
 
 def _gateways(request: NetworkCreate) -> Iterator[Diagnostic]:
@@ -302,7 +304,7 @@ def _gateways(request: NetworkCreate) -> Iterator[Diagnostic]:
             continue
         for subnet in requested:
             if end := reserved_kind(address, subnet):
-                yield error(f"{text} is the {end} address of {subnet}.", "gateway", str(subnet[1]))
+                yield error(f"{text} is the {end} address of {subnet}.", "gateway", f"use {subnet[1]}")
 
 
 def connect(request: NetworkConnect, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
@@ -332,7 +334,7 @@ def _check_container(container: Container, network: Network, snapshot: Snapshot)
         yield error(
             f"{message}.",
             "CONTAINER",
-            f"{command_line('docker network disconnect', network.name, container.name)} first",
+            f"run {command_line('docker network disconnect', network.name, container.name)} first",
         )
     if container.network_mode in ("host", "none") or container.network_mode.startswith("container:"):
         message = f"{container.name} shares the network of {container.network_mode.replace('container:', 'container ')}"
@@ -343,7 +345,7 @@ def _check_container(container: Container, network: Network, snapshot: Snapshot)
         yield warning(
             f"{container.name} is a task of {container.service_name}: the next task will not be on {network.name}.",
             "CONTAINER",
-            command_line("docker service update --network-add", network.name, container.service_name),
+            f"run {command_line('docker service update --network-add', network.name, container.service_name)}",
         )
     if container.state not in ("running", "paused"):
         message = (
@@ -366,7 +368,7 @@ def _addresses(request: NetworkConnect, network: Network, snapshot: Snapshot) ->
         elif text in held:
             following = free_addresses(network, snapshot, version, 1)
             suggestion = (
-                f"{following[0]}, the next free address" if following else "omit it to get the next free address"
+                f"use {following[0]}, the next free address" if following else "omit it to get the next free address"
             )
             yield error(f"Address already in use: {text} ({held[text]}).", flag, suggestion)
         elif default:
@@ -420,7 +422,7 @@ def disconnect(request: NetworkDisconnect, snapshot: Snapshot, context: CheckCon
         return
     if relations(snapshot).attachment(container, network) is None:
         message = f"container {container.name} is not connected to network {network.name}"
-        yield error(message, "CONTAINER", listing([a.network for a in container.networks]))
+        yield error(message, "CONTAINER", choose_from(listing([a.network for a in container.networks])))
     elif len(container.networks) == 1:
         yield note(f"{container.name} would lose all network access: this is its only network.", "CONTAINER")
 
@@ -443,14 +445,14 @@ def remove(request: NetworkRemove, snapshot: Snapshot, context: CheckContext) ->
             yield error(
                 f"{network.name} is in use by {plural(len(users.services), 'service')}: {services}.",
                 "NETWORK",
-                f"{command_line('docker service update --network-rm', network.name)} for each, or remove them",
+                f"run {command_line('docker service update --network-rm', network.name)} for each, or remove them",
             )
         standalone = [c for c in users.containers if not c.task_id]
         running = [c.name for c in standalone if c.state in RUNNING]
         stopped = [c.name for c in standalone if c.name not in running]
         if running:
             message = f"{network.name} has active endpoints: {listing(running)}."
-            yield error(message, "NETWORK", f"{command_line('docker network disconnect', network.name)} for each")
+            yield error(message, "NETWORK", f"run {command_line('docker network disconnect', network.name)} for each")
         elif stopped:
             pronoun = "it" if len(stopped) == 1 else "they"
             yield warning(
@@ -459,7 +461,7 @@ def remove(request: NetworkRemove, snapshot: Snapshot, context: CheckContext) ->
                     f"{pronoun} would fail to start."
                 ),
                 "NETWORK",
-                f"{command_line('docker network disconnect', network.name)} for each first",
+                f"run {command_line('docker network disconnect', network.name)} for each first",
             )
         removed.add(network.id)  # a network created from a config-only one must be removed first
         others = (other for other in snapshot.networks.values() if network.config_only and other.id not in removed)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from backends.change.diagnostic import Diagnostic, error, note, warning
+from backends.change.diagnostic import Diagnostic, choose_from, error, note, warning
 from backends.change.names import find_node, unknown
 from backends.change.node.quorum import is_manager
 from backends.change.node.requests import NodeDemote, NodePromote, NodeRemove, NodeUpdate
@@ -21,7 +21,9 @@ def update(request: NodeUpdate, snapshot: Snapshot, context: CheckContext) -> It
     for node in _nodes(request, snapshot):
         for key in request.options.values("label-rm"):
             if key not in node.labels:
-                yield error(f"key {key} doesn't exist in node's labels", "label-rm", listing(sorted(node.labels)))
+                yield error(
+                    f"key {key} doesn't exist in node's labels", "label-rm", choose_from(listing(sorted(node.labels)))
+                )
 
 
 def promote(request: NodePromote, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
@@ -51,7 +53,7 @@ def remove(request: NodeRemove, snapshot: Snapshot, context: CheckContext) -> It
                 f"node {node.name} is a cluster manager and is a member of the raft cluster. It must be demoted to "
                 "worker before removal"
             )
-            yield error(message, "NODE", f"{command_line('docker node demote', node.name)} first")
+            yield error(message, "NODE", f"run {command_line('docker node demote', node.name)} first")
         elif node.state == "ready" and not request.options.flag("force"):
             message = f"node {node.name} is not down and can't be removed"
             yield error(message, "NODE", "run docker swarm leave on it first, or use --force")

@@ -13,7 +13,7 @@ import msgspec
 
 from backends.change.cli.flag_error import BadCommand
 from backends.change.cli.image_reference import reference_error
-from backends.change.diagnostic import Diagnostic, Severity, as_diagnostic, error, note, warning
+from backends.change.diagnostic import Diagnostic, Severity, as_diagnostic, choose_from, error, note, warning
 from backends.change.names import check_name, find_service, unknown
 from backends.change.request import Request
 from backends.change.service.compile import new_spec
@@ -101,10 +101,10 @@ def _ports(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
         key = (port.published, port.protocol, port.mode)
         shown = f"{port.published}/{port.protocol}" if port.protocol != "tcp" else str(port.published)
         if not port.target:
-            yield error("A published port needs a target port.", flag, "8080:80")
+            yield error("A published port needs a target port.", flag, "such as 8080:80")
         if port.mode == "ingress" and checked.service.endpoint_mode == "dnsrr":
             message = "port published with ingress mode can't be used with dnsrr mode"
-            yield error(message, flag, f"published={port.published},target={port.target},mode=host")
+            yield error(message, flag, f"use published={port.published},target={port.target},mode=host")
         if not port.published:
             continue
         if key in seen:
@@ -113,7 +113,7 @@ def _ports(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
         for other in others:
             if (other.port, other.protocol) == (port.published, port.protocol):
                 free = next_free_port(other.port, other.protocol, others)
-                suggestion = f"{free} is free" if free else "another port"
+                suggestion = f"{free} is free" if free else "use another port"
                 yield from _port_conflict(checked.service, port.mode, shown, other, snapshot, flag, suggestion)
 
 
@@ -147,7 +147,7 @@ def _port_conflict(
 
 def _networks(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
     flag, index = checked.flag("network"), relations(snapshot)
-    usable = listing(sorted(n.name for n in snapshot.networks.values() if n.is_swarm and not n.ingress))
+    usable = choose_from(listing(sorted(n.name for n in snapshot.networks.values() if n.is_swarm and not n.ingress)))
     for attachment in checked.service.networks:
         network = index.network(attachment.target)
         if network is None:
@@ -193,16 +193,19 @@ def _mounts(checked: CheckedService, snapshot: Snapshot, api_version: str) -> It
             yield error(f"ContainerSpec: duplicate mount point: {target}", flag, "use each target once")
         seen.add(target)
         if kind not in MOUNT_TYPES:
-            yield error(f'invalid MountType: "{kind}"', flag, listing(MOUNT_TYPES, 8))
+            yield error(f'invalid MountType: "{kind}"', flag, choose_from(listing(MOUNT_TYPES, 8)))
         elif kind != "npipe" and not target.startswith(_ABSOLUTE):
-            yield error(f"invalid mount target, must be an absolute path: {target}", flag, f"/{target.lstrip('./')}")
+            yield error(
+                f"invalid mount target, must be an absolute path: {target}", flag, f"use /{target.lstrip('./')}"
+            )
         if kind == "bind" and not source.startswith(_ABSOLUTE):
             text = f"{source or 'An empty source'} is not an absolute path: no task would start."
             yield error(text, flag, "use an absolute path, such as /srv/data")
         elif kind == "bind" and several:
             yield note(f"{source} must exist on every node that runs a task.", flag)
         elif kind == "volume" and source and not _VOLUME.fullmatch(_TEMPLATE.sub("00", source)):
-            yield error(f'"{source}" includes invalid characters for a volume name', flag, "letters, digits, . _ and -")
+            hint = "use two or more letters, digits, . _ or -"
+            yield error(f'"{source}" includes invalid characters for a volume name', flag, hint)
         elif kind == "volume" and several and source:
             yield from _volume(mount, source, snapshot, flag)
         if kind == "tmpfs" and source:
@@ -214,7 +217,7 @@ def _swap(spec: Spec) -> Iterator[Diagnostic]:
     if resources.get("SwapBytes") is not None and not nested(resources, "Limits", "MemoryBytes"):
         yield error("memory swap provided, but no memory-limit was set", "memory-swap", "add --limit-memory")
     if not -1 <= (resources.get("MemorySwappiness") or 0) <= 100:
-        yield error("Swappiness is out of range: no task would start.", "memory-swappiness", "0 to 100, or -1")
+        yield error("Swappiness is out of range: no task would start.", "memory-swappiness", "use 0 to 100, or -1")
 
 
 def _volume(mount: Spec, source: str, snapshot: Snapshot, flag: str) -> Iterator[Diagnostic]:
@@ -236,7 +239,7 @@ def _missing_plugin(kind: str, driver: str, snapshot: Snapshot, flag: str) -> It
     have = {p.name.partition(":")[0] for n in snapshot.nodes.values() for p in n.plugins if p.type.lower() == kind}
     if have and driver.partition(":")[0] not in have:
         message = f"No node has the {kind} driver {driver}: tasks would stay pending."
-        yield error(message, flag, listing(sorted(have), 8))
+        yield error(message, flag, choose_from(listing(sorted(have), 8)))
 
 
 def _placement(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
@@ -249,7 +252,7 @@ def _placement(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnost
         key = constraint.key.lower()
         if key not in _CONSTRAINT_KEYS and not key.startswith(("node.labels.", "engine.labels.")):
             message = f"No node can match {text}: {constraint.key} is not a valid constraint key."
-            yield error(message, flag, listing((*_CONSTRAINT_KEYS[:3], "node.labels.NAME")))
+            yield error(message, flag, choose_from(listing((*_CONSTRAINT_KEYS[:3], "node.labels.NAME"))))
         elif nodes and not any(satisfies(node, constraint) for node in nodes):
             yield warning(f"{text} matches none of {plural(len(nodes), 'node')}: tasks would stay pending.", flag)
     if not nodes or None in constraints.values():

@@ -340,7 +340,7 @@ def undo_rollback(request: ServiceUpdate | ServiceRollback, compiled: Compiled, 
 
     Each rollback swaps the service's current and previous specs.
     """
-    return Undo(ServiceRollback(name=request.name), "undoes the rollback")
+    return Undo(ServiceRollback(name=request.name), "a second rollback reverts the first")
 
 
 def undo_update(request: ServiceUpdate, compiled: Compiled, snapshot: Snapshot) -> Undo:

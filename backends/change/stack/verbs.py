@@ -19,12 +19,12 @@ def _check_exists(request: StackRemove, snapshot: Snapshot, context: CheckContex
     for name in request.names if Kind.SERVICE in snapshot.listed else ():
         if name not in snapshot.stacks:
             stack_names = listing(sorted(snapshot.stacks), 6)
-            yield error(f"Nothing found in stack: {name}", "STACK", stack_names and f"one of {stack_names}")
+            yield error(f"Nothing found in stack: {name}", "STACK", stack_names and f"choose from {stack_names}")
 
 
 def _check_file(request: StackDeploy, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     if not request.options.text("compose-file"):
-        yield error("Specify a Compose file (with --compose-file)", "compose-file", "-c compose.yaml")
+        yield error("Specify a Compose file (with --compose-file)", "compose-file", "add one, such as -c compose.yaml")
     yield from check_name(request.name, "STACK")
 
 

@@ -67,7 +67,7 @@ def _pools(request: SwarmInit, routes: Sequence[SubnetRoute]) -> Iterator[Diagno
             yield warning(
                 f"{which} {text} overlaps {other.subnet} ({other.used_by}): containers may not reach that subnet.",
                 "default-addr-pool",
-                f"--default-addr-pool {free}" if free else "use a pool that does not overlap",
+                f"use --default-addr-pool {free}" if free else "use a pool that does not overlap",
             )
             break
 

@@ -333,6 +333,13 @@ def test_a_users_key_wins_over_one_that_is_added_later() -> None:
     assert keymap.clashes == []
 
 
+def test_a_users_key_wins_over_a_sort_key() -> None:
+    keymap = Keymap(ACTIONS, {"service.edit": ["O"]})
+    action = keymap.resolve("O", view="services", kind=Kind.SERVICE)
+    assert action is not None
+    assert (action.id, keymap.clashes) == ("service.edit", [])
+
+
 def test_newer_image_override_applies_in_all_lists() -> None:
     """Services have a different default, because capture uses V there."""
     keymap = Keymap(actions_for(TABLES), {"image.newer": ["V"]})

@@ -159,7 +159,7 @@ def test_untested_ports_are_unknown_with_reason() -> None:
     check = check_of(preflight(ports=PortResults(some)), "7946/udp")
     # THEN what was tested counts, and what was not is named
     assert check.state is CheckState.OK
-    assert check.message == "Not tested with w1: its host key has changed."
+    assert check.message == "Not tested with node w1: its host key has changed."
     # and no results at all do not count as open
     assert check_of(preflight(ports=PortResults(())), "7946/udp").state is CheckState.UNKNOWN
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from backends.change.candidates import Candidate
 from backends.change.container.run_check import accepts_containers, requested_ports, taken_ports
 from backends.change.container.run_requests import ContainerCreate
-from backends.change.diagnostic import Diagnostic, error
+from backends.change.diagnostic import Diagnostic, choose_from, error
 from backends.change.names import find_node
 from backends.change.network.addresses import describe_capacity
 from backends.change.service.check import next_free_port
@@ -120,9 +120,9 @@ def checks(view: FormView) -> Sequence[Diagnostic]:
     node = find_node(view.ctx.snapshot, text)
     eligible = [one.text for one in node_list(view, "")]
     if node is None:
-        return (error(f"node {text} not found", "node", listing(eligible, 5)),)
+        return (error(f"node {text} not found", "node", choose_from(listing(eligible, 5))),)
     why = skip_reason(node, view.ctx.snapshot)
-    return (error(f"{text} is unavailable: {why}.", "node", listing(eligible, 5)),) if why else ()
+    return (error(f"{text} is unavailable: {why}.", "node", choose_from(listing(eligible, 5))),) if why else ()
 
 
 # Name, networks, ports and the rest

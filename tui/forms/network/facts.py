@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from ipaddress import IPv4Network, ip_address, ip_network
 
 from backends.change.candidates import Candidate
-from backends.change.diagnostic import Diagnostic, Severity, note, warning
+from backends.change.diagnostic import Diagnostic, Severity, choose_from, note, warning
 from backends.change.network import subnets
 from backends.change.network.check import parent_of, suggest_subnets
 from backends.change.network.driver_options import BUILT_IN, SINGLE, options_of
@@ -316,7 +316,7 @@ def _checks(view: FormView) -> Iterator[Diagnostic]:
         yield warning(
             f"{name} on {node} has an MTU of {mtu}{adds}: larger packets would be fragmented or lost.",
             "mtu",
-            f"{mtu - _overhead(view)}",
+            f"use {mtu - _overhead(view)}",
         )
     request = view.request
     if isinstance(request, NetworkCreate):
@@ -341,7 +341,7 @@ def _parents(view: FormView, request: NetworkCreate) -> Iterator[Diagnostic]:
     interface = next((i for i in machine.interfaces if i.name == parent), None)
     if interface is None:
         names = [i.name for i in machine.interfaces if not i.name.startswith(("veth", "docker", "br-"))]
-        yield warning(f"{machine.node} has no interface {parent}.", "parent", listing(names, 4))
+        yield warning(f"{machine.node} has no interface {parent}.", "parent", choose_from(listing(names, 4)))
         return
     for text in view.list("subnet"):
         subnet = subnets.read(text)

@@ -13,7 +13,7 @@ from types import MappingProxyType
 from backends.change.cli import value_types as types
 from backends.change.cli.flag_error import FlagError
 from backends.change.cli.flags import Flag, Section
-from backends.change.diagnostic import Diagnostic, error
+from backends.change.diagnostic import Diagnostic, choose_from, error
 from backends.change.names import check_name, find_node
 from backends.change.network import subnets
 from backends.change.network.driver_options import PARENT
@@ -121,9 +121,9 @@ def _part(view: FormView, field: str, subnet: Subnet, part: Subnet) -> tuple[Nod
     )
     share = NodeAllocation(name, parent, ip_range or part, "excluded" if excluded else "" if parent else why)
     if len(interfaces) > 1 or len(words) > len(interfaces) + 1:
-        return share, error("Enter at most one interface and one range.", field, "eth0 10.30.130.16/28")
+        return share, error("Enter at most one interface and one range.", field, "such as eth0 10.30.130.16/28")
     if ip_range is None or not _within(ip_range, subnet):
-        return share, error(f"{chosen} is not within {subnet}.", field, str(part))
+        return share, error(f"{chosen} is not within {subnet}.", field, f"use {part}")
     return share, _parent_problem(view, field, share, machine) if not share.skip_reason else None
 
 
@@ -131,7 +131,7 @@ def _parent_problem(view: FormView, field: str, share: NodeAllocation, machine: 
     """Returns an error if a macvlan or ipvlan network's ``parent`` interface is missing or in use on a node."""
     names = [i.name for i in machine.interfaces if not i.name.startswith(("veth", "docker", "br-"))] if machine else []
     if names and share.parent not in names and share.parent.partition(".")[0] not in names:
-        return error(f"{share.node} has no interface {share.parent}.", field, listing(names, 4))
+        return error(f"{share.node} has no interface {share.parent}.", field, choose_from(listing(names, 4)))
     networks = view.ctx.snapshot.networks.values()
     sources = {one.config_from for one in networks if one.config_from}
     for other in networks:

@@ -8,7 +8,7 @@ from typing import Any
 from backends.change.cli.flag_error import BadCommand, BadValue
 from backends.change.cli.image_reference import reference_error
 from backends.change.cli.numbers import parse_size
-from backends.change.diagnostic import Diagnostic, Severity
+from backends.change.diagnostic import Diagnostic, Severity, choose_from
 from backends.change.service.check import CheckedService, checked_service, next_free_port
 from backends.change.service.compile import new_spec
 from backends.change.service.ports import parse_ports, show_port
@@ -317,7 +317,7 @@ def _references(view: FormView, name: str, kind: Kind) -> Iterator[Diagnostic]:
         except BadValue:
             continue
         if referenced and referenced not in names:
-            suggestion = listing(names, 5) if names else f"there are none; create one with docker {name} create"
+            suggestion = choose_from(listing(names, 5)) or f"there are none; create one with docker {name} create"
             yield Diagnostic(f"{name} {referenced} not found", name, Severity.ERROR, suggestion)
 
 

@@ -251,7 +251,7 @@ class LogsPage(TextPage):
             at = SINCE.index(self._since) if self._since in SINCE else -1
             since = SINCE[(at + 1) % len(SINCE)]
             key = self.ui.keymap.key("logs.since") or ":since"
-            self.ui.hint(f"press {key} again for: {SINCE[(at + 2) % len(SINCE)][0]}; or type :since 2h")
+            self.ui.hint(f"showing {since[0]}; {key} changes the range, or type :since 2h")
         elif arguments[0] == "all":
             since = SINCE[-1]
         else:
