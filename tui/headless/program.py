@@ -274,6 +274,8 @@ def _makes_changes(args: Arguments) -> bool:
 
         with contextlib.suppress(ValueError):  # the command reports it
             return parse_copy(args.positionals).into
+    if args.command == "recover":
+        return bool({"finish", "undo"} & set(args.positionals[:1]))
     return args.command in _CHANGING
 
 
