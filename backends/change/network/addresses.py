@@ -169,13 +169,13 @@ def _fits(text: str, network: Network, version: int) -> bool:
 def address_problem(text: str, version: int, network: Network) -> tuple[str, str]:
     """Returns (problem, hint) if the address is not valid for the network, otherwise two empty strings."""
     own = subnets_of(network, version)
-    hint = f"an IPv{version} address in {listing([str(s) for s in own])}" if own else f"an IPv{version} address"
+    hint = f"use an IPv{version} address in {listing([str(s) for s in own])}" if own else f"use an IPv{version} address"
     try:
         address = ip_address(text)
     except ValueError:
         return f"{text} is not an IP address.", hint
     if address.version != version:
-        return f"{text} is an IPv{address.version} address.", f"an IPv{version} address"
+        return f"{text} is an IPv{address.version} address.", f"use an IPv{version} address"
     if not own and network.subnets:
         return f"{network.name} has no IPv{version} subnet.", "leave it empty"
     if own and not any(address in subnet for subnet in own):

@@ -150,7 +150,7 @@ def test_several_subnets_each_with_gateway_range_and_reserved_addresses() -> Non
     form.fill({**form.values, "parent": ("eth7",)})
     finding = next(f for f in form.findings if f.flag == "parent")
     assert finding.message == "mgr has no interface eth7."
-    assert finding.suggestion == "eth0 and eth1"
+    assert finding.suggestion == "choose from eth0 and eth1"
 
 
 def test_oversized_mtu_is_reported_with_an_offer() -> None:

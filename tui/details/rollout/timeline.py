@@ -61,17 +61,17 @@ class Scale:
 
 
 def format_unit(scale: Scale) -> str:
-    """Formats the time between two tick marks on the timeline, such as ``scale marks: 10 s``."""
+    """Formats the time between two tick marks on the timeline, such as ``tick marks: 10 s``."""
     unit = scale.unit
     if unit < 60:
-        return f"scale marks: {unit} s"
-    return f"scale marks: {unit // 60} min" if unit < 3600 else f"scale marks: {unit // 3600} h"
+        return f"tick marks: {unit} s"
+    return f"tick marks: {unit // 60} min" if unit < 3600 else f"tick marks: {unit // 3600} h"
 
 
 def timeline(
     run: Rollout, ctx: RenderContext, cells: int, height: int, cursor: tuple[int, str] | None = None
 ) -> tuple[tuple[Line, ...], str]:
-    """Renders a rollout's timeline, one row per replica. Returns the rows and a label such as ``scale marks: 10 s``.
+    """Renders a rollout's timeline, one row per replica. Returns the rows and a label such as ``tick marks: 10 s``.
 
     ``cursor`` is the (slot, node ID) of the replica to keep visible.
     """

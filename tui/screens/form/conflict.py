@@ -108,7 +108,7 @@ class ConflictDialog(Dialog):
                 rows += self._conflict(number, row, widths, cells)
         others = self._rows[self._conflicts :]
         if others:
-            rows += [BLANK, _heading("Changed by one of you", "merged automatically", cells)]
+            rows += [BLANK, _heading("Changed on one side only", "merged automatically", cells)]
             if not self._conflicts:
                 rows.append(_row(_HEADERS, widths, "faint"))
             for row in others:
