@@ -18,6 +18,7 @@ from textual.timer import Timer
 
 from backends.api import Interest
 from backends.change.cli.words import separate_commands
+from backends.change.diagnostic import format_diagnostic
 from backends.change.line import render
 from backends.change.request import Request
 from backends.change.run.outcome import Outcome
@@ -423,7 +424,7 @@ class FormPage(OwnKeysPage):
             refused = f"A form takes one command, not {len(commands)}; use the command line to run several."
             screen.command.open(text, refused=refused)
         elif request is None:
-            screen.show_message(f"{pasted.errors[0].message} {pasted.errors[0].suggestion}".strip(), bad=True)
+            screen.show_message(format_diagnostic(pasted.errors[0]), bad=True)
         elif self._fill_edit(current, request):
             pass
         elif pasted.words == current.spec.verb.words and not current.spec.edits:
