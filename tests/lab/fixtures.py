@@ -1,4 +1,4 @@
-"""The ``lab`` fixture: one swarm for the whole test session.
+"""The ``lab`` fixture: one swarm per pytest process.
 
 Tests that use it are marked ``@pytest.mark.lab``. Where it cannot run they are
 skipped with the reason, or fail with it if ``DNET_LAB=require`` is set. With
@@ -18,6 +18,7 @@ import pytest
 
 from tests.lab import lab as labs
 from tests.lab import requirements
+from tests.lab.baseline import Baseline
 from tests.lab.lab import Lab
 from tests.lab.spec import LabSpec, plain_engines
 
@@ -32,27 +33,34 @@ def require_lab() -> None:
     pytest.skip(reason)
 
 
+@pytest.fixture(scope="module")
+def lab(_session_lab: tuple[Lab, Baseline]) -> Iterator[Lab]:
+    """A ready swarm of three nodes with its sample deployed. It is restored after each test file."""
+    shared, baseline = _session_lab
+    yield shared
+    baseline.restore()
+
+
 @pytest.fixture(scope="session")
-def lab() -> Iterator[Lab]:
-    """A ready swarm of three nodes with its sample deployed."""
+def _session_lab() -> Iterator[tuple[Lab, Baseline]]:
     require_lab()
     name = os.environ.get("DNET_LAB_NAME") or f"test-{os.getpid()}"
     running = labs.attach(name)
     if running:
         running.wait_ready()
-        yield running
+        yield running, Baseline(running)
         return
     # The owner is named so that the lab also ends when this process is killed.
     started = labs.up(LabSpec(name), owner=os.getpid())
     try:
-        yield started
+        yield started, Baseline(started)
     finally:
         started.down()
 
 
 @pytest.fixture(autouse=True)
 def _lab_as_it_was_made(request: pytest.FixtureRequest) -> None:
-    """Restores the swarm and the sample of the session's lab before each test."""
+    """Repairs the shared lab's nodes and its sample before each test."""
     if "lab" in request.fixturenames:
         shared: Lab = request.getfixturevalue("lab")
         shared.settle()

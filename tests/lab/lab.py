@@ -81,11 +81,17 @@ class Lab:
         """Create the sample's network, services and container."""
         sample.deploy(self.manager)
 
+    def repair(self) -> None:
+        """Undoes the faults that a test has caused on any node, and waits for the manager."""
+        _at_once(LabNode.repair, self.nodes.values())
+        if self.spec.swarm:
+            engine_api.wait_for(lambda: bool(self.manager.api("GET", "/nodes", timeout=5.0)), "the manager", TIMEOUT)
+
     def settle(self) -> None:
-        """Set back what a test may have left changed: nodes take tasks, the sample runs as it was made."""
+        """Repairs the nodes, makes them all active, and waits until the sample runs with its original replicas."""
+        self.repair()
         if not self.spec.swarm:
             return
-        engine_api.wait_for(lambda: bool(self.manager.api("GET", "/nodes", timeout=5.0)), "the manager", TIMEOUT)
         nodes: Any = self.manager.api("GET", "/nodes")
         for node in nodes:
             if node["Spec"]["Availability"] != "active":

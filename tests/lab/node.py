@@ -210,6 +210,15 @@ class LabNode:
         """Plug the cable in again."""
         self._set_port("up")
 
+    def repair(self) -> None:
+        """Undoes a cut link, a frozen or killed engine, and a stopped sshd."""
+        self.restore_link()
+        if self.spec.ssh and not self.spec.silent:
+            self._shell(f"pgrep -x sshd >/dev/null || {{ {self._sshd_command()} }}")
+        if self.spec.engine:
+            self._shell(f"pkill -CONT -x dockerd || {{ rm -f /run/docker.pid; {self._engine_command()} }}")
+            self.wait_engine()
+
     @property
     def _pid_file(self) -> Path:
         return Path(f"/proc/{self.pid}/root/run/docker.pid")

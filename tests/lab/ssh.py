@@ -42,7 +42,7 @@ SSH_NODES: tuple[NodeSpec, ...] = (
 )
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def ssh_lab() -> Iterator[Lab]:
     """The machines of ``SSH_NODES``."""
     require_lab()

@@ -86,16 +86,14 @@ FAR_NODES: tuple[NodeSpec, ...] = (
 )
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def far_lab() -> Iterator[Lab]:
     """The swarm of ``FAR_NODES``, one service on all of them."""
     require_lab()
     started = labs.up(LabSpec(f"far-{os.getpid()}", FAR_NODES, sample=False), owner=os.getpid())
     try:
-        # Each module that imports this has one of its own, on the same lab.
-        if "everywhere" not in started.manager.docker("service", "ls", "--format", "{{.Name}}"):
-            create = ("service", "create", "-q", "--no-resolve-image", "--name=everywhere", "--mode=global")
-            started.manager.docker(*create, BOX)
+        create = ("service", "create", "-q", "--no-resolve-image", "--name=everywhere", "--mode=global")
+        started.manager.docker(*create, BOX)
         yield started
     finally:
         started.down()

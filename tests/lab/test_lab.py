@@ -14,6 +14,7 @@ import pytest
 
 from tests.lab import images, processes
 from tests.lab import lab as labs
+from tests.lab.baseline import Baseline
 from tests.lab.engine_api import TIMEOUT, EngineError, wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.lab import Lab
@@ -118,11 +119,46 @@ def test_cut_link_and_frozen_engine_recover(lab: Lab) -> None:
 
 
 def test_faults_left_by_a_test_are_reset(lab: Lab) -> None:
+    # GIVEN a test that changed the sample and left a fault on both workers
     lab.manager.docker("service", "scale", "-d", "web=1", "db=2")
     lab.manager.docker("node", "update", "--availability", "drain", "worker2")
+    lab.nodes["worker1"].cut_link()
+    lab.nodes["worker1"].stop_engine()
+    lab.nodes["worker2"].kill_engine()
+    lab.nodes["worker2"].stop_sshd()
+    # WHEN the next test starts THEN all of it is undone
     lab.settle()
     assert dict(EXPECTED).items() <= running_tasks(lab.manager).items()
     assert "Drain" not in lab.manager.docker("node", "ls", "--format", "{{.Availability}}")
+    for name in ("worker1", "worker2"):
+        assert lab.manager.run(*SSH, name, "docker info -f '{{.Name}}'") == f"{name}\n"
+
+
+def test_objects_left_by_a_test_file_are_removed(lab: Lab) -> None:
+    def inventory() -> list[set[str]]:
+        listings = (
+            ("service", "ls", "--format", "{{.Name}} {{.Image}}"),
+            ("network", "ls", "-q", "--filter", "scope=swarm"),
+            ("secret", "ls", "-q"),
+            ("ps", "-aq", "--filter", "name=left"),
+            ("node", "inspect", "-f", "{{.Spec.Labels}}", "worker1"),
+        )
+        return [set(lab.manager.docker(*listing).splitlines()) for listing in listings]
+
+    # GIVEN added, changed and removed objects
+    baseline, before, docker = Baseline(lab), inventory(), lab.manager.docker
+    docker("network", "create", "-d", "overlay", "left")
+    docker("secret", "create", "left", "-", stdin="x")
+    docker(
+        "service", "create", "-q", "--no-resolve-image", "--name=left", "--network=left", "--secret=left", images.BOX
+    )
+    docker("run", "-d", "--name=left", images.BOX)
+    docker("node", "update", "--label-add", "left=1", "worker1")
+    docker("service", "update", "-d", "--no-resolve-image", "--image", images.BOX_NEXT, "shop_api")
+    docker("service", "rm", "shop_worker")
+    # WHEN the file ends THEN the swarm is as it was
+    baseline.restore()
+    wait_for(lambda: inventory() == before, "the original inventory", TIMEOUT)
 
 
 def test_standalone_machines_can_ssh_to_each_other(plain_lab: Lab) -> None:

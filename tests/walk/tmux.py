@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
+import fcntl
 import os
 import re
 import subprocess
 import tempfile
+import termios
 import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -19,6 +22,8 @@ class ScreenError(AssertionError):
 TIMEOUT = 90.0
 #: Seconds that a user takes to read a prompt, at least.
 READING_TIME = 0.7
+#: Seconds to wait for a program to read its input; one that is still starting reads none.
+_READ_TIMEOUT = 2.0
 #: Runs a command and writes its exit code: tmux itself may miss that one (see ``Tmux.ended``).
 _SAVE_EXIT_CODE = '"$@"; echo $? >"$0"'
 
@@ -49,6 +54,7 @@ class Tmux:
             env=environment,
         )
         self.keystrokes = 0
+        self._tty = self._tmux("display-message", "-p", "-t", "walk", "#{pane_tty}").strip()
 
     def __enter__(self) -> Tmux:
         return self
@@ -61,9 +67,20 @@ class Tmux:
         command = ["tmux", "-S", self._socket, *arguments]
         return subprocess.run(command, capture_output=True, text=True, check=check, input=stdin).stdout
 
+    def _wait_until_read(self) -> None:
+        """Waits until the program has read all earlier input.
+
+        On a busy machine, two keys would otherwise arrive in one read, and count as a paste or an Alt combination.
+        """
+        deadline = time.monotonic() + _READ_TIMEOUT
+        with contextlib.suppress(OSError), open(os.open(self._tty, os.O_RDONLY | os.O_NOCTTY), "rb", 0) as tty:
+            while any(fcntl.ioctl(tty, termios.FIONREAD, bytes(4))) and time.monotonic() < deadline:
+                time.sleep(0.005)
+
     def keys(self, *keys: str) -> None:
         """Presses keys by their tmux names, one after another."""
         for key in keys:
+            self._wait_until_read()
             self._tmux("send-keys", "-t", "walk", key)
             self.keystrokes += 1
 
@@ -74,6 +91,7 @@ class Tmux:
 
     def type(self, text: str) -> None:
         """Types text and waits for its echo: a key arriving in the same read would be treated as pasted."""
+        self._wait_until_read()
         # tmux would take a trailing semicolon for a command separator.
         self._tmux("send-keys", "-t", "walk", "-l", "--", re.sub(";$", r"\\;", text))
         self.keystrokes += len(text)
@@ -124,14 +142,15 @@ class Tmux:
 
     def until(self, condition: Callable[[str], bool], what: str, timeout: float = TIMEOUT) -> str:
         """Waits until the screen meets a condition, and returns it."""
-        deadline = time.monotonic() + timeout
+        deadline, pause = time.monotonic() + timeout, 0.02
         while True:
             screen = self.screen()
             if condition(screen):
                 return screen
             if time.monotonic() > deadline:
                 raise ScreenError(f"{what} did not appear within {timeout} s; on screen:\n{screen}")
-            time.sleep(0.05)
+            time.sleep(pause)
+            pause = min(0.1, pause * 1.2)
 
     def wait(self, text: str, timeout: float = TIMEOUT) -> str:
         """Waits until ``text`` is on the screen."""

@@ -20,7 +20,7 @@ from tui.terminal.handover import HandoverEnd, discard_input, hand_over, raw, wa
 from tui.text.clean import clean
 
 if TYPE_CHECKING:
-    from tui.app import DnetApp
+    from tui.app.app import DnetApp
 
 #: Seconds to wait for the exit code, since the engine may be unreachable.
 EXIT_CODE_TIMEOUT = 3.0

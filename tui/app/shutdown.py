@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from tui.cli import report_crash
 
 if TYPE_CHECKING:
-    from tui.app import DnetApp
+    from tui.app.app import DnetApp
     from tui.cli import StartOptions
     from tui.start.skeleton import Skeleton
 

@@ -62,7 +62,7 @@ if TYPE_CHECKING:
     from backends.forwards import Forwards
     from backends.traffic.flow import Traffic
     from tui.actions.exec_targets import ExecTarget
-    from tui.app import DnetApp
+    from tui.app.app import DnetApp
     from tui.logs.last_lines import LastLinesReader
     from tui.screens.alarms import AlarmWatcher
     from tui.screens.change.flow import ChangeFlow

@@ -23,7 +23,7 @@ from tui.screens.protocol import ScreenUi
 from tui.text.clean import clean
 
 if TYPE_CHECKING:
-    from tui.app import DnetApp
+    from tui.app.app import DnetApp
 
 #: Maximum objects per search: Textual takes 0.3 ms to score and lay out each.
 _MAX_RESULTS = 30
