@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import gc
 import os
+import random
 import signal
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -26,9 +29,20 @@ def pytest_configure() -> None:
             signal.signal(number, lambda *_: None)
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """The lab's own tests come first: they want it as it was made, and later ones cut its links and kill engines."""
-    items.sort(key=lambda item: not item.nodeid.startswith("tests/lab/"))
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--shuffle", type=int, metavar="SEED", help="run the test files in a random order")
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if (seed := config.getoption("shuffle")) is not None:
+        items.sort(key=lambda item: random.Random(f"{seed} {item.path.name}").random())
+
+
+def pytest_collection_finish() -> None:
+    """Keeps the garbage collector from scanning thousands of collected tests again and again."""
+    gc.collect()
+    gc.freeze()
+    gc.set_threshold(5000)
 
 
 @pytest.fixture(autouse=True)
@@ -37,7 +51,8 @@ def _private_folders(
 ) -> None:
     """No test reads or writes the user's own configuration, state or docker contexts. Outside the lab nobody is
     dialled: the nodes of simulated swarms have addresses that may be somebody's."""
-    home: Path = tmp_path_factory.mktemp("home")
+    # Not ``mktemp``, which lists all earlier directories to number the next.
+    home = Path(tempfile.mkdtemp(prefix="home-", dir=tmp_path_factory.getbasetemp()))
     for variable, folder in (
         ("HOME", home),
         ("XDG_CONFIG_HOME", home / "config"),
