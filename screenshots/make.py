@@ -24,7 +24,7 @@ from screenshots.cells import fonts, save_png  # noqa: E402
 from tui.actions.keys.keymap import Keymap  # noqa: E402
 from tui.actions.line.history import CommandHistory  # noqa: E402
 from tui.actions.registry import ACTIONS  # noqa: E402
-from tui.app import Appearance, DnetApp  # noqa: E402
+from tui.app.app import Appearance, DnetApp  # noqa: E402
 from tui.config import AlarmSettings  # noqa: E402
 from tui.demo import DemoCluster, DemoTransport  # noqa: E402
 from tui.frame.session import ContextRow, Session  # noqa: E402

@@ -51,8 +51,6 @@ class Composition:
         self._options = options
         self._config = config
         self._home = Path(folders.home())
-        self._current = ""
-        self.prompts = QuestionQueue()
 
     @functools.cached_property
     def mappings(self) -> NodeMappings:
@@ -80,7 +78,7 @@ class Composition:
             spec = resolve(options.host or None, options.context or None, os.environ, self._home)
         except BackendError as error:
             name = options.host or options.context or os.environ.get("DOCKER_HOST", "") or "the engine"
-            return self._failed_session(name, error), options.demo_if_none
+            return self._failed_session(name, error, options.context or "none"), options.demo_if_none
         return self._session(spec, None), options.demo_if_none
 
     @property
@@ -100,9 +98,8 @@ class Composition:
         return self._session(resolve(None, name, os.environ, self._home), None)
 
     def contexts(self) -> Sequence[ContextRow]:
-        """Returns all docker contexts, with the current one marked."""
         return [
-            ContextRow(entry.name, entry.url, entry.description, entry.name == self._current, entry.problem)
+            ContextRow(entry.name, entry.url, entry.description, entry.problem)
             for entry in list_contexts(os.environ, self._home)
         ]
 
@@ -111,7 +108,6 @@ class Composition:
         from backends.engine.client import SdkEngine
         from tui.demo import DemoCluster, DemoTransport
 
-        self._current = ""
         transport = DemoTransport(self._options.scene or "demo")
         cluster = DemoCluster(transport, SdkEngine, interest=_first_interest(""), routes=_demo_routes)
         return Session(
@@ -129,15 +125,15 @@ class Composition:
         return choose_theme(name, self._config, self._options)
 
     def _session(self, spec: EndpointSpec, prefetch: Prefetch | None) -> Session:
+        questions = QuestionQueue()
         try:
-            cluster = self._swarm(spec, prefetch)
+            cluster = self._swarm(spec, prefetch, questions)
         except BackendError as error:
-            return self._failed_session(spec.url, error)
+            return self._failed_session(spec.url, error, spec.context)
         banner = banner_of(spec, self._config, self._options)
-        self._current = spec.context
         return Session(
             cluster=cluster,
-            question_queue=self.prompts,
+            question_queue=questions,
             mappings=self.mappings,
             host_connector=cluster.host_connector,
             on_shown=prefetch.shown.set if prefetch is not None else None,
@@ -149,7 +145,7 @@ class Composition:
             readonly=banner.readonly,
         )
 
-    def _swarm(self, spec: EndpointSpec, prefetch: Prefetch | None) -> SwarmCluster:
+    def _swarm(self, spec: EndpointSpec, prefetch: Prefetch | None, questions: QuestionQueue) -> SwarmCluster:
         """Connects to the engine at ``spec``. The swarm's other nodes are connected over SSH when first needed."""
         from backends.engine.client import SdkEngine
         from backends.swarm import open_swarm
@@ -158,17 +154,17 @@ class Composition:
             spec,
             engine_for=SdkEngine,
             first=functools.partial(SdkEngine, prefetch=prefetch),
-            questions=self.prompts,
+            questions=questions,
             mappings=self.mappings.all,
             sudo=self._config.ssh_sudo,
             connect_nodes=self._config.ssh,
             interest=_first_interest(self._options.view),
         )
 
-    def _failed_session(self, name: str, error: BackendError) -> Session:
+    def _failed_session(self, name: str, error: BackendError, context: str) -> Session:
         return Session(
             cluster=_failing_cluster(FailingTransport(name, error)),
-            context=self._options.context or "none",
+            context=context,
             endpoint=name,
             readonly=self._config.effective_readonly(self._options.readonly),
         )
@@ -219,9 +215,9 @@ def run(options: StartOptions, startup: Startup) -> int:
     if startup.error is not None:
         _log.error("the first paint failed", exc_info=startup.error)
 
-    from tui.app import Appearance, DnetApp
-    from tui.shutdown import install_exit_deadline
-    from tui.start.takeover import Takeover
+    from tui.app.app import Appearance, DnetApp
+    from tui.app.shutdown import install_exit_deadline
+    from tui.app.takeover import Takeover
 
     keymap, clashes = keymap_of(config)
     # Problems that force read-only mode come first.
@@ -245,6 +241,7 @@ def run(options: StartOptions, startup: Startup) -> int:
         start=startup.start,
         appearance=appearance,
         demo_if_none=demo_if_none,
+        other_contexts=options.other_contexts,
         problems=_startup_warnings(warnings),
         takeover=Takeover(startup),
     )

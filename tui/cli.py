@@ -20,7 +20,12 @@ PURPOSE = "the cockpit for Docker Swarm and Docker networks in a terminal"
 Option = tuple[str, str, str, str]
 OPTIONS: tuple[Option, ...] = (
     ("--host", "-H", "URL", "engine to connect to: unix:///path, tcp://host:2376 or ssh://user@host"),
-    ("--context", "-c", "NAME", "docker context to use, as listed by `docker context ls`"),
+    (
+        "--context",
+        "-c",
+        "NAME",
+        "docker context to use, as listed by `docker context ls`; repeat it to open several in the UI",
+    ),
     ("--demo", "", "", "use the built-in demo cluster: a simulated swarm"),
     ("--demo-if-none", "", "", "if no engine responds, show the error and start the demo"),
     ("--scene", "", "NAME", ""),
@@ -90,6 +95,8 @@ class StartOptions:
     def __init__(self) -> None:
         self.host = ""
         self.context = ""
+        self.other_contexts: list[str] = []
+        """The values of all but the last ``--context``. The UI opens them in the background."""
         self.demo = False
         self.demo_if_none = False
         self.scene = ""
@@ -154,6 +161,8 @@ def parse_option(options: StartOptions, word: str, rest: list[str], allowed: fro
         argument = rest.pop(0)
     if not argument:
         raise UsageError(f"{name} needs a value: {name} {long[name]}")
+    if name == "--context" and options.context:
+        options.other_contexts.append(options.context)
     setattr(options, attribute, argument)
     return name
 

@@ -30,7 +30,7 @@ PARTS = {
     "listings: fold": "backends.state.fold.fold:fold_listing",
     "indices": "backends.state.grouping:Grouping._advance",
     "health of services": "backends.state.evaluation:_ServiceHealthCache.of",
-    "findings, alarms": "tui.screens.alarms:AlarmWatcher.check",
+    "findings, alarms": "tui.app.alarms:AlarmWatcher.check",
     "metrics": "backends.watcher.watchers:Watchers._publish",
     "rows": "tui.tables.model:TableModel.update",
     "frames": "tui.bridge:Bridge.flush",

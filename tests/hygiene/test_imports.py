@@ -44,7 +44,7 @@ def test_no_heavy_import_before_the_first_frame() -> None:
         "from tui.cli import parse\n"
         "from tui.bootstrap import Composition\n"
         "from tui.config import Settings, keymap_of\n"
-        "import tui.app, tui.screens.pages.overview, tui.screens.pages.list\n"
+        "import tui.app.app, tui.screens.pages.overview, tui.screens.pages.list\n"
         "composition = Composition(parse(['-H', 'unix:///nowhere.sock']), Settings())\n"
         "composition.initial_session(); keymap_of(Settings())\n"
     )
@@ -59,7 +59,7 @@ def test_change_modules_are_imported_lazily() -> None:
         "from tui.cli import parse\n"
         "from tui.bootstrap import Composition\n"
         "from tui.config import Settings, keymap_of\n"
-        "import tui.app, tui.screens.main, tui.screens.pages.overview, tui.screens.pages.list\n"
+        "import tui.app.app, tui.app.main, tui.screens.pages.overview, tui.screens.pages.list\n"
         "import tui.actions.line.command\n"
         "Composition(parse(['--demo']), Settings()).initial_session(); keymap_of(Settings())\n"
         f"print(sorted(name for name in sys.modules if name.startswith({CHANGING!r})))"
@@ -97,7 +97,7 @@ async def main():
     from tui.cli import parse
     from tui.bootstrap import Composition
     from tui.config import Settings, keymap_of
-    from tui.app import DnetApp
+    from tui.app.app import DnetApp
     from tui.locations import Location
     from tui.start.first_requests import send_first_requests
     seen = []
@@ -108,7 +108,7 @@ async def main():
         told = session.on_shown
         def shown():
             seen.append(sorted(HEAVY & {{name.partition(".")[0] for name in sys.modules}}))
-            rows = len(app.main.page.table.keys)
+            rows = len(app.workspace.page.table.keys)
             seen.append(rows)
             told()
         session = replace(session, on_shown=shown)

@@ -23,7 +23,7 @@ from tests.unit.actions.support import swarm
 from tui.actions.keys.keymap import Keymap
 from tui.actions.line.history import CommandHistory
 from tui.actions.registry import actions_for
-from tui.app import Appearance, DnetApp
+from tui.app.app import Appearance, DnetApp
 from tui.config import AlarmSettings
 from tui.frame.input_guard import KeyClock, ScheduledCall
 from tui.frame.session import ContextRow, Session
@@ -242,7 +242,7 @@ class FakeSessionFactory:
         return detect({}, theme=name, color="truecolor")
 
     def contexts(self) -> Sequence[ContextRow]:
-        return [ContextRow("default", "unix:///var/run/docker.sock", current=True), ContextRow("prod-eu", "ssh://prod")]
+        return [ContextRow("default", "unix:///var/run/docker.sock"), ContextRow("prod-eu", "ssh://prod")]
 
 
 def make_app(
@@ -251,6 +251,7 @@ def make_app(
     view: str = "services",
     look: Appearance | None = None,
     demo_if_none: bool = False,
+    other_contexts: Sequence[str] = (),
     keys: dict[str, Sequence[str]] | None = None,
     problems: Sequence[str] = (),
     **session: Any,
@@ -267,13 +268,14 @@ def make_app(
         start=Location(view),
         appearance=look,
         demo_if_none=demo_if_none,
+        other_contexts=other_contexts,
         problems=problems,
     )
 
 
 def cluster_of(app: DnetApp) -> FakeCluster:
     """The app's fake cluster."""
-    cluster = app.session.cluster
+    cluster = app.workspace.session.cluster
     assert isinstance(cluster, FakeCluster)
     return cluster
 

@@ -18,10 +18,10 @@ from backends.model.load import NodeLoad
 from backends.state.alarms import RULES
 from tests.tui.stage import NOW, cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
-from tui.app import DnetApp
+from tui.app import alarms
+from tui.app.alarms import AlarmWatcher
+from tui.app.app import DnetApp
 from tui.config import AlarmSettings
-from tui.screens import alarms
-from tui.screens.alarms import AlarmWatcher
 from tui.widgets.table import JUMP_GUARD
 
 WORKER = Key(Kind.NODE, "w2")
@@ -41,7 +41,7 @@ class Stage:
 
     @property
     def watch(self) -> AlarmWatcher:
-        return self.app.main.alarms
+        return self.app.workspace.alarms
 
     async def at(self, seconds: float, state: str) -> None:
         """Sets the time and the worker's state, then evaluates the alarms."""
@@ -54,8 +54,8 @@ class Stage:
         """Takes the worker down so that its alarm fires."""
         await self.at(20, "down")
         await self.at(30, "down")
-        if self.app.main.location.view == "alarms":
-            await until(self.pilot, lambda: self.app.main.page.targets == (WORKER,))
+        if self.app.workspace.location.view == "alarms":
+            await until(self.pilot, lambda: self.app.workspace.page.targets == (WORKER,))
             await asyncio.sleep(JUMP_GUARD + 0.05)  # keys are ignored just after the cursor jumps to the new row
 
     async def see(self, text: str) -> None:
@@ -77,7 +77,7 @@ async def stage(
     app.session_factory.alarms = AlarmSettings(command=command, rules=rules)  # type: ignore[misc]
     async with app.run_test(size=size) as pilot:
         await pilot.pause()
-        app.main.watch_alarms()
+        app.workspace.alarms.check()
         yield Stage(app, pilot, time)
 
 
@@ -88,11 +88,11 @@ async def test_notification_stays_until_a_key_and_jumps_to_the_object() -> None:
         assert s.app.main.toast.text == "worker-2: its engine does not respond to the managers   ! go to it"
         # THEN one key leads to it
         await s.press("!")
-        assert (s.app.main.location.view, s.app.main.page.targets) == ("nodes", (WORKER,))
+        assert (s.app.workspace.location.view, s.app.workspace.page.targets) == ("nodes", (WORKER,))
         assert not s.app.main.toast.text
         # WHEN no message is there THEN the same key opens the list
         await s.press("!")
-        assert s.app.main.location.view == "alarms"
+        assert s.app.workspace.location.view == "alarms"
 
 
 async def test_metric_alarm_fires_without_other_changes(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -121,7 +121,7 @@ async def test_oom_kill_during_a_stale_link_fires_an_alarm() -> None:
 async def test_alarm_does_not_replace_an_unread_message() -> None:
     async with stage() as s:
         # GIVEN an error that nobody has read
-        s.app.main.show_message("The update of web failed.", bad=True)
+        s.app.workspace.show_message("The update of web failed.", bad=True)
         await s.fire_alarm()
         # THEN both are there
         assert s.app.main.toast.text.startswith("The update of web failed.\nworker-2: ")
@@ -149,15 +149,15 @@ async def test_list_opens_at_the_newest_unseen_alarm() -> None:
     async with stage("alarms") as s:
         # GIVEN a re-sorted list that was left with the cursor on an old alarm
         await s.press("N", "home", "3")
-        old = s.app.main.nav.last_in_view("alarms").cursor
+        old = s.app.workspace.nav.last_in_view("alarms").cursor
         assert old is not None
         # WHEN another alarm fires THEN the list opens with the cursor on it
         await s.fire_alarm()
         await s.press(*":alarms", "enter")
-        assert (s.app.main.page.targets, s.app.main.location.sort) == ((WORKER,), "what")
+        assert (s.app.workspace.page.targets, s.app.workspace.location.sort) == ((WORKER,), "what")
         # AND once it was seen, the list opens where it was left
         await s.press("home", "3", *":alarms", "enter")
-        assert s.app.main.location.cursor == old
+        assert s.app.workspace.location.cursor == old
 
 
 async def test_mute_is_shown_after_its_alarm_ends() -> None:
@@ -224,7 +224,7 @@ async def test_alarm_command_gets_the_alarm_on_stdin(tmp_path: Path) -> None:
 
 
 async def test_a_command_that_hangs_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("tui.screens.alarms.COMMAND_TIMEOUT", 0.2)
+    monkeypatch.setattr("tui.app.alarms.COMMAND_TIMEOUT", 0.2)
     async with stage(command=("/bin/sleep", "1000")) as s:
         await s.fire_alarm()
         await until(s.pilot, lambda: bool(s.watch.state.failures))
@@ -235,8 +235,8 @@ async def test_each_session_has_its_own_alarms() -> None:
     async with stage() as s:
         old = s.watch
         await s.fire_alarm()
-        # WHEN the context is switched THEN the old context's alarms are gone
-        s.app.use_context("prod-eu")
+        # WHEN the context is switched THEN it has its own alarms
+        s.app.clusters.open_context("prod-eu")
         await s.pilot.pause(0.1)
-        assert s.app.main.alarms is not old
-        assert s.app.main.alarms.state.listed != old.state.listed
+        assert s.app.workspace.alarms is not old
+        assert s.app.workspace.alarms.state.listed != old.state.listed

@@ -104,7 +104,7 @@ def test_crash_restores_the_terminal_and_prints_one_line(run: Callable[[str], Pr
     # GIVEN a screen that fails each time it is drawn
     log = tmp_path / "log"
     program = run(
-        "import sys; from tui.cli import main; import tui.frame.chrome as chrome\n"
+        "import sys; from tui.cli import main; import tui.app.chrome as chrome\n"
         "def fail(*_): raise RuntimeError('the roof is off')\n"
         "chrome.Chrome.footer = fail\n"
         f"sys.exit(main(['--demo', '--log-file', {str(log)!r}]))"
@@ -135,7 +135,7 @@ async def never(self): await asyncio.Event().wait()
 EngineCluster.aclose = never
 """,
     "thread": """
-from tui.app import DnetApp
+from tui.app.app import DnetApp
 before = DnetApp.on_mount
 async def mount(self):
     asyncio.get_running_loop().run_in_executor(None, time.sleep, 3600)
@@ -143,7 +143,7 @@ async def mount(self):
 DnetApp.on_mount = mount
 """,
     "widget": """
-from tui.screens.main import MainScreen
+from tui.app.main import MainScreen
 async def never(self): await asyncio.Event().wait()
 MainScreen._on_unmount = MainScreen.on_unmount = never
 """,
@@ -169,7 +169,7 @@ def test_exit_is_not_blocked_by_anything_that_hangs(run: Callable[[str], Program
 def test_crash_is_reported_even_if_shutdown_hangs(run: Callable[[str], Program], tmp_path: Path) -> None:
     # GIVEN a screen that fails each time it is drawn, and a connection that does not close
     program = run(
-        f"import asyncio, sys\nfrom tui.cli import main; import tui.frame.chrome as chrome\n{HANGS['connection']}\n"
+        f"import asyncio, sys\nfrom tui.cli import main; import tui.app.chrome as chrome\n{HANGS['connection']}\n"
         "def fail(*_): raise RuntimeError('the roof is off')\n"
         "chrome.Chrome.footer = fail\n"
         f"sys.exit(main(['--demo', '--log-file', {str(tmp_path / 'log')!r}]))"
@@ -184,7 +184,7 @@ def test_exit_is_not_blocked_by_a_stalled_terminal(run: Callable[[str], Program]
     # GIVEN a terminal that nobody reads from any more, as after ctrl+s or behind a dead connection
     program = run(
         "import sys; from tui.cli import main\n"
-        "from tui.terminal.driver import _TerminalWriter\n"
+        "from tui.textual_internals.handover_driver import _TerminalWriter\n"
         "import threading\n"
         "before = _TerminalWriter.flush\n"
         "def flush(self):\n"

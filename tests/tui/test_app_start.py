@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
 from collections.abc import Callable
 from dataclasses import replace
@@ -12,9 +11,8 @@ from textual.events import Callback
 from textual.pilot import Pilot
 
 from backends.model import EMPTY, Changes, Key, Kind, Link, LinkState
-from tests.tui.stage import NOW, FakeSessionFactory, all_changed, cluster_of, live, make_app, screen_text
-from tui.app import DnetApp
-from tui.screens.yes_no import YesNo
+from tests.tui.stage import NOW, all_changed, cluster_of, live, make_app, screen_text
+from tui.app.app import DnetApp
 
 SOCKET = "unix:///var/run/docker.sock"
 
@@ -86,41 +84,11 @@ async def test_falls_back_to_the_demo_without_an_engine() -> None:
         # THEN the demo is shown with its chip and the reason
         await until(pilot, shows(app, "DEMO"))
         await until(pilot, shows(app, "No engine responded at"))
-        assert app.session.reason.startswith(f"No engine responded at {SOCKET}: there is no socket")
+        assert app.workspace.session.reason.startswith(f"No engine responded at {SOCKET}: there is no socket")
         await until(pilot, lambda: old.closed)
         # WHEN a key is pressed, THEN the reason is dismissed
         await pilot.press("j")
         assert "No engine responded" not in screen_text(app)
-
-
-async def test_switching_context_starts_a_new_session() -> None:
-    # GIVEN a live session
-    app = make_app(view="services")
-    async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "shop/web:1"))
-        first = cluster_of(app)
-        # WHEN another context is chosen
-        app.use_context("prod-eu")
-        # THEN it is shown, and the first one is closed
-        await until(pilot, shows(app, "prod-eu"))
-        await until(pilot, lambda: first.closed)
-        assert app.main.session is app.session
-        session_factory = app.session_factory
-        assert isinstance(session_factory, FakeSessionFactory)
-        assert session_factory.sessions[0] is app.session
-
-
-async def test_switching_context_declines_an_open_prompt() -> None:
-    # GIVEN a question that something waits for
-    app = make_app(view="services")
-    async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "shop/web:1"))
-        answer = asyncio.create_task(YesNo.ask(app.main, "Continue?", ("There is a reason.",), "continue"))
-        await until(pilot, shows(app, "There is a reason."))
-        # WHEN another context is chosen THEN the question is gone, and the answer is no
-        app.use_context("prod-eu")
-        assert await answer is False
-        await until(pilot, lambda: "There is a reason." not in screen_text(app))
 
 
 async def test_quitting_closes_the_connection() -> None:
@@ -143,8 +111,8 @@ async def test_updates_and_timers_that_fire_during_exit_do_not_crash(monkeypatch
 
         async def close_then_fire() -> None:
             await close_screens()
-            app._bridge.flush(whole=True)
-            app.main._next_callbacks.append(Callback(app.main._watch_now))
+            app.workspace.bridge.flush(whole=True)
+            app.main._next_callbacks.append(Callback(app.workspace._watch_now))
             await app.main._flush_next_callbacks()
 
         monkeypatch.setattr(app, "_close_all", close_then_fire)
@@ -156,7 +124,7 @@ async def test_failing_action_is_reported_without_a_crash() -> None:
     app = make_app()
     async with app.run_test(size=(100, 30)) as pilot:
         await until(pilot, shows(app, "Services"))
-        app.main.report_error("scale", RuntimeError("the [roof] is \x1b[31moff"))
+        app.workspace.report_error("scale", RuntimeError("the [roof] is \x1b[31moff"))
         # THEN the toast says so, cleaned, until a key
         await until(pilot, shows(app, "scale failed: the [roof] is ␛[31moff."))
         await pilot.press("j")
@@ -168,8 +136,8 @@ async def test_unrelated_change_renders_no_rows() -> None:
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        await pilot.pause(0.1)
-        table = app.main.pages["list"].query_one("#list")
+        await pilot.pause()
+        table = app.workspace.pages.by_id["list"].query_one("#list")
         before = table.rows_rendered  # type: ignore[attr-defined]
         # WHEN another kind changes
         cluster = cluster_of(app)
@@ -184,17 +152,16 @@ async def test_data_that_arrives_before_mount_is_shown() -> None:
     waiting = replace(EMPTY, link=Link(endpoint=SOCKET, state=LinkState.CONNECTING, since=NOW - 3))
     app = make_app(waiting, view="services")
     cluster = cluster_of(app)
-    opened = app.main._opened
+    opened = app.workspace.pages._open
 
     def open_and_answer(*arguments: object) -> None:
         # WHEN the only response arrives after the page is opened but before its screen is mounted
         opened(*arguments)  # type: ignore[arg-type]
         if cluster.snapshot is waiting:
             cluster.change(live(), all_changed(live()))
-            assert app._bridge is not None
-            app._bridge.flush()
+            app.workspace.bridge.flush()
 
-    app.main._opened = open_and_answer  # type: ignore[method-assign, assignment]
+    app.workspace.pages._open = open_and_answer  # type: ignore[method-assign, assignment]
     async with app.run_test(size=(120, 36)) as pilot:
         # THEN it is shown
         await until(pilot, shows(app, "shop/web:1"))

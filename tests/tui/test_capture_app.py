@@ -12,7 +12,7 @@ import pytest
 from backends.engine.client import SdkEngine
 from tests.tui.stage import make_app, screen_text
 from tests.tui.test_app_start import until
-from tui.app import DnetApp
+from tui.app.app import DnetApp
 from tui.demo import DemoCluster, DemoTransport
 
 

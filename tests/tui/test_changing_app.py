@@ -27,7 +27,7 @@ from backends.transport.base import transport_for
 from tests.tui.stage import FakeSessionFactory, screen_text
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
-from tui.app import DnetApp
+from tui.app.app import DnetApp
 from tui.frame.session import Mark, Session
 from tui.locations import Location
 from tui.screens.change.flow import ChangeCallbacks
@@ -60,7 +60,7 @@ class Stage:
 
     async def line(self, text: str) -> None:
         """Types a line at ``:`` and runs it."""
-        self.app.main.edit_command(text)
+        self.app.workspace.edit_command(text)
         await self.see(text[-20:])
         await self.pilot.press("enter")
 
@@ -73,7 +73,7 @@ class Stage:
 
     @property
     def outcomes(self) -> list[str]:
-        return [entry.outcome for entry in self.app.main.change_flow.changer.journal.tail()]
+        return [entry.outcome for entry in self.app.workspace.change_flow.changer.journal.tail()]
 
 
 #: Text that shows that a view has loaded, for views that list no node names.
@@ -98,7 +98,7 @@ async def stage(
             s = Stage(app, pilot, server)
             await s.see(FIRST_SEEN.get(view, "worker-1"))
             # Each kind is listed by its own request, and a typed command may name a service in any view.
-            await s.until(lambda: Kind.SERVICE in app.main.ctx.snapshot.listed, "the services")
+            await s.until(lambda: Kind.SERVICE in app.workspace.ctx.snapshot.listed, "the services")
             yield s
 
 
@@ -110,7 +110,7 @@ async def test_scale_up_needs_no_confirmation_and_is_followed() -> None:
         await s.see("webapp1 scaled from 3 to 5 in ")
         assert s.replicas("webapp1") == 5
         assert s.outcomes == ["done"]
-        assert s.app.main._active_changes.sent == []
+        assert s.app.workspace.active_changes.sent == []
 
 
 async def test_pasted_commands_run_in_order() -> None:
@@ -119,7 +119,7 @@ async def test_pasted_commands_run_in_order() -> None:
         text = (
             "$ docker network create -d overlay late\r8x2\r$ docker service create -d --name a --network late nginx\r"
         )
-        s.app.main.edit_command(text)
+        s.app.workspace.edit_command(text)
         await s.see("2 commands, run in order.")
         # WHEN enter is pressed
         await s.pilot.press("enter")
@@ -132,7 +132,7 @@ async def test_pasted_commands_run_in_order() -> None:
 async def test_commands_after_a_declined_one_are_not_run() -> None:
     async with stage() as s:
         # GIVEN two commands, the first of which asks
-        s.app.main.edit_command("docker service scale webapp1=1\ndocker service scale webapp1=5\n")
+        s.app.workspace.edit_command("docker service scale webapp1=1\ndocker service scale webapp1=5\n")
         await s.see("2 commands, run in order.")
         await s.pilot.press("enter")
         await s.see("Scale webapp1?")
@@ -142,19 +142,19 @@ async def test_commands_after_a_declined_one_are_not_run() -> None:
         assert (s.replicas("webapp1"), s.outcomes) == (3, ["cancelled"])
         # AND both are in the history
         await s.pilot.press("colon", "up")
-        assert s.app.main.command.text == "docker service scale webapp1=1\ndocker service scale webapp1=5"
+        assert s.app.workspace.command.text == "docker service scale webapp1=1\ndocker service scale webapp1=5"
 
 
 async def test_remaining_commands_are_not_run_after_a_context_switch() -> None:
     async with stage() as s:
         # GIVEN two commands, the first of which needs confirmation
-        s.app.main.edit_command("docker service scale webapp1=1\ndocker service scale webapp1=5\n")
+        s.app.workspace.edit_command("docker service scale webapp1=1\ndocker service scale webapp1=5\n")
         await s.see("2 commands, run in order.")
         await s.pilot.press("enter")
         await s.see("Scale webapp1?")
         # WHEN another session is shown while the first is done
-        prompt = cast(ConfirmPrompt, s.app.main.prompt_pane.prompt)
-        s.app.main.session = replace(s.app.main.session, context="another")
+        prompt = cast(ConfirmPrompt, s.app.workspace.prompt_pane.prompt)
+        s.app.workspace.session = replace(s.app.workspace.session, context="another")
         prompt.answer(True)
         # THEN the second is done nowhere, and that is reported
         await s.see("The context was switched: 1 more command was not run")
@@ -168,10 +168,10 @@ async def test_non_change_command_in_a_batch_is_rejected() -> None:
             ("docker service ls", "Command 2 of 2 is not a supported change"),
             ("docker service rm", "Command 2 of 2"),
         ):
-            s.app.main.edit_command(f"docker service scale webapp1=4\n{second}")
+            s.app.workspace.edit_command(f"docker service scale webapp1=4\n{second}")
             await s.see(message)
             await s.pilot.press("enter")
-            assert s.app.main.command.is_open
+            assert s.app.workspace.command.is_open
         assert s.replicas("webapp1") == 3
 
 
@@ -209,8 +209,8 @@ async def test_unresolved_image_and_restart_share_one_prompt() -> None:
         # AND no second confirmation is needed
         await s.pilot.press("y")
         await s.until(lambda: "webapp:9" in s.spec("webapp1")["TaskTemplate"]["ContainerSpec"]["Image"], "the image")
-        assert not s.app.main.prompt_pane.is_open
-        assert not s.app.main.dialog.has_keys
+        assert not s.app.workspace.prompt_pane.is_open
+        assert not s.app.workspace.dialog.has_keys
 
 
 async def test_warning_is_shown_once_when_the_change_is_accepted(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -227,7 +227,7 @@ async def test_warning_is_shown_once_when_the_change_is_accepted(monkeypatch: py
         toast = s.app.main.toast
         toast.show_message("Unread.")
         # WHEN two services are created
-        s.app.main.change(*(f"docker service create --name {one} hshar/webapp:9" for one in "ab"), targets=())
+        s.app.workspace.change(*(f"docker service create --name {one} hshar/webapp:9" for one in "ab"), targets=())
         # THEN the warning is shown beside the error before the first one runs
         await s.until(lambda: "could not be accessed" in toast.text, "the warning")
         assert toast.text.startswith("Unread.\n")
@@ -245,7 +245,7 @@ async def test_journal_records_the_time_of_confirmation() -> None:
         confirmed_at = time.time()
         await s.pilot.press("y")
         await s.until(lambda: s.outcomes == ["done"], "its end")
-        assert s.app.main.change_flow.changer.journal.tail()[0].time >= confirmed_at - 0.001
+        assert s.app.workspace.change_flow.changer.journal.tail()[0].time >= confirmed_at - 0.001
 
 
 async def test_converging_service_is_watched_on_any_page() -> None:
@@ -253,12 +253,12 @@ async def test_converging_service_is_watched_on_any_page() -> None:
         # GIVEN a page that shows no services
         await s.line("docker service scale webapp1=4")
         # WHEN the engine has accepted the change
-        await s.until(lambda: any(change.goals for change in s.app.main._active_changes.sent), "a change under way")
+        await s.until(lambda: any(change.goals for change in s.app.workspace.active_changes.sent), "a change under way")
         # THEN the service is watched, to check its convergence
-        services = s.app.session.cluster.snapshot.services
+        services = s.app.workspace.session.cluster.snapshot.services
         id = next(service.id for service in services.values() if service.name == "webapp1")
-        seen = replace(s.app.main.page.interest, load=True, traffic=True, processes="a", visible=frozenset("b"))
-        read = s.app.main.change_flow.with_running_changes(seen)
+        seen = replace(s.app.workspace.page.interest, load=True, traffic=True, processes="a", visible=frozenset("b"))
+        read = s.app.workspace.change_flow.with_running_changes(seen)
         assert id in read.services
         # AND all that is on screen
         assert replace(read, kinds=seen.kinds, services=seen.services) == seen
@@ -317,7 +317,7 @@ async def test_fatal_change_requires_a_typed_override() -> None:
 async def test_invalid_command_stays_in_the_command_line() -> None:
     async with stage() as s:
         # WHEN a line has a name that is not there
-        s.app.main.edit_command("docker service scale webapp=5")
+        s.app.workspace.edit_command("docker service scale webapp=5")
         # THEN that is shown above it, and enter does nothing
         await s.see("service webapp not found; did you mean webapp1?")
         await s.pilot.press("enter")
@@ -340,7 +340,7 @@ async def test_failed_rollout_reports_the_engines_reason() -> None:
 async def test_a_read_only_session_plans_and_sends_nothing() -> None:
     async with stage(readonly=True) as s:
         # WHEN a change is handed over anyway
-        s.app.main.change("docker service scale webapp1=9", targets=())
+        s.app.workspace.change("docker service scale webapp1=9", targets=())
         # THEN it is refused
         await s.see("This session is read-only.")
         # and a dry run shows what would be
@@ -398,19 +398,7 @@ async def test_progress_row_disappears_when_planning_ends() -> None:
         # WHEN it does not get a response THEN the row goes, and the line is back with the reason
         s.server.faults.clear()
         await s.gone("querying the engine for webapp1 … ")
-        assert s.app.main.prompt_pane.prompt is None or "Scale webapp1?" in screen_text(s.app)
-
-
-async def test_switching_context_cancels_planning() -> None:
-    async with stage() as s:
-        # GIVEN a change that waits for an engine
-        s.server.faults.set("/networks", "hang")
-        await s.line("scale webapp1=1")
-        await s.see("querying the engine for webapp1 … ")
-        # WHEN another one is looked at THEN it is cancelled
-        s.app.use_demo()
-        await s.see("cancelled, nothing was sent")
-        assert s.app.main.prompt_pane.prompt is None
+        assert s.app.workspace.prompt_pane.prompt is None or "Scale webapp1?" in screen_text(s.app)
 
 
 async def test_form_is_notified_when_planning_is_cancelled() -> None:
@@ -433,7 +421,7 @@ async def test_quit_during_a_rollout_prompts_and_defaults_to_staying() -> None:
     async with stage() as s:
         # GIVEN a rollout in progress
         await s.line("scale webapp1=5")
-        await s.until(lambda: any(one.goals for one in s.app.main._active_changes.sent), "a change under way")
+        await s.until(lambda: any(one.goals for one in s.app.workspace.active_changes.sent), "a change under way")
         s.server.faults.set("/tasks", "hang")
         # WHEN the user quits
         await s.pilot.press("ctrl+q")
@@ -478,7 +466,7 @@ async def test_quit_discards_an_unsent_change_and_reports_it() -> None:
         await s.pilot.press("ctrl+q")
         # THEN it is dropped, and never asked about once more
         await s.see("docker service scale webapp1=1: not sent; will be discarded.")
-        await s.until(lambda: s.app.main._active_changes.planned == [], "the end of it")
+        await s.until(lambda: s.app.workspace.active_changes.planned == [], "the end of it")
         await s.pilot.press("escape")
         await s.gone("Quit?")
         assert s.app.is_running
@@ -513,7 +501,7 @@ class FormRecorder:
     def submit(self, s: Stage, line: str) -> None:
         request = parse_line(line)
         assert isinstance(request, Request), request
-        s.app.main.change_flow.request(
+        s.app.workspace.change_flow.request(
             request,
             targets=(),
             on=ChangeCallbacks(
@@ -724,9 +712,9 @@ async def test_entry_without_a_swarm_id_requires_confirmation(tmp_path: Path, ke
 async def test_irreversible_change_explains_why(tmp_path: Path) -> None:
     async with stage(journal=tmp_path / "journal.jsonl") as s:
         # GIVEN a service that was removed, and one whose secret is not kept
-        s.app.main.change("docker service create -d --name fresh -e API_TOKEN=hush nginx", targets=())
+        s.app.workspace.change("docker service create -d --name fresh -e API_TOKEN=hush nginx", targets=())
         await s.until(lambda: s.outcomes == ["done"], "the service")
-        s.app.main.change("docker service rm fresh", targets=())
+        s.app.workspace.change("docker service rm fresh", targets=())
         await s.see("not applied yet")
         await s.pilot.press("tab", "enter")
         await s.see("fresh removed")
@@ -747,4 +735,4 @@ async def test_journal_has_no_action_targets() -> None:
         # GIVEN the journal THEN no key of objects acts on its rows
         await s.line("journal")
         await s.see("No changes yet.")
-        assert s.app.main.page.targets == ()
+        assert s.app.workspace.page.targets == ()

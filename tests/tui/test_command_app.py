@@ -9,14 +9,14 @@ from textual.pilot import Pilot
 
 from backends.model import Kind, Secret
 from tests.tui.stage import cluster_of, make_app, screen_text
-from tui.app import DnetApp
+from tui.app.app import DnetApp
 
 
 async def typed(pilot: Pilot[Any], text: str) -> None:
     """Types at the ``:`` line, as if pasted."""
     app = pilot.app
     assert isinstance(app, DnetApp)
-    app.main.command.paste(text)
+    app.workspace.command.paste(text)
     await pilot.pause()
 
 
@@ -32,13 +32,13 @@ async def test_flags_and_values_are_completed_in_turn() -> None:
         # WHEN tab completes the flag THEN values from the cluster are offered
         await pilot.press("tab")
         await pilot.pause()
-        assert app.main.command.text == "docker service create --network "
+        assert app.workspace.command.text == "docker service create --network "
         assert "── --network " in screen_text(app)
         await pilot.press("down", "enter")
         await pilot.pause()
         # AND enter on a chosen word takes it, and runs nothing
-        assert app.main.command.text == "docker service create --network front "
-        assert app.main.command.is_open
+        assert app.workspace.command.text == "docker service create --network front "
+        assert app.workspace.command.is_open
 
 
 async def test_error_marker_points_at_the_invalid_argument() -> None:
@@ -54,8 +54,8 @@ async def test_error_marker_points_at_the_invalid_argument() -> None:
         # AND nothing runs
         await pilot.press("enter")
         await pilot.pause()
-        assert app.main.command.is_open
-        assert app.main.command.text == "docker service create --replicas x nginx "
+        assert app.workspace.command.is_open
+        assert app.workspace.command.text == "docker service create --replicas x nginx "
 
 
 async def test_partial_input_is_not_an_error() -> None:
@@ -95,7 +95,7 @@ async def test_secrets_are_listed_once_for_completion() -> None:
         assert "db_pass" in screen_text(app)
         await typed(pilot, "db")
         assert requested == [Kind.SECRET]
-        assert [one.text for one in app.main.command.candidates] == ["db_pass"]
+        assert [one.text for one in app.workspace.command.candidates] == ["db_pass"]
 
 
 async def test_ctrl_e_opens_the_command_in_its_form() -> None:
@@ -111,9 +111,9 @@ async def test_ctrl_e_opens_the_command_in_its_form() -> None:
             await pilot.pause()
             if "cache" in screen_text(app):
                 break
-        assert app.main.location.view == "form"
+        assert app.workspace.location.view == "form"
         assert "cache" in screen_text(app)
-        assert not app.main.command.is_open
+        assert not app.workspace.command.is_open
 
 
 async def test_ctrl_e_goes_to_the_end_of_any_other_line() -> None:
@@ -124,4 +124,4 @@ async def test_ctrl_e_goes_to_the_end_of_any_other_line() -> None:
         await typed(pilot, "services web")
         await pilot.press("home", "ctrl+e", "x")
         await pilot.pause()
-        assert app.main.command.text == "services webx"
+        assert app.workspace.command.text == "services webx"

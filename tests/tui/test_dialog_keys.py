@@ -22,6 +22,8 @@ from backends.change.run.changer import Changer, Prepared
 from backends.files.writing import Overwrite
 from backends.network_survey import survey
 from tests.tui.test_changing_app import Stage, stage
+from tui.app.questions import HostKeysDialog, SecretDialog, UnknownHostKeyDialog
+from tui.app.quitting import QuitPrompt
 from tui.screens.change.file_error import FileErrorDialog
 from tui.screens.change.network_connect import ConnectDialog
 from tui.screens.change.network_in_use import NetworkInUseDialog
@@ -29,14 +31,12 @@ from tui.screens.change.network_prune import PruneDialog
 from tui.screens.change.node_dialog import availability_dialog
 from tui.screens.change.plan_dialog import DryRunDialog, PlanDialog
 from tui.screens.change.prompts import ConfirmPrompt
-from tui.screens.change.quitting import QuitPrompt
 from tui.screens.dialog import Dialog, DialogWidget
 from tui.screens.form.conflict import ConflictDialog
 from tui.screens.helper_consent import HelperConsentDialog
 from tui.screens.join.force_dialog import JoinAnyway
 from tui.screens.overwrite import OverwriteDialog
 from tui.screens.picker import ReplicaPicker
-from tui.screens.questions import HostKeysDialog, SecretDialog, UnknownHostKeyDialog
 from tui.screens.yes_no import YesNo
 
 #: Keys that open dialogs, and all others but ``y``, ``n`` and those that move the focus.

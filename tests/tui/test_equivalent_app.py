@@ -32,8 +32,8 @@ async def test_service_command_is_complete_with_secrets_only_on_request() -> Non
         # WHEN it is described THEN what the command lacks is named
         await s.pilot.press("d")
         await s.see("describe")
-        await s.until(lambda: "Not covered by this command" in s.app.main.page.text(), "the note")  # type: ignore[attr-defined]
-        text = s.app.main.page.text()  # type: ignore[attr-defined]
+        await s.until(lambda: "Not covered by this command" in s.app.workspace.page.text(), "the note")  # type: ignore[attr-defined]
+        text = s.app.workspace.page.text()  # type: ignore[attr-defined]
         assert re.search(r"Not covered by this command: .*SELinux", text, re.DOTALL | re.IGNORECASE), text
         assert "hunter" not in text
         # WHEN ^y is pressed THEN the password is copied too

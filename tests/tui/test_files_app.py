@@ -20,7 +20,7 @@ async def test_a_port_is_forwarded_listed_and_closed() -> None:
         await s.see(":forward --port")
         await s.pilot.press(*"80", "enter")
         await s.see("→ port 80 of toolbox")
-        (forward,) = s.app.main.forwards.open.values()
+        (forward,) = s.app.workspace.forwards.open.values()
         # THEN it works, and the list counts what passes
         reader, writer = await asyncio.open_connection("127.0.0.1", forward.local)
         writer.write(b"GET / HTTP/1.1\r\n\r\n")
@@ -31,12 +31,12 @@ async def test_a_port_is_forwarded_listed_and_closed() -> None:
         # WHEN it is closed there THEN it is gone
         await s.pilot.press("ctrl+d")
         await s.see("No port forwards.")
-        assert not s.app.main.forwards.open
+        assert not s.app.workspace.forwards.open
 
 
 async def test_invalid_port_is_rejected_while_typing() -> None:
     async with stage("containers") as s:
-        s.app.main.edit_command("forward toolbox 7000")
+        s.app.workspace.edit_command("forward toolbox 7000")
         await s.pilot.press("0")
         await s.see("70000 is not a valid port; use PORT or PORT:LOCAL")
 
@@ -64,24 +64,24 @@ async def test_esc_returns_from_the_file_text_to_its_row(columns: int) -> None:
     async with stage("containers") as s:
         # GIVEN the detail of a list at the top has the keys WHEN esc is pressed THEN the list has them
         await s.pilot.press("tab", "escape")
-        assert s.app.main.page.pane == "list"
+        assert s.app.workspace.page.pane == "list"
         await s.pilot.resize_terminal(columns, 40)
         await s.pilot.press("slash", *"toolbox", "enter", "f")
         await s.see("etc/")
         await s.pilot.press("slash", *"etc", "enter", "enter")
         await s.see("os-release")
-        s.app.main.page.table.move_to(file_key("hostname"))
+        s.app.workspace.page.table.move_to(file_key("hostname"))
         # GIVEN the text of a file has the keys WHEN esc is pressed
         await s.pilot.press("enter")
-        await s.until(lambda: s.app.main.page.pane == "detail", "the text")
+        await s.until(lambda: s.app.workspace.page.pane == "detail", "the text")
         await s.pilot.press("escape")
         # THEN the list has them, in the same folder and row, and o copies that file
-        await s.until(lambda: s.app.main.page.pane == "list", "the list")
-        assert s.app.main.location.argument == "/etc"
-        assert s.app.main.location.cursor == file_key("hostname")
+        await s.until(lambda: s.app.workspace.page.pane == "list", "the list")
+        assert s.app.workspace.location.argument == "/etc"
+        assert s.app.workspace.location.cursor == file_key("hostname")
         # WHEN it is pressed again THEN the folder is left
         await s.pilot.press("escape")
-        await s.until(lambda: s.app.main.location.argument != "/etc", "the folder above")
+        await s.until(lambda: s.app.workspace.location.argument != "/etc", "the folder above")
 
 
 async def test_file_edit_is_written_and_detects_a_conflict(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -131,7 +131,7 @@ async def test_file_copied_into_a_directory_is_listed(tmp_path: Path) -> None:
         # THEN it is in the list, and the copy below it, though the image has no program at all
         await s.until(lambda: screen_text(s.app).count("logo.svg") > 1, "the file")
         # THEN it is under the cursor
-        await s.until(lambda: s.app.main.location.cursor == file_key("logo.svg"), "the cursor")
+        await s.until(lambda: s.app.workspace.location.cursor == file_key("logo.svg"), "the cursor")
         await s.line(f"docker cp cert-watcher:/logo.svg {tmp_path}/back")
         await s.until((tmp_path / "back").exists, "the copy")
         assert (tmp_path / "back").read_text() == "<svg/>"
@@ -155,7 +155,7 @@ async def test_a_readonly_session_shows_files_and_writes_none() -> None:
         await s.see("etc/")
         await s.pilot.press("e")
         await s.see("read-only")
-        s.app.main.edit_command("cp /etc/hosts toolbox:")
+        s.app.workspace.edit_command("cp /etc/hosts toolbox:")
         await s.pilot.press("slash")
         await s.see("This session is read-only.")
 

@@ -43,7 +43,7 @@ sys.exit(main(sys.argv[2:]))
 _LATE_FEED = """
 import asyncio, os, sys
 from backends.state.feed.fetcher import Fetcher
-from tui.start import takeover
+from tui.app import takeover
 takeover._FEED_POLLS, list_now = {polls}, Fetcher._list
 async def list_late(*arguments):
     while not os.path.exists(sys.argv[1] + "/list"):

@@ -21,10 +21,10 @@ async def test_reversed_ports_prompt_to_swap_them(monkeypatch: pytest.MonkeyPatc
         await s.see("toolbox")
         await s.line(f"forward toolbox {free}:80 --all-users")
         await s.see("Swap the ports?")
-        assert not s.app.main.forwards.open
+        assert not s.app.workspace.forwards.open
         await s.pilot.press("y")
         await s.see(f"local 127.0.0.1:{free} → port 80 of toolbox")
-        (opened,) = s.app.main.forwards.open.values()
+        (opened,) = s.app.workspace.forwards.open.values()
         assert opened.users is None
 
 
@@ -39,7 +39,7 @@ async def test_reversed_ports_prompt_to_swap_them(monkeypatch: pytest.MonkeyPatc
 )
 async def test_forward_command_previews_its_direction_or_error(args: str, message: str) -> None:
     async with stage("containers") as s:
-        s.app.main.edit_command(f"forward {args}")
+        s.app.workspace.edit_command(f"forward {args}")
         await s.pilot.press("space")
         await s.see(message)
 
@@ -47,7 +47,7 @@ async def test_forward_command_previews_its_direction_or_error(args: str, messag
 async def test_missing_config_prompts_once_before_the_first_change() -> None:
     async with stage("containers") as s:
         s.app.main.config_missing = True
-        await s.until(lambda: bool(s.app.main.ctx.snapshot.containers), "the container to copy into")
+        await s.until(lambda: bool(s.app.workspace.ctx.snapshot.containers), "the container to copy into")
         for line in ("cp /etc/hostname webapp1:/tmp/a", "scale webapp1=5"):
             await s.line(line)
             await s.see("Make changes without safeguards?")
@@ -65,6 +65,6 @@ async def test_missing_config_prompts_once_before_the_first_change() -> None:
 async def test_missing_config_also_prompts_for_direct_changes() -> None:
     async with stage() as s:
         s.app.main.config_missing = True
-        s.app.main.change("docker service scale webapp1=5", targets=())
+        s.app.workspace.change("docker service scale webapp1=5", targets=())
         await s.see("Make changes without safeguards?")
         assert s.replicas("webapp1") == 3

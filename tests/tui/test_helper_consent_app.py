@@ -11,7 +11,7 @@ import pytest
 from backends.probe.probes import NodeAccess, PrivilegeMethod
 from tests.tui.stage import ManualClock, cluster_of, make_app, screen_text
 from tests.tui.test_app_start import shows, until
-from tui.app import DnetApp
+from tui.app.app import DnetApp
 from tui.frame import input_guard
 from tui.headless.probes import start_probes
 from tui.screens.helper_consent import prepare_node_access
@@ -53,7 +53,7 @@ async def test_helper_consent_is_asked_only_once(
     app, inside = stage()
     async with app.run_test(size=(80, 24)) as pilot:
         # GIVEN nodes of which one needs a helper
-        asking = asyncio.create_task(prepare_node_access(app.main, ["n1", "n2", "n3"]))
+        asking = asyncio.create_task(prepare_node_access(app.workspace, ["n1", "n2", "n3"]))
         await until(pilot, shows(app, "Start a helper container on"))
         # THEN the dialog explains the root access and names the skipped nodes
         for words in (
@@ -71,22 +71,22 @@ async def test_helper_consent_is_asked_only_once(
         assert (await asking, inside.helpers) == (proceeds, helpers)
         if helpers is not None:
             # THEN it is not asked again
-            assert await prepare_node_access(app.main, ["n2"])
-            assert app.main.dialog.content is None
+            assert await prepare_node_access(app.workspace, ["n2"])
+            assert app.workspace.dialog.content is None
 
 
 async def test_no_prompt_if_read_only_or_no_helper_is_needed() -> None:
     # GIVEN a read-only session THEN no helper is offered
     app, inside = stage(readonly=True)
     async with app.run_test(size=(80, 24)):
-        assert await prepare_node_access(app.main, ["n2"])
-        assert (app.main.dialog.content, inside.helpers) == (None, None)
+        assert await prepare_node_access(app.workspace, ["n2"])
+        assert (app.workspace.dialog.content, inside.helpers) == (None, None)
     # GIVEN a node that needs no helper THEN there is no prompt
     app, inside = stage()
     inside.needs_helper = False
     async with app.run_test(size=(80, 24)):
-        assert await prepare_node_access(app.main, ["n2"])
-        assert (app.main.dialog.content, inside.helpers) == (None, None)
+        assert await prepare_node_access(app.workspace, ["n2"])
+        assert (app.workspace.dialog.content, inside.helpers) == (None, None)
 
 
 async def test_headless_mode_reports_inaccessible_nodes_on_stderr(capsys: pytest.CaptureFixture[str]) -> None:

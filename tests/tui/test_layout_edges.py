@@ -183,8 +183,8 @@ async def test_the_suggested_rollback_runs_where_it_is_shown(size: tuple[int, in
     async with app.run_test(size=size) as pilot:
         await until(pilot, shows(app, "^l roll back to shop/worker:1.9"))
         await pilot.press(*keys)
-        await until(pilot, lambda: app.main.location.view == ("why" if keys else "overview"))
-        app.main.change = lambda command, **_: sent.append(command)  # type: ignore[method-assign]
+        await until(pilot, lambda: app.workspace.location.view == ("why" if keys else "overview"))
+        app.workspace.change = lambda command, **_: sent.append(command)  # type: ignore[method-assign]
         # WHEN its key is pressed, THEN that service is rolled back
         await pilot.press("ctrl+l")
         await until(pilot, lambda: bool(sent))
@@ -198,8 +198,8 @@ async def test_every_suggested_key_works_on_its_row() -> None:
     async with app.run_test(size=(160, 48)) as pilot:
         for finding in findings(world(), NOW):
             for name in keys.keys() & set(finding.suggestions):
-                app.main.go(Location("overview", cursor=finding.key))
-                await until(pilot, lambda key=finding.key: app.main.page.targets == (key,))
+                app.workspace.go(Location("overview", cursor=finding.key))
+                await until(pilot, lambda key=finding.key: app.workspace.page.targets == (key,))
                 await until(pilot, shows(app, "Needs attention"))
                 # WHEN a suggested key is pressed, THEN it opens a page
                 await pilot.press(keys[name])

@@ -98,7 +98,7 @@ async def test_a_refused_shell_is_no_longer_opening() -> None:
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "nginx"))
         # WHEN a shell is opened THEN the error replaces the progress
-        app.main.run_shell(Key(Kind.CONTAINER, "ctr-plain"), ExecRequest())
+        app.workspace.run_shell(Key(Kind.CONTAINER, "ctr-plain"), ExecRequest())
         await until(pilot, lambda: "There is no shell" in app.main.toast.text)
         await pilot.pause()
         assert "opening" not in screen_text(app)
@@ -150,10 +150,10 @@ async def test_enter_runs_the_highlighted_completion_but_not_a_change() -> None:
         await pilot.press(":", *"resta")
         await until(pilot, shows(app, "to complete :restart"))
         await pilot.press("enter")
-        assert app.main.command.text.startswith("restart")
+        assert app.workspace.command.text.startswith("restart")
         # WHEN the start of a view is typed THEN enter opens it
         await pilot.press("ctrl+u", *"ne", "enter")
-        await until(pilot, lambda: app.main.location.view == "networks")
+        await until(pilot, lambda: app.workspace.location.view == "networks")
 
 
 @pytest.mark.parametrize(("cells", "others"), [(30, True), (60, False)])
@@ -163,7 +163,7 @@ async def test_a_status_message_leaves_the_active_tab_visible(cells, others) -> 
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "nginx"))
         # WHEN progress is shown THEN the active tab stays, and the other keys if they fit
-        app.main.hint("x" * cells)
+        app.workspace.hint("x" * cells)
         await until(pilot, shows(app, "x" * cells))
         tabs = screen_text(app).splitlines()[1]
         assert " 6 C" in tabs
@@ -178,7 +178,7 @@ async def test_unread_messages_are_all_shown_in_full() -> None:
         for number in range(3):
             app.main.toast.add(f"{'word ' * 45}end{number}", "warn")
         for _ in range(2):
-            app.main.show_message("it failed", bad=True)
+            app.workspace.show_message("it failed", bad=True)
         # THEN each is on screen, once
         await until(pilot, shows(app, "it failed"))
         assert [screen_text(app).count(text) for text in ("end0", "end1", "end2", "it failed")] == [1] * 4
@@ -287,7 +287,7 @@ async def test_the_name_of_a_service_is_not_taken_for_an_image() -> None:
         # WHEN :image is given only a service THEN it asks for the image, and the line stays open
         await pilot.press(":", *"image web", "enter")
         await until(pilot, shows(app, "web is a service; add the image"))
-        assert app.main.command.is_open
+        assert app.workspace.command.is_open
 
 
 def test_scaling_down_names_no_replica_if_the_order_is_unstable() -> None:

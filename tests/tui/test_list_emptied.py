@@ -35,10 +35,10 @@ async def test_removed_object_is_shown_nowhere(view: str, size: tuple[int, int],
     snapshot = _snapshot()
     app = make_app(snapshot, view=view)
     async with app.run_test(size=size) as pilot:
-        page = cast(ListPage, app.main.page)
+        page = cast(ListPage, app.workspace.page)
         await until(pilot, lambda: bool(page.table.keys))
         for _ in range(bigger):
-            app.main.cycle_detail()
+            app.main.resize_detail()
         key = page.table.keys[0]
         objects = getattr(snapshot, _FIELDS[key.kind])
         name = getattr(objects[key.id], "name", "") or key.id
@@ -58,7 +58,7 @@ async def test_removed_object_is_shown_nowhere(view: str, size: tuple[int, int],
         if detail_texts:
             await until(pilot, lambda: f"Nothing matches /{name}." in screen_text(app))
         # AND not after a layout change either
-        app.main.cycle_detail()
+        app.main.resize_detail()
         await pilot.pause()
         assert page.shown is None
         page.act("copy-command", ())

@@ -11,7 +11,7 @@ from backends.model.load import Load, NodeLoad
 from tests.tui.stage import cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.tui.test_nav_app import row
-from tui.app import DnetApp
+from tui.app.app import DnetApp
 from tui.locations import Location
 from tui.widgets import table
 
@@ -67,7 +67,7 @@ async def test_the_load_key_goes_to_the_busiest() -> None:
 async def test_metrics_resort_rows_despite_other_changes() -> None:
     app = make_app(machine(), view="services")
     async with app.run_test(size=(80, 24)) as pilot:
-        app.main.go(Location("containers", sort="cpu"))
+        app.workspace.go(Location("containers", sort="cpu"))
         measured(app, one=1.0, two=20.0, red=98.0)
         await until(pilot, lambda: "red" in row(app, 4))
         # WHEN new metrics come in one frame with a change of another container THEN the busiest is on top
@@ -110,9 +110,9 @@ async def test_untouched_cursor_returns_to_the_busiest_row() -> None:
         measured(app, one=1.0, two=20.0, red=98.0)
         await until(pilot, lambda: row(app, 4).startswith("▌ red"))
         await pilot.press("5")
-        await until(pilot, lambda: app.main.location.view == "networks")
+        await until(pilot, lambda: app.workspace.location.view == "networks")
         measured(app, one=1.0, two=99.0, red=3.0)
-        app.main.go(Location("top"))
+        app.workspace.go(Location("top"))
         await until(pilot, lambda: row(app, 4).startswith("▌ two"))
 
 
@@ -134,5 +134,5 @@ async def test_only_pages_with_metrics_request_them() -> None:
         await until(pilot, lambda: cluster.watched and cluster.watched[-1].load)
         await pilot.press("5")
         await until(pilot, lambda: not cluster.watched[-1].load)
-        app.main.go(Location("grid"))  # its filter compares them
+        app.workspace.go(Location("grid"))  # its filter compares them
         await until(pilot, lambda: cluster.watched[-1].load)

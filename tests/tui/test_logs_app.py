@@ -17,7 +17,7 @@ from backends.model import Changes, Container, EngineInfo, Key, Kind, Link, Link
 from tests.tui.stage import cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.unit.actions.support import by_id
-from tui.app import DnetApp
+from tui.app.app import DnetApp
 from tui.screens.pages.logs import LogsPage
 
 
@@ -188,7 +188,7 @@ async def test_replica_selection_also_covers_replacement_tasks() -> None:
         assert "of one" in screen_text(app)
         assert "only web.1" in screen_text(app) or "1 of 3 shown" in screen_text(app)
         # AND when a new task takes its place, the lines of that
-        page = app.main.page
+        page = app.workspace.page
         assert isinstance(page, LogsPage)
         tasks = dict(cluster.snapshot.tasks)
         tasks["new"] = msgspec.structs.replace(tasks["task-web-1"], id="new", created=20.0)
@@ -274,7 +274,7 @@ async def test_returning_to_a_log_keeps_its_selection_and_search() -> None:
 
     def shown() -> tuple[list[str], str]:
         """The texts of the log, and what its title says of them."""
-        page = app.main.page
+        page = app.workspace.page
         assert isinstance(page, LogsPage)
         return [one.text for one in page.buffer.lines()], screen_text(app).splitlines()[2]
 
@@ -283,7 +283,7 @@ async def test_returning_to_a_log_keeps_its_selection_and_search() -> None:
         # GIVEN a log of two services, of which one replica is shown
         await pilot.press("space", "space", "l")
         await until(pilot, shows(app, "status=502 db"))
-        page = app.main.page
+        page = app.workspace.page
         assert isinstance(page, LogsPage)
         page.select_replicas(frozenset({"web.1"}))
         # WHEN it is searched
@@ -295,10 +295,10 @@ async def test_returning_to_a_log_keeps_its_selection_and_search() -> None:
         assert shown()[0] == ["status=502 one"]
         # AND WHEN the help is opened and left
         await pilot.press("question_mark")
-        await until(pilot, lambda: not isinstance(app.main.page, LogsPage))
+        await until(pilot, lambda: not isinstance(app.workspace.page, LogsPage))
         await pilot.press("escape")
         # THEN the same is shown
-        await until(pilot, lambda: app.main.page is page and shown()[0] == ["status=502 one"])
+        await until(pilot, lambda: app.workspace.page is page and shown()[0] == ["status=502 one"])
         assert "match   only matches   only web.1" in shown()[1]
         # AND reopened it begins with all
         await pilot.press("escape", "escape", "l")
@@ -318,7 +318,7 @@ async def test_time_range_applies_to_the_current_log_only() -> None:
         await until(pilot, shows(app, "no lines in the last minute   T goes further back"))
         # AND after the help it is as it was
         await pilot.press("question_mark")
-        await until(pilot, lambda: not isinstance(app.main.page, LogsPage))
+        await until(pilot, lambda: not isinstance(app.workspace.page, LogsPage))
         await pilot.press("escape")
         await until(pilot, shows(app, "no lines in the last minute"))
         # WHEN another log is opened THEN it begins as the first one did

@@ -7,7 +7,7 @@ from tests.tui.stage import FakeSessionFactory, screen_text
 from tests.tui.test_app_start import shows, until
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
-from tui.app import DnetApp
+from tui.app.app import DnetApp
 from tui.demo import DemoCluster, DemoTransport
 from tui.frame.session import Session
 from tui.locations import Location

@@ -14,7 +14,7 @@ from tests.tui.stage import all_changed, cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.unit.actions.support import WEB
 from tui.actions.registry import CALLED
-from tui.app import DnetApp
+from tui.app.app import DnetApp
 from tui.locations import Location
 from tui.screens.pages.list import ListPage
 
@@ -24,7 +24,7 @@ def row(app: DnetApp, number: int) -> str:
 
 
 def page(app: DnetApp) -> ListPage:
-    return cast(ListPage, app.main.pages["list"])
+    return cast(ListPage, app.workspace.pages.by_id["list"])
 
 
 async def test_enter_drills_down_and_esc_comes_back_to_the_same_row() -> None:
@@ -53,7 +53,7 @@ async def test_describing_a_container_requests_the_container_list() -> None:
         await until(pilot, shows(app, "web.1"))
         cluster = cluster_of(app)
         # WHEN it is opened
-        app.main.go(Location("describe", (Key(Kind.TASK, "task-web-1"), Key(Kind.CONTAINER, "ctr-web-1"))))
+        app.workspace.go(Location("describe", (Key(Kind.TASK, "task-web-1"), Key(Kind.CONTAINER, "ctr-web-1"))))
         # THEN the containers are requested, and the container is not reported as removed
         await until(pilot, lambda: any(Kind.CONTAINER in interest.kinds for interest in cluster.watched))
         assert "Removed." not in screen_text(app)
@@ -115,7 +115,7 @@ async def test_filter_applies_while_typing_and_esc_cancels_it() -> None:
         # WHEN esc is pressed, THEN all are there again
         await pilot.press("escape")
         await until(pilot, lambda: "of 2" not in row(app, 2))
-        assert app.main.location.view == "services"
+        assert app.workspace.location.view == "services"
 
 
 async def test_text_is_pasted_into_the_filter() -> None:
@@ -174,7 +174,7 @@ async def test_a_pasted_docker_line_opens_the_command_line() -> None:
         # AND so it does without the prompt that was copied along
         await pilot.press("escape")
         app.main.post_message(events.Paste("[ops@mgr ~]$ docker node\u00a0ps self\r"))
-        await until(pilot, lambda: app.main.command.text == "docker node\u00a0ps self")
+        await until(pilot, lambda: app.workspace.command.text == "docker node\u00a0ps self")
 
 
 async def test_tab_moves_the_focus_between_panes() -> None:
@@ -248,9 +248,9 @@ async def test_every_act_called_by_actions_exists() -> None:
         # WHEN each is called, THEN none is unknown
         for name in CALLED:
             if name not in known:
-                app.main.call(name)
+                app.workspace.call(name)
         with pytest.raises(LookupError):
-            app.main.call("no-such-act")
+            app.workspace.call("no-such-act")
 
 
 async def test_a_click_on_a_tab_opens_its_view() -> None:
@@ -269,7 +269,7 @@ async def test_removing_the_scoped_object_keeps_the_view() -> None:
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        app.main.go(Location("tasks", (WEB,)))
+        app.workspace.go(Location("tasks", (WEB,)))
         await until(pilot, shows(app, "› web › tasks"))
         from dataclasses import replace
 

@@ -22,7 +22,7 @@ from backends.transport.base import transport_for
 from tests.tui.stage import FakeSessionFactory, screen_text
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
-from tui.app import DnetApp
+from tui.app.app import DnetApp
 from tui.frame.session import Mark, Session
 from tui.locations import Location
 from tui.tables.registry import TABLES
@@ -61,17 +61,17 @@ class Stage:
 
     async def line(self, text: str) -> None:
         """Types a line at ``:`` and runs it."""
-        self.app.main.edit_command(text)
+        self.app.workspace.edit_command(text)
         await self.see(text[-20:])
         await self.press("enter")
 
     def cursor(self, name: str) -> None:
         """Puts the cursor on a row."""
-        snapshot = self.app.session.cluster.snapshot
+        snapshot = self.app.workspace.session.cluster.snapshot
         objects: list[Any] = [*snapshot.containers.values(), *snapshot.networks.values()]
         key = next(obj.key for obj in objects if obj.name == name)
-        location = self.app.main.location
-        self.app.main.go(Location(location.view, location.scope, cursor=key), replace=True)
+        location = self.app.workspace.location
+        self.app.workspace.go(Location(location.view, location.scope, cursor=key), replace=True)
 
     def network(self, name: str, host: str = "") -> dict[str, Any] | None:
         world = self.server.world
@@ -86,7 +86,7 @@ class Stage:
         return endpoints
 
     def journal(self) -> list[tuple[str, str, str]]:
-        entries = self.app.main.change_flow.changer.journal.tail()
+        entries = self.app.workspace.change_flow.changer.journal.tail()
         return [(entry.line, entry.what, entry.outcome) for entry in entries]
 
 
@@ -142,7 +142,7 @@ async def test_container_is_connected_with_alias_and_ip_then_disconnected() -> N
         end = s.endpoints("manager-1", "registry-cache")["myoverlaynetwork"]
         assert (end["IPAddress"], end["Aliases"]) == ("10.0.9.200", ["cache"])
         # WHEN it is detached among its networks
-        s.app.main.go(Location("networks", (_key(s, "registry-cache"),)))
+        s.app.workspace.go(Location("networks", (_key(s, "registry-cache"),)))
         await s.until(lambda: "10.0.9.0/24" in screen_text(s.app), "its networks")
         s.cursor("myoverlaynetwork")
         await s.press("ctrl+d")
@@ -166,7 +166,7 @@ async def test_selected_network_stays_selected_when_nodes_respond() -> None:
         # GIVEN a network selected in the list
         await s.press("down")
         # WHEN the nodes respond THEN tab takes it anyway
-        await s.app.main.dialog.content._load_endpoints()
+        await s.app.workspace.dialog.content._load_endpoints()
         await s.press("tab")
         await s.see("docker network connect myoverlaynetwork registry-cache")
 
@@ -249,7 +249,7 @@ async def test_unused_network_is_removed_after_its_plan_with_an_undo() -> None:
         await s.press("tab", "enter")
         await s.until(lambda: s.network("lonely", "manager-1") is None, "its end")
         # THEN the journal has the line that makes it again
-        undo = s.app.main.change_flow.changer.journal.tail()[-1].undo
+        undo = s.app.workspace.change_flow.changer.journal.tail()[-1].undo
         assert "docker network create" in undo
         assert "--subnet 172.30.0.0/16" in undo
 
@@ -295,7 +295,7 @@ async def test_a_read_only_session_connects_removes_and_prunes_nothing() -> None
             await s.press(*keys)
             await s.until(lambda: "only" in screen_text(s.app).splitlines()[1] + _toast(s), "why not")
             await s.press("escape")
-        assert s.app.main.dialog.content is None
+        assert s.app.workspace.dialog.content is None
         assert s.journal() == []
 
 
@@ -321,11 +321,11 @@ async def test_overlay_is_created_after_its_subnet_is_fixed() -> None:
         assert network is not None
         assert network["Driver"] == "overlay"
         # THEN the list is shown with it under the cursor
-        await s.until(lambda: s.app.main.location.view == "networks", "the list")
+        await s.until(lambda: s.app.workspace.location.view == "networks", "the list")
 
 
 def _snapshot(s: Stage) -> Any:
-    return s.app.session.cluster.snapshot
+    return s.app.workspace.session.cluster.snapshot
 
 
 def _containers(s: Stage) -> Any:
@@ -385,7 +385,7 @@ async def test_pasted_connect_command_fills_the_connect_form() -> None:
         await s.press("ctrl+s")
         await s.until(lambda: "myoverlaynetwork" in s.endpoints("manager-2", "adminer"), "the endpoint")
         assert s.endpoints("manager-2", "adminer")["myoverlaynetwork"]["Aliases"] == ["adm"]
-        await s.until(lambda: s.app.main.location.view == "endpoints", "its endpoints")
+        await s.until(lambda: s.app.workspace.location.view == "endpoints", "its endpoints")
 
 
 async def test_address_count_follows_connect_and_disconnect() -> None:

@@ -11,7 +11,7 @@ from tests.tui.test_app_start import shows, until
 from tests.tui.test_form_app import Sender, page, staged
 from tests.unit.change.world import world
 from tui.actions.keys.modes import MODES
-from tui.app import DnetApp
+from tui.app.app import DnetApp
 from tui.forms.model import Form
 from tui.locations import Location
 from tui.screens.own_keys import OwnKeysPage
@@ -47,10 +47,10 @@ async def test_every_declared_page_action_is_implemented(view: str) -> None:
     app = make_app(live(world()), view="nodes")
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, ": command  ? help"))
-        app.main.go(Location(view, (Key(Kind.NODE, "n-1"),) if view == "reach" else ()))
-        await until(pilot, lambda: view in app.main.pages and app.main.page.ready)
+        app.workspace.go(Location(view, (Key(Kind.NODE, "n-1"),) if view == "reach" else ()))
+        await until(pilot, lambda: view in app.workspace.pages.by_id and app.workspace.page.ready)
         # THEN the declared and the implemented actions are the same
-        shown = app.main.page
+        shown = app.workspace.page
         assert isinstance(shown, OwnKeysPage)
         assert set(shown.action_handlers) == {action.id for action in app.main.keymap.mode_keys.of_view(view)}
         # AND its modes are declared
@@ -63,15 +63,15 @@ async def test_tokens_page_uses_rebound_keys() -> None:
     assert [clash.text for clash in app.main.keymap.clashes] == ["E is taken by settings in Tokens."]
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, ": command  ? help"))
-        app.main.go(Location("tokens"))
+        app.workspace.go(Location("tokens"))
         await until(pilot, shows(app, "F7 join"))
         # WHEN ^s is pressed THEN nothing is done: there is nothing to save or send
         await pilot.press("ctrl+s")
-        assert app.main.location.view == "tokens"
+        assert app.workspace.location.view == "tokens"
         assert "saved" not in screen_text(app)
         # WHEN the moved key is pressed THEN machines can join
         await pilot.press("f7")
-        await until(pilot, lambda: app.main.location.view == "join")
+        await until(pilot, lambda: app.workspace.location.view == "join")
 
 
 @pytest.mark.parametrize("width", [80, 120, 160])
@@ -136,7 +136,9 @@ async def test_esc_leaves_a_form_when_back_is_bound_to_a_letter() -> None:
         # WHEN esc is pressed THEN the list is back, and the footer shows that key
         assert "esc leave" in screen_text(app).splitlines()[-1]
         await pilot.press("escape", "escape")
-        await until(pilot, lambda: app.main.location == Location("services") or app.main.location.view == "services")
+        await until(
+            pilot, lambda: app.workspace.location == Location("services") or app.workspace.location.view == "services"
+        )
 
 
 async def test_opening_help_keeps_the_forms_caller() -> None:
@@ -144,7 +146,7 @@ async def test_opening_help_keeps_the_forms_caller() -> None:
     app, changes = staged()
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        app.main.edit_command("service create --network back")
+        app.workspace.edit_command("service create --network back")
         await until(pilot, shows(app, "+ create “back”"))
         await pilot.press("tab")
         await until(pilot, shows(app, "docker network create --driver overlay back"))
@@ -157,7 +159,7 @@ async def test_opening_help_keeps_the_forms_caller() -> None:
         await pilot.press("ctrl+s")
         await until(pilot, lambda: bool(changes.requests))
         changes.on.done(Outcome(changes.requests[-1], OutcomeState.DONE, "Done.", responses=({"Id": "n-new"},)))
-        await until(pilot, lambda: app.main.command.is_open)
+        await until(pilot, lambda: app.workspace.command.is_open)
 
 
 async def test_palette_lists_form_actions() -> None:

@@ -9,7 +9,7 @@ import pytest
 from backends.model import Container, Key, Kind
 from tests.tui.stage import live, make_app
 from tests.tui.test_app_start import shows, until
-from tui.screens.palette import closest
+from tui.app.palette import closest
 
 MANY = [f"shop_worker.{number}" for number in range(10_000)]
 

@@ -13,7 +13,7 @@ from backends.model import Changes, Image, Kind, Service
 from tests.tui.stage import cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import until
 from tests.unit.change.world import NOW, by_id, world
-from tui.app import DnetApp
+from tui.app.app import DnetApp
 
 
 def app_of(**session: Any) -> DnetApp:
@@ -52,7 +52,7 @@ async def test_scale_prompt_previews_the_effect_while_typing(size: tuple[int, in
         assert "2 → 1" in text
         assert "stops     web.2 on w1" in text
         # AND enter hands over the docker command
-        app.main.change = lambda line, **_: commands.append(line)  # type: ignore[method-assign]
+        app.workspace.change = lambda line, **_: commands.append(line)  # type: ignore[method-assign]
         await pressed(pilot, "enter")
         assert commands == ["docker service scale web=1"]
 
@@ -81,9 +81,9 @@ async def test_ctrl_e_opens_the_prompt_as_a_form() -> None:
     async with app.run_test(size=(80, 24)) as pilot:
         await on_web(pilot)
         await pressed(pilot, "s", "5", "ctrl+e")
-        assert app.main.location.view == "form"
-        assert app.main.location.scope == (live(world()).services["s-web"].key,)
-        assert not app.main.prompt_pane.is_open
+        assert app.workspace.location.view == "form"
+        assert app.workspace.location.scope == (live(world()).services["s-web"].key,)
+        assert not app.workspace.prompt_pane.is_open
 
 
 async def test_tasks_are_listed_when_reservations_matter() -> None:
@@ -142,6 +142,6 @@ async def test_concurrent_scale_is_shown_before_enter_overwrites_it() -> None:
         cluster.change(replace(cluster.snapshot, services=services), Changes(keys=frozenset({web.key})))
         await until(pilot, lambda: "3 → 4" in screen_text(app))
         # THEN the next enter does nothing
-        app.main.change = lambda line, **_: commands.append(line)  # type: ignore[method-assign]
+        app.workspace.change = lambda line, **_: commands.append(line)  # type: ignore[method-assign]
         assert "someone else just scaled it" in await pressed(pilot, "enter")
         assert commands == []

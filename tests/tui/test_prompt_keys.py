@@ -14,8 +14,8 @@ from backends.change.run.changer import Changer
 from backends.errors import Unreachable
 from tests.tui.stage import ManualClock, screen_text
 from tests.tui.test_changing_app import Stage, stage
+from tui.app import shell
 from tui.frame import input_guard
-from tui.screens import shell
 from tui.screens.change.prompts import ConfirmPrompt
 
 RESTART = "Restart webapp1?"
@@ -53,7 +53,7 @@ def restarted(s: Stage) -> bool:
 
 
 def is_prompting(s: Stage) -> bool:
-    return isinstance(s.app.main.prompt_pane.prompt, ConfirmPrompt)
+    return isinstance(s.app.workspace.prompt_pane.prompt, ConfirmPrompt)
 
 
 async def test_restart_is_confirmed_by_y_not_by_its_own_key(clock: ManualClock) -> None:
@@ -81,7 +81,7 @@ async def test_restart_is_confirmed_by_y_not_by_its_own_key(clock: ManualClock) 
 
 async def test_held_y_does_not_answer_the_next_prompt(clock: ManualClock) -> None:
     async with stage() as s:
-        s.app.main.change("docker service scale webapp1=1\ndocker service update --force webapp1", targets=())
+        s.app.workspace.change("docker service scale webapp1=1\ndocker service update --force webapp1", targets=())
         await s.see("Scale webapp1?")
         clock.advance(1)
         await s.pilot.press("y")
@@ -106,27 +106,26 @@ async def test_the_rest_of_a_typed_answer_does_not_reach_the_list(clock: ManualC
         await on_webapp1(s)
         await s.pilot.press("r")
         await s.see(RESTART)
-        location = s.app.main.location
+        location = s.app.workspace.location
         clock.advance(1)
         await s.pilot.press(*typed, "enter")
         await s.until(lambda: restarted(s) or s.outcomes == ["cancelled"], "the answer")
         assert restarted(s) == (typed != "no")
-        assert s.app.main.location == location
-        assert not s.app.main.input_has_focus
+        assert s.app.workspace.location == location
+        assert not s.app.workspace.input_has_focus
 
 
 async def test_repeating_ctrl_d_after_a_shell_or_editor_is_ignored(clock: ManualClock) -> None:
     async with stage() as s:
         await on_webapp1(s)
         # GIVEN a terminal that was just restored
-        s.app.pause()
-        s.app.resume()
+        s.app.main.input_guard.terminal_returned()
         # WHEN ^d comes again and again THEN none is an action
         for _ in range(4):
             clock.advance(1)
             await s.pilot.press("ctrl+d")
             await s.see("^d ignored")
-        assert not s.app.main.input_has_focus
+        assert not s.app.workspace.input_has_focus
         # WHEN it comes after a pause THEN it is handled
         clock.advance(2)
         await s.pilot.press("ctrl+d")
@@ -144,7 +143,7 @@ async def test_held_enter_does_not_answer_the_plan(clock: ManualClock) -> None:
             await s.pilot.press("enter")
             clock.advance(0.04)
         clock.advance(1)
-        assert s.app.main.dialog.has_keys
+        assert s.app.workspace.dialog.has_keys
         # WHEN enter is pressed again THEN that is Cancel
         await s.pilot.press("enter")
         clock.advance(0.2)
@@ -178,7 +177,7 @@ async def test_late_prompt_waits_in_the_header(planning_done: asyncio.Event, key
         assert not restarted(s)
         # WHEN it is opened by its key THEN it can be answered
         await s.pilot.press("escape", "escape")
-        s.app.main.call("question")
+        s.app.workspace.call("question")
         await s.see(RESTART)
         assert "(A)" not in screen_text(s.app)
         assert is_prompting(s)
@@ -216,7 +215,7 @@ async def test_late_prompt_does_not_take_keys_from_a_form(planning_done: asyncio
         await s.pilot.press("r")
         # GIVEN a form that is being filled
         await s.pilot.press("n")
-        await s.until(lambda: s.app.main.page.typing, "the form")
+        await s.until(lambda: s.app.workspace.page.typing, "the form")
         planning_done.set()
         await s.until(
             lambda: "1 pending confirmation (A)" in screen_text(s.app).splitlines()[0], "the prompt in the header"
@@ -261,7 +260,7 @@ async def test_esc_cancels_a_shell_that_is_opening(shell_started: asyncio.Event)
     async with stage("containers") as s:
         await s.pilot.press("x", "r", "escape")
         await s.see("keys typed for the shell were dropped")
-        assert not s.app.main.shell_active
+        assert not s.app.workspace.shell_active
 
 
 async def test_keys_typed_for_a_refused_shell_are_dropped(clock: ManualClock) -> None:
@@ -273,7 +272,7 @@ async def test_keys_typed_for_a_refused_shell_are_dropped(clock: ManualClock) ->
         # WHEN the user keeps typing THEN no key of it is an action here
         await s.pilot.press(*"redis-cli", "enter")
         assert "Services  /webapp1" in screen_text(s.app)
-        assert not s.app.main.prompt_pane.is_open
+        assert not s.app.workspace.prompt_pane.is_open
 
 
 async def test_esc_on_an_error_dismisses_only_the_error() -> None:
@@ -285,14 +284,14 @@ async def test_esc_on_an_error_dismisses_only_the_error() -> None:
         # WHEN esc is pressed THEN the filter stays
         await s.pilot.press("escape")
         await s.gone("this session is read-only")
-        assert s.app.main.location.filter == "webapp1"
+        assert s.app.workspace.location.filter == "webapp1"
         await s.pilot.press("escape")
-        assert s.app.main.location.filter == ""
+        assert s.app.workspace.location.filter == ""
 
 
 async def test_error_during_typing_stays_long_enough_to_read(clock: ManualClock) -> None:
     async with stage() as s:
-        s.app.main.show_message("It went wrong.", bad=True)
+        s.app.workspace.show_message("It went wrong.", bad=True)
         await s.pilot.press("j", "k")
         await s.see("It went wrong.")
         clock.advance(1)
@@ -312,8 +311,8 @@ async def test_filter_text_and_enter_in_one_chunk_are_applied() -> None:
         # GIVEN an open filter WHEN its text and enter arrive in one chunk THEN the filter is applied
         await s.pilot.press("slash")
         s.app.post_message(events.Paste("observe_grafana\r"))
-        await s.until(lambda: not s.app.main.filter_input.active, "the end of typing")
-        assert s.app.main.location.filter == "observe_grafana"
+        await s.until(lambda: not s.app.workspace.filter_input.active, "the end of typing")
+        assert s.app.workspace.location.filter == "observe_grafana"
 
 
 @pytest.mark.parametrize(
@@ -338,8 +337,8 @@ async def test_cursor_timer_during_exit_does_not_crash() -> None:
         s.app.post_message(events.Paste("docker service scale webapp1=5"))
         await s.see("webapp1=5")
         # WHEN the command line is already unmounted THEN a late cursor update does not crash
-        await s.app.main.command.remove()
-        s.app.main.cursor_moved()
+        await s.app.workspace.command.remove()
+        s.app.workspace.cursor_moved()
 
 
 async def test_message_covers_neither_prompt_nor_command_line() -> None:

@@ -109,14 +109,14 @@ async def test_requests_only_target_objects_that_were_selected(monkeypatch: pyte
     rng = random.Random(SEED)
     async with stage() as s:
         observer = Observer(s)
-        engine = s.app.main.cluster.engine
+        engine = s.app.workspace.cluster.engine
         assert isinstance(engine, SdkEngine)
         prepare, take, call = Changer.prepare, Changer.submit, SdkEngine.call
         taking: list[Prepared] = []
 
         async def prepares(self: Changer, request: Any, *more: Any, **rest: Any) -> Any:
             words = set(command_line.split())
-            services = s.app.main.ctx.snapshot.services.values()
+            services = s.app.workspace.ctx.snapshot.services.values()
             named = frozenset(one.key for one in services if any(one.name == word.partition("=")[0] for word in words))
             result = await prepare(self, request, *more, **rest)
             if isinstance(result, Prepared):
@@ -147,7 +147,7 @@ async def test_requests_only_target_objects_that_were_selected(monkeypatch: pyte
         while pressed < KEYS:
             weights, sequences = zip(*KEY_SEQUENCES, strict=True)
             sequence: Sequence[str] = rng.choices(sequences, weights)[0]
-            if s.app.main.nav.location.view not in ("services", "nodes") and rng.random() < 0.7:
+            if s.app.workspace.nav.location.view not in ("services", "nodes") and rng.random() < 0.7:
                 sequence = ("escape", "3", "down")
             for key in sequence:
                 observer.look()
@@ -157,14 +157,14 @@ async def test_requests_only_target_objects_that_were_selected(monkeypatch: pyte
                     await churn(s, engine, rng, observer.selected)
                     churning = False
                     await s.pilot.pause(0.1)
-                if s.app.main.command.is_open:
-                    command_line = s.app.main.command.text
+                if s.app.workspace.command.is_open:
+                    command_line = s.app.workspace.command.text
                 await s.pilot.press(key)
                 pressed += 1
                 trail.append(key)
                 assert not observer.wrong, f"seed {SEED}, after {pressed} keys ({trail[-12:]}): {observer.wrong}"
             # A named line is for what it names only until the next key.
-            command_line = command_line if s.app.main.command.is_open else ""
+            command_line = command_line if s.app.workspace.command.is_open else ""
         # THEN no request had a wrong target, and a valid change is still sent
         await s.pilot.press("escape", "escape", "escape")
         print(f"{pressed} keys, {len(observer.planned)} plans, {observer.sent} requests")
@@ -172,6 +172,6 @@ async def test_requests_only_target_objects_that_were_selected(monkeypatch: pyte
         held = {one["Spec"]["Name"]: one["Spec"]["Mode"] for one in s.server.world.services.values()}
         name = next(name for name, mode in held.items() if "Replicated" in mode)
         command_line = f"scale {name}=9"
-        s.app.main.change(f"docker service scale {name}=9", targets=())
+        s.app.workspace.change(f"docker service scale {name}=9", targets=())
         await s.until(lambda: observer.sent > before or bool(observer.wrong), "a change that only adds")
         assert observer.wrong == []

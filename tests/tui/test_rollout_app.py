@@ -16,7 +16,7 @@ from tests.tui.stage import NOW as STAGE_NOW
 from tests.tui.stage import all_changed, cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import until
 from tests.unit.state import rollout_world as rollouts
-from tui.app import DnetApp
+from tui.app.app import DnetApp
 from tui.locations import Location
 
 SERVICE = Key(Kind.SERVICE, "s-api")
@@ -87,8 +87,8 @@ async def test_rollout_is_opened_and_left_running(size: tuple[int, int]) -> None
         # AND b leads back, the rollout going on
         await pilot.press("b")
         await pilot.pause()
-        assert app.main.location.view == "rollouts"
-        assert app.main.location.cursor == SERVICE
+        assert app.workspace.location.view == "rollouts"
+        assert app.workspace.location.cursor == SERVICE
 
 
 async def test_cursor_starts_at_the_failure_and_its_log_is_read_once() -> None:
@@ -100,7 +100,7 @@ async def test_cursor_starts_at_the_failure_and_its_log_is_read_once() -> None:
     requests = with_log(app, ["starting", "cannot reach db"])
     async with app.run_test(size=(160, 48)) as pilot:
         await pilot.pause()
-        app.main.go(Location("rollout", (SERVICE,)))
+        app.workspace.go(Location("rollout", (SERVICE,)))
         await shown(app, pilot, "Slot 2, first attempt")
         text = await shown(app, pilot, "cannot reach db")
         # THEN its last log lines are shown beside it, read once without following
@@ -108,7 +108,7 @@ async def test_cursor_starts_at_the_failure_and_its_log_is_read_once() -> None:
         assert "cannot reach db" in text
         assert [(key.id, options.follow) for key, options in requests] == [(failed.id, False)]
         # AND a frame later they are not requested again
-        cluster_of(app).change(app.main.cluster.snapshot, all_changed(app.main.cluster.snapshot))
+        cluster_of(app).change(app.workspace.cluster.snapshot, all_changed(app.workspace.cluster.snapshot))
         await pilot.pause()
         assert len(requests) == 1
 
@@ -118,7 +118,7 @@ async def test_rollback_by_the_engine_is_shown() -> None:
     app = app_of(rollouts.midway(), "services")
     async with app.run_test(size=(160, 48)) as pilot:
         await pilot.pause()
-        app.main.go(Location("rollout", (SERVICE,)))
+        app.workspace.go(Location("rollout", (SERVICE,)))
         await pilot.pause()
         # WHEN the engine rolls it back
         after = staged(rollouts.rolled_back())
@@ -140,10 +140,12 @@ async def test_the_cursor_stays_on_a_slot_whose_task_is_replaced() -> None:
     app = app_of(base, "services")
     async with app.run_test(size=(160, 48)) as pilot:
         await pilot.pause()
-        app.main.go(Location("rollout", (SERVICE,)))
+        app.workspace.go(Location("rollout", (SERVICE,)))
         old, new = rollouts.old(3), rollouts.new(3)
-        await until(pilot, lambda: app.main.location.view == "rollout" and old.key in app.main.page.table.keys)
-        table = app.main.page.table
+        await until(
+            pilot, lambda: app.workspace.location.view == "rollout" and old.key in app.workspace.page.table.keys
+        )
+        table = app.workspace.page.table
         table.move_to(old.key)
         await pilot.pause()
         # WHEN its slot gets a new task
@@ -161,7 +163,7 @@ async def test_rollback_is_refused_in_a_read_only_session() -> None:
     app = app_of(rollouts.midway(), "services", readonly=True)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
-        app.main.go(Location("rollout", (SERVICE,)))
+        app.workspace.go(Location("rollout", (SERVICE,)))
         await pilot.pause()
         # WHEN it is to be rolled back THEN that is refused
         await pilot.press("ctrl+l")
@@ -174,9 +176,9 @@ async def test_rollback_key_sends_the_docker_command() -> None:
     commands: list[str] = []
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
-        app.main.go(Location("rollout", (SERVICE,)))
+        app.workspace.go(Location("rollout", (SERVICE,)))
         await pilot.pause()
-        app.main.change = lambda line, **_: commands.append(line)  # type: ignore[method-assign]
+        app.workspace.change = lambda line, **_: commands.append(line)  # type: ignore[method-assign]
         await pilot.press("ctrl+l")
         await pilot.pause()
         assert commands == ["docker service rollback api"]
@@ -199,10 +201,10 @@ async def test_changed_settings_are_named_without_their_values() -> None:
     cluster_of(app).inspect = inspect  # type: ignore[method-assign]
     async with app.run_test(size=(160, 48)) as pilot:
         await pilot.pause()
-        app.main.go(Location("rollout", (SERVICE,)))
+        app.workspace.go(Location("rollout", (SERVICE,)))
         # THEN it says which, and asks no more for the same rollout
         assert "shop/api:1 → shop/api:2 and env LEVEL" in await shown(app, pilot, "env LEVEL")
-        cluster_of(app).change(app.main.cluster.snapshot, all_changed(app.main.cluster.snapshot))
+        cluster_of(app).change(app.workspace.cluster.snapshot, all_changed(app.workspace.cluster.snapshot))
         await pilot.pause()
         assert requests == [SERVICE]
         # AND no value is shown
@@ -214,7 +216,7 @@ async def test_service_removed_during_its_rollout_is_reported() -> None:
     app = app_of(rollouts.midway(), "services")
     async with app.run_test(size=(120, 36)) as pilot:
         await pilot.pause()
-        app.main.go(Location("rollout", (SERVICE,)))
+        app.workspace.go(Location("rollout", (SERVICE,)))
         await pilot.pause()
         after = staged(replace(rollouts.midway(), services={}, tasks={}))
         cluster_of(app).change(after, all_changed(rollouts.midway()))

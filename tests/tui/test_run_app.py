@@ -14,7 +14,7 @@ from backends.model import Link, LinkState
 from tests.tui.stage import NOW, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.unit.change.world import world
-from tui.app import DnetApp
+from tui.app.app import DnetApp
 
 
 @dataclass
@@ -35,7 +35,7 @@ def staged() -> tuple[DnetApp, Sender]:
     link = Link(endpoint="ssh://w1", state=LinkState.LIVE, since=NOW, fresh=NOW)
     app = make_app(replace(live(world()), links=MappingProxyType({"w1": link})), view="containers")
     changes = Sender()
-    app.main._change_flow = cast(Any, changes)
+    app.workspace.change_flow = cast(Any, changes)
     return app, changes
 
 

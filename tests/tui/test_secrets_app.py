@@ -25,7 +25,7 @@ async def test_yaml_and_json_have_their_secrets_only_on_request() -> None:
         await s.see("lines")
         for load in (yaml.safe_load, json.loads):
             # WHEN it is shown THEN they are hidden, in a document that is still valid
-            text = s.app.main.page.text()  # type: ignore[attr-defined]
+            text = s.app.workspace.page.text()  # type: ignore[attr-defined]
             assert "hunter2" not in text + screen_text(s.app)
             assert load(text)["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"] == ["DB_PASSWORD=***", "MODE=fast"]
             # WHEN ^y is pressed THEN the same document is copied with them
@@ -40,6 +40,8 @@ async def test_the_lines_around_an_error_in_a_file_have_no_secrets() -> None:
         position = FilePosition(
             "a.yaml", 1, 0, ("    imge: db", "      - DB_PASSWORD=my hunter2", "      DB_PW: hunter2")
         )
-        s.app.main.dialog.open(FileErrorDialog(s.app.main, FlagError("imge is not allowed"), position, lambda: None))
+        s.app.workspace.dialog.open(
+            FileErrorDialog(s.app.workspace, FlagError("imge is not allowed"), position, lambda: None)
+        )
         await s.see("DB_PW: ***")
         assert "hunter2" not in screen_text(s.app)

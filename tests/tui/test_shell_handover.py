@@ -16,9 +16,9 @@ from backends.api import ExecRequest
 from backends.engine.exec import ContainerGone
 from backends.errors import Disconnected, Unreachable
 from backends.model import Key, Kind, Snapshot
-from tui.screens import shell
+from tui.app import shell
 from tui.terminal.handover import HandoverEnd
-from tui.terminal.typeahead import TypedAhead
+from tui.textual_internals.typeahead import TypedAhead
 
 
 class FakeApp:

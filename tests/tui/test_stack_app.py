@@ -18,7 +18,7 @@ async def test_pasted_file_is_deployed_fixed_and_redeployed() -> None:
         # WHEN a compose file is pasted, as terminals send it
         s.app.main.on_paste(events.Paste("services:\r  web:\r    image: nginx:1\r"))
         # THEN a command names it, and lacks only the name
-        line = s.app.main.command.text
+        line = s.app.workspace.command.text
         assert line.startswith("docker stack deploy --compose-file ")
         path = Path(line.split()[-1])
         await s.line(f"{line}neu")
@@ -29,7 +29,7 @@ async def test_pasted_file_is_deployed_fixed_and_redeployed() -> None:
         # GIVEN an error in the file
         path.write_text("services:\n  web:\n    imagee: nginx:2\n")
         # WHEN the stack is deployed once more, from the same file
-        await s.until(lambda: "neu" in s.app.main.cluster.snapshot.stacks, "the stack")
+        await s.until(lambda: "neu" in s.app.workspace.cluster.snapshot.stacks, "the stack")
         await s.pilot.press("g", "g", "down", "E")
         # THEN the error is shown under its line, with what would be right
         await s.see("did you mean image?")

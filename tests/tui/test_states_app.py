@@ -79,7 +79,7 @@ async def test_read_only_refuses_changes_with_a_message() -> None:
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "R/O"))
         # WHEN it is run
-        app.main.run_action_spec(action)
+        app.workspace.run_action_spec(action)
         # THEN it is refused, and nothing ran
         await until(pilot, shows(app, "scale: this session is read-only"))
         assert ran == []
@@ -124,7 +124,7 @@ async def test_flood_of_changes_is_batched_into_few_frames() -> None:
     cluster = cluster_of(app)
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        bridge = app._bridge
+        bridge = app.workspace.bridge
         assert bridge is not None
         before = bridge.frames
         # WHEN a thousand events come in one go

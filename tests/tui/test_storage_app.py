@@ -13,7 +13,7 @@ async def test_image_is_pulled_and_tagged() -> None:
         await s.pilot.press(*"lab/new:2", "ctrl+s")
         await s.see("lab/new:2 pulled")
         (new,) = [id for id, image in s.server.api.host.images.items() if "lab/new:2" in image["RepoTags"]]
-        await s.until(lambda: any(key.id.endswith(new) for key in s.app.main.page.targets), "the cursor on it")
+        await s.until(lambda: any(key.id.endswith(new) for key in s.app.workspace.page.targets), "the cursor on it")
         # WHEN it gets a second name, THEN it has both
         await s.line("docker tag lab/new:2 lab/newer")
         await s.see("tagged as lab/newer")
@@ -51,10 +51,10 @@ async def test_a_newer_image_is_found_on_demand() -> None:
     async with stage("images") as s:
         # GIVEN an image whose tag has moved in the registry, and one whose tag has not
         await s.pilot.press("slash", *"webapp", "enter")
-        await s.until(lambda: bool(s.app.main.page.targets), "a selected row")
+        await s.until(lambda: bool(s.app.workspace.page.targets), "a selected row")
         await s.pilot.press("V")
         await s.see("There is a newer hshar/webapp:latest")
         await s.pilot.press("escape", "slash", *"busybox", "enter")
-        await s.until(lambda: bool(s.app.main.page.targets), "a selected row")
+        await s.until(lambda: bool(s.app.workspace.page.targets), "a selected row")
         await s.pilot.press("V")
         await s.see("busybox:1.36: no newer image")

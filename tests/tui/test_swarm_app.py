@@ -23,7 +23,7 @@ from tests.tui.stage import FakeSessionFactory, screen_text
 from tests.tui.test_changing_app import Stage
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
-from tui.app import DnetApp
+from tui.app.app import DnetApp
 from tui.bootstrap import Composition
 from tui.cli import parse
 from tui.config import Settings
@@ -118,7 +118,7 @@ async def test_overlapping_address_pool_warns_and_suggests_a_free_one() -> None:
 async def test_live_restore_is_refused_before_anything_is_sent() -> None:
     async with stage("plain", size=(160, 48)) as s:
         s.server.api.host.info["LiveRestoreEnabled"] = True
-        s.app.session.cluster.refresh()
+        s.app.workspace.session.cluster.refresh()
         await s.pilot.press("ctrl+n")
         await s.see("live-restore is on")
         await s.pilot.press("ctrl+s")
@@ -190,7 +190,7 @@ async def test_tokens_are_revealed_singly_and_copied_while_hidden() -> None:
         await s.see(tokens["Manager"])
         assert tokens["Worker"] not in screen_text(s.app)
         # WHEN its time is over THEN it is gone, from memory too
-        page = s.app.main.page
+        page = s.app.workspace.page
         assert isinstance(page, TokensPage)
         page.tick(page.secrets.until)
         await s.gone(tokens["Manager"])
@@ -260,7 +260,7 @@ async def test_locked_manager_prompts_for_its_key_and_never_stores_it() -> None:
     async with stage() as s:
         # GIVEN a manager that was restarted with autolock on
         s.server.api.host.info["Swarm"] = {"LocalNodeState": "locked", "ControlAvailable": False, "NodeID": ""}
-        s.app.session.cluster.refresh()
+        s.app.workspace.session.cluster.refresh()
         await s.see("The swarm is locked on this manager.")
         # WHEN the key is typed
         await s.pilot.press("ctrl+n")
@@ -281,7 +281,7 @@ async def test_locked_manager_prompts_for_its_key_and_never_stores_it() -> None:
 
 
 def _entries(s: Stage) -> Any:
-    return s.app.main.change_flow.changer.journal.tail()
+    return s.app.workspace.change_flow.changer.journal.tail()
 
 
 async def test_last_manager_leaves_only_after_typed_confirmation() -> None:
@@ -303,7 +303,7 @@ async def test_join_page_expects_prompts_only_for_its_own_hosts() -> None:
     async with stage() as s:
         await s.line("join nowhere.example")
         await s.see("nowhere.example")
-        page = s.app.main.page
+        page = s.app.workspace.page
         assert isinstance(page, JoinPage)
         # GIVEN a machine that is being checked
         board = page.queue

@@ -23,8 +23,8 @@ def specs(s: Stage) -> dict[str, str]:
 
 async def select(s: Stage, *names: str, cursor: str) -> None:
     """Marks services, and puts the cursor on another."""
-    table: Any = s.app.main.page.table  # type: ignore[attr-defined]
-    services = s.app.main.cluster.snapshot.services
+    table: Any = s.app.workspace.page.table  # type: ignore[attr-defined]
+    services = s.app.workspace.cluster.snapshot.services
     keys = {service.name: service.key for service in services.values()}
     for name in names:
         table.move_to(keys[name])
@@ -35,18 +35,18 @@ async def select(s: Stage, *names: str, cursor: str) -> None:
 
 async def remove_service(s: Stage, name: str) -> None:
     """Removes a service as another client, and waits until the app has seen that."""
-    await s.app.main.cluster.engine.call("DELETE", f"/services/{name}")
+    await s.app.workspace.cluster.engine.call("DELETE", f"/services/{name}")
     main = s.app.main
     await s.until(lambda: name not in {service.name for service in main.ctx.snapshot.services.values()}, "its end")
 
 
 async def recreate(s: Stage, name: str) -> str:
     """Removes and recreates a service as another client, like ``docker stack deploy``; returns its new ID."""
-    engine, spec = s.app.main.cluster.engine, s.spec(name)
+    engine, spec = s.app.workspace.cluster.engine, s.spec(name)
     await engine.call("DELETE", f"/services/{name}")
     await engine.call("POST", "/services/create", body=spec)
     new = ids(s)[name]
-    await s.until(lambda: new in s.app.main.ctx.snapshot.services, "the new one")
+    await s.until(lambda: new in s.app.workspace.ctx.snapshot.services, "the new one")
     return new
 
 
@@ -92,11 +92,11 @@ async def test_one_prompt_scales_all_marked_services() -> None:
 async def test_single_target_key_is_refused_with_several_marked(key: str) -> None:
     async with stage() as s:
         await select(s, "shop_web", "shop_api", cursor="webapp1")
-        view = s.app.main.nav.location.view
+        view = s.app.workspace.nav.location.view
         await s.pilot.press(key)
         await s.see("for one service at a time; 2 are marked")
-        assert s.app.main.nav.location.view == view
-        assert not s.app.main.dialog.has_keys
+        assert s.app.workspace.nav.location.view == view
+        assert not s.app.workspace.dialog.has_keys
 
 
 async def test_command_without_a_name_targets_the_row_it_was_opened_on() -> None:
@@ -148,7 +148,7 @@ async def test_pasted_number_replaces_the_current_one() -> None:
         await select(s, cursor="webapp1")
         await s.pilot.press("s")
         await s.see("Scale webapp1")
-        s.app.main.prompt_pane.paste("5\n")
+        s.app.workspace.prompt_pane.paste("5\n")
         await s.see("webapp1=5")
 
 
@@ -176,8 +176,8 @@ async def test_key_does_nothing_after_the_cursor_row_is_removed(typed: tuple[str
         # THEN the removal is reported, and no neighbouring row is used instead
         await s.see("shop_redis no longer exists; move the cursor first")
         assert specs(s) == before
-        assert not s.app.main.prompt_pane.is_open
-        assert not s.app.main.dialog.has_keys
+        assert not s.app.workspace.prompt_pane.is_open
+        assert not s.app.workspace.dialog.has_keys
         # WHEN the cursor is moved THEN it goes to the row that was next
         await s.pilot.press("down", "s")
         await s.see("Scale shop_web")
@@ -187,10 +187,10 @@ async def test_recovered_row_in_faults_only_leaves_no_target() -> None:
     async with stage() as s:
         # GIVEN only what is wrong, with the cursor on a service
         await s.pilot.press("f2")
-        await s.until(lambda: s.app.main.page.table.shown < 5, "faults only")  # type: ignore[attr-defined]
+        await s.until(lambda: s.app.workspace.page.table.shown < 5, "faults only")  # type: ignore[attr-defined]
         await select(s, cursor="shop_worker")
         # WHEN it recovers
-        await s.app.main.cluster.engine.call("GET", "/services/shop_worker")
+        await s.app.workspace.cluster.engine.call("GET", "/services/shop_worker")
         service = s.server.world.find("service", "shop_worker")
         service["Spec"]["Mode"]["Replicated"]["Replicas"] = 0
         s.server.world.changed("service", service)
@@ -204,7 +204,7 @@ async def test_recovered_row_in_faults_only_leaves_no_target() -> None:
 
 async def test_the_cursor_stays_on_its_object_through_a_filter_and_history() -> None:
     async with stage() as s:
-        table: Any = s.app.main.page.table  # type: ignore[attr-defined]
+        table: Any = s.app.workspace.page.table  # type: ignore[attr-defined]
         # WHEN a service is found by a filter that is kept, and then cleared
         await s.pilot.press("slash", *"shop_web", "enter")
         await s.see("/shop_web")

@@ -156,7 +156,7 @@ def test_redraws_and_takes_keys_after_bg_and_fg() -> None:
 #: Runs the program with a second SIGCONT handled just after the first read of the terminal's modes on resuming.
 _SECOND_SIGCONT = """
 import runpy, signal, sys, termios
-from tui.terminal.driver import HandoverDriver
+from tui.textual_internals.handover_driver import HandoverDriver
 read, resume = termios.tcgetattr, HandoverDriver.resume_application_mode
 def read_then_signal(descriptor):
     termios.tcgetattr = read
@@ -208,7 +208,7 @@ def test_standard_error_may_go_to_a_file(tmp_path: Path) -> None:
 def test_slow_key_shows_the_busy_indicator(tmp_path: Path) -> None:
     # GIVEN a key that keeps the event loop busy until a file is there
     code = (
-        "import os, sys, time; from tui.cli import main; from tui.screens.main import MainScreen\n"
+        "import os, sys, time; from tui.cli import main; from tui.app.main import MainScreen\n"
         "def press(self, key):\n"
         f"    while not os.path.exists({str(tmp_path / 'go')!r}): time.sleep(0.01)\n"
         f"MainScreen.press = press; main({_RUN[3:]!r})"
@@ -226,7 +226,7 @@ def test_slow_key_shows_the_busy_indicator(tmp_path: Path) -> None:
 def test_busy_indicator_clears_after_its_screen_is_closed() -> None:
     # GIVEN that a key's after-frame callback is lost, as happens on a screen that closes
     code = (
-        "from tui.cli import main; from tui.frame.driver import FrameDriver\n"
+        "from tui.cli import main; from tui.textual_internals.frame_driver import FrameDriver\n"
         "FrameDriver._post_input = lambda self, message: self._app.post_message(message)\n"
         f"main({_RUN[3:]!r})"
     )
@@ -244,8 +244,8 @@ def test_busy_indicator_clears_after_its_screen_is_closed() -> None:
 def test_pending_repaint_survives_the_busy_indicator() -> None:
     # GIVEN a changed title that is waiting for the next frame when the indicator's row is painted
     code = (
-        "from tui.cli import main; from tui.screens.main import MainScreen\n"
-        "from tui.screens.painting import paint_row\n"
+        "from tui.cli import main; from tui.app.main import MainScreen\n"
+        "from tui.textual_internals.painting import paint_row\n"
         "def press(self, key):\n"
         "    rule = self.page.rule; rule.show((('Another title', ''),)); self.page.show_rules = lambda: None\n"
         "    rule._repaint_required = False; self._dirty_widgets.add(rule); paint_row(self, 0)\n"
@@ -261,7 +261,7 @@ def test_pending_repaint_survives_the_busy_indicator() -> None:
 def test_closed_toast_is_erased_after_a_hidden_widget_changes() -> None:
     # GIVEN a key that takes a toast away and asks for a size, just after a hidden widget has changed
     code = (
-        "from tui.cli import main; from tui.screens.main import MainScreen\n"
+        "from tui.cli import main; from tui.app.main import MainScreen\n"
         "def on_key(self, event):\n"
         "    if event.key == 'j': return self.toast.show_message('Soon gone')\n"
         "    self._compositor.update_widgets({self.dialog}); self.toast.hide(); self.page.rule.size\n"
@@ -315,8 +315,8 @@ def test_frames_are_coalesced_on_a_slow_link(tmp_path: Path, holding: str) -> No
     # GIVEN a link that is busy until the test frees it and the last page is painted
     taken = tmp_path / "taken"
     code = (
-        "import os; from tui.frame.driver import Backlog, FrameDriver; from tui.cli import main\n"
-        "from textual._context import active_app; from tui.screens.painting import is_painted\n"
+        "import os; from tui.textual_internals.frame_driver import Backlog, FrameDriver; from tui.cli import main\n"
+        "from textual._context import active_app; from tui.textual_internals.painting import is_painted\n"
         f"def taken(): return os.path.exists({str(taken)!r}) or not is_painted(active_app.get().screen)\n"
         f"{holding}; main({_RUN[3:]!r})"
     )
@@ -339,7 +339,7 @@ def test_frames_are_coalesced_on_a_slow_link(tmp_path: Path, holding: str) -> No
 def test_changes_are_refused_while_the_screen_lags(tmp_path: Path) -> None:
     taken, asked = tmp_path / "taken", tmp_path / "asked"
     code = (
-        "from pathlib import Path; from tui.frame.driver import Backlog; from tui.cli import main\n"
+        "from pathlib import Path; from tui.textual_internals.frame_driver import Backlog; from tui.cli import main\n"
         f"Backlog.is_long = lambda self: Path({str(taken)!r}).exists() and not Path({str(asked)!r}).touch()\n"
         "from tui.frame.input_guard import InputGuard\n"
         f"InputGuard.interrupt = lambda self: Path({str(taken)!r}).unlink(missing_ok=True)\n"

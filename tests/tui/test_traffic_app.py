@@ -10,7 +10,7 @@ from backends.traffic.flow import NO_RESPONSE_YET, Traffic
 from tests.tui.stage import cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.unit.details import test_traffic as shop
-from tui.app import DnetApp
+from tui.app.app import DnetApp
 
 
 class FakeConnections(ConnectionTable):
@@ -55,7 +55,7 @@ async def test_m_shows_a_rows_traffic_and_enter_opens_the_peer() -> None:
         # AND to the object itself, where nothing is read any more
         await pilot.press("o")
         await pilot.pause(0.3)
-        assert app.main.location.cursor == Key(Kind.SERVICE, "shop_web")
+        assert app.workspace.location.cursor == Key(Kind.SERVICE, "shop_web")
         await until(pilot, lambda: not cluster_of(app).watched[-1].traffic)
         # THEN its description tells what is known by now
         assert "inbound    external 61" in screen_text(app)
@@ -70,7 +70,7 @@ async def test_m_toggles_between_reachability_and_traffic() -> None:
         assert "●━━ 89 ━" in text
         assert "shop_web references shop_cache in CACHE" in text
         # THEN the cursor is on a pair of the service that it was on
-        assert app.main.page.targets == (Key(Kind.SERVICE, "shop_db"),)
+        assert app.workspace.page.targets == (Key(Kind.SERVICE, "shop_db"),)
         await pilot.press("m")
         await until(pilot, shows(app, "Services × networks"))
 

@@ -41,9 +41,9 @@ async def test_filter_typed_while_the_page_loads_is_kept(end: str) -> None:
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "Overview"))
         # WHEN the first list is opened and filtered before it is there
-        app.main.press("2")
-        app.main.press("slash")
-        app.main.filter_input.paste(f"wor{end}")
+        app.workspace.press("2")
+        app.workspace.press("slash")
+        app.workspace.filter_input.paste(f"wor{end}")
         # THEN it holds
         await until(pilot, shows(app, "━━ Nodes  /wor"))
 

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class Ui(Protocol):
-    """The methods of the main screen that action handlers may call."""
+    """The methods of a cluster's workspace that action handlers may call."""
 
     @property
     def cluster(self) -> Cluster: ...
@@ -60,8 +60,8 @@ class Ui(Protocol):
     def choose_replica(self, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
         """Asks the user which container to run ``request`` in. ``choice`` lists the candidates, best first."""
 
-    def edit_command(self, text: str) -> None:
-        """Opens the ``:`` command prompt, prefilled with ``text``."""
+    def edit_command(self, text: str, *, refused: str = "") -> None:
+        """Opens the ``:`` command prompt, prefilled with ``text``. ``refused`` says why that text was rejected."""
 
     def change(self, *lines: str, targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
         """Runs the docker commands in ``lines``, asking for confirmation if needed. ``dry`` only previews them.
@@ -80,7 +80,7 @@ class Ui(Protocol):
         """Focuses the filter of the current list."""
 
     def call(self, name: str, *arguments: str) -> None:
-        """Calls the handler ``name``, such as ``quit``, of the main screen or of the open dialog or page.
+        """Calls the handler ``name``, such as ``quit``, of the workspace or of the open dialog or page.
 
         Raises ``LookupError`` if ``name`` is unknown.
         """

@@ -1,6 +1,6 @@
-"""Checks the alarm rules against the connected cluster, and notifies the user once per alarm.
+"""Checks the alarm rules against one cluster, and notifies the user once per alarm.
 
-The checks run whichever page is shown, even while a shell or editor is open.
+The checks run whichever page or cluster is shown, even while a shell or editor is open.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ import tempfile
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from backends import folders
 from backends.model import Changes, Key, Kind, LinkState
@@ -22,9 +23,12 @@ from backends.state.wording import listing
 from tui.actions.objects import get
 from tui.config_nodes import mute_alarm
 from tui.locations import Location
-from tui.screens.protocol import ScreenUi
+from tui.terminal.notice import notification_sequence
 from tui.text.ago import stamp
 from tui.text.clean import clean
+
+if TYPE_CHECKING:
+    from tui.app.workspace import Workspace
 
 #: Seconds between evaluations, so that changes are handled in batches.
 CHECK_INTERVAL = 1.0
@@ -40,9 +44,9 @@ _MAX_LISTED = 4
 class AlarmWatcher:
     """Evaluates the user's alarm rules as the cluster changes, and sends a notification when an alarm fires."""
 
-    def __init__(self, screen: ScreenUi) -> None:
-        self._screen, self._session = screen, screen.session
-        settings = screen.dnet.session_factory.alarms
+    def __init__(self, workspace: Workspace) -> None:
+        self._workspace, self._session = workspace, workspace.session
+        settings = workspace.settings.alarms
         self.state = Alarms(rules=settings.rules)
         self._command = tuple(map(folders.expand, settings.command))
         self._seen = self._session.cluster.events.total
@@ -94,7 +98,7 @@ class AlarmWatcher:
             from tui.tables.alarms import ALARMS
 
             # The list opens at the newest alarm, which a filter could hide.
-            history, newest = self._screen.nav, ALARMS.key(self.state.fired[0])
+            history, newest = self._workspace.nav, ALARMS.key(self.state.fired[0])
             history.remember(replace(history.last_in_view("alarms"), cursor=newest, filter=""))
             self.notify(self.state.fired)
         if now < self.state.next < float("inf"):
@@ -110,17 +114,18 @@ class AlarmWatcher:
             [one for one in fired if channel in channels[one.rule]] for channel in CHANNELS
         )
         if bell:
-            self._screen.dnet.bell()
+            self._workspace.app.bell()
         if message:
             self._show(message)
         if terminal:
-            self._screen.dnet.notice(_format_alarms(terminal))
+            text = self._workspace.labelled(_format_alarms(terminal))
+            self._workspace.app.write_sequence(notification_sequence(text, os.environ))
         for alarm in command:
-            self._screen.start_task(self._run(alarm), "the alarm command")
+            self._workspace.start_task(self._run(alarm), "the alarm command")
 
     def _show(self, alarms: Sequence[Alarm]) -> None:
         """Shows alarms in a toast until the next key press, together with earlier alarms that are still unread."""
-        toast, key = self._screen.toast, self._screen.keymap.key("alarm.go")
+        toast, key = self._workspace.screen.toast, self._workspace.keymap.key("alarm.go")
         unread = bool(self._message) and self._message in toast.text
         others = toast.text.replace(self._message, "").strip("\n") if unread else toast.text
         combined = (*(self._unread if unread else ()), *alarms)
@@ -131,7 +136,8 @@ class AlarmWatcher:
         )
         self._more = (self._more if unread else 0) + len(combined) - len(self._unread)
         action = "go to it" if len(self._unread) == 1 else "show all"
-        self._message = _format_alarms(self._unread, self._more) + (f"   {key} {action}" if key else "   :alarms")
+        listed = self._workspace.labelled(_format_alarms(self._unread, self._more))
+        self._message = listed + (f"   {key} {action}" if key else "   :alarms")
         bad = bool(others) or any(one.severity == "err" for one in self._unread)
         toast.show_message("\n".join(filter(None, (others, self._message))), "err" if bad else "warn")
 
@@ -182,9 +188,14 @@ class AlarmWatcher:
                     failure += f": {stderr_line}" if failure and stderr_line else ""
         self.state = replace(self.state, failures={**self.state.failures, alarm.id: failure})
         if failure:
-            self._screen.toast.add(f"Alarm command {os.path.basename(program)} failed: {failure}")
+            self._workspace.show_toast(f"Alarm command {os.path.basename(program)} failed: {failure}")
 
     # Keys
+
+    @property
+    def was_announced(self) -> bool:
+        """Whether the key being handled has dismissed a toast with this cluster's alarms."""
+        return bool(self._message) and self._message in self._workspace.screen.toast.dismissed_text
 
     def go(self) -> None:
         """Handles the ``!`` key: opens the alarm list.
@@ -192,10 +203,11 @@ class AlarmWatcher:
         If a notification about a single alarm was on screen, goes to the affected object instead, such as a service or
         node.
         """
-        read = bool(self._message) and self._message in self._screen.toast.dismissed_text
-        key = self._unread[0].key if read and len(self._unread) == 1 else None
-        exists = key is not None and key.kind is not Kind.SWARM and get(self._screen.cluster.snapshot, key) is not None
-        self._screen.go(
+        key = self._unread[0].key if self.was_announced and len(self._unread) == 1 else None
+        exists = (
+            key is not None and key.kind is not Kind.SWARM and get(self._workspace.cluster.snapshot, key) is not None
+        )
+        self._workspace.go(
             Location(f"{key.kind.value}s", cursor=key) if key is not None and exists else Location("alarms")
         )
 

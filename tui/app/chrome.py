@@ -12,10 +12,7 @@ from tui.bridge import Frame
 from tui.frame import states, titles
 from tui.frame.header import folded_events, header, tab_items
 from tui.frame.states import ScreenState
-from tui.frame.tally import Tally
 from tui.look.symbols import sym
-from tui.screens.protocol import ScreenUi
-from tui.tables.spec import RenderContext
 from tui.text.bar import BarItem
 from tui.text.fit import line_width
 from tui.text.span import Line, line
@@ -24,23 +21,23 @@ from tui.widgets.bar import Bar
 if TYPE_CHECKING:
     from textual.timer import Timer
 
+    from tui.app.app import DnetApp
+
 #: Seconds for which a status message is shown.
 STATUS_SECONDS = 4.0
 
 
 class Chrome:
-    """Header, tab bar and footer of the main screen."""
+    """Header, tab bar and footer of the main screen. They show the cluster on screen."""
 
-    def __init__(self, screen: ScreenUi) -> None:
-        self._screen = screen
+    def __init__(self, app: DnetApp) -> None:
+        self._app = app
         self.context_bar, self.tab_bar, self.footer_bar = Bar(id="context"), Bar(id="tabs"), Bar(id="footer")
-        self._tally = Tally()
         self._status: Line = ()
         self._timer: Timer | None = None
-        self._seen_events = 0
 
-    def update(self, ctx: RenderContext) -> None:
-        self._header(ctx)
+    def update(self) -> None:
+        self.header()
         self._tabs()
         self.footer()
 
@@ -48,36 +45,31 @@ class Chrome:
         """Redraws the header and the footer if the cluster changes listed in ``frame`` may affect them."""
         changes = frame.changes
         if changes is None or changes.links or changes.kinds or changes.events:
-            self._header(frame.ctx)
+            self.header()
         if changes is None or changes.links or changes.keys:
             self.footer()
 
-    def tick(self, ctx: RenderContext) -> bool:
+    def tick(self) -> bool:
         """Updates the times in the header, such as the countdown to the next connection attempt.
 
         Returns ``True`` while the engine is not connected.
         """
-        state = states.state_of(ctx.snapshot)
-        self._header(ctx)
+        self.header()
+        state = states.state_of(self._app.workspace.ctx.snapshot)
         return state in (ScreenState.CONNECTING, ScreenState.STALE, ScreenState.UNREACHABLE, ScreenState.DENIED)
 
-    def clear(self) -> None:
-        """Resets the header's counts and the status message, when the app switches to another cluster connection."""
-        self._tally = Tally()
-        self._status = ()
-        self._seen_events = 0
-
-    # Header
-
-    def _header(self, ctx: RenderContext) -> None:
-        screen = self._screen
-        counts = self._tally.count(ctx.snapshot, ctx.now)
-        shape = screen.pane_layout
-        total = screen.cluster.events.total
-        if shape.events or screen.location.view == "events":
-            self._seen_events = total
+    def header(self) -> None:
+        workspace = self._app.workspace
+        ctx, total = workspace.ctx, workspace.cluster.events.total
+        if workspace.pane_layout.events or workspace.location.view == "events":
+            workspace.seen_events = total
         content = header(
-            ctx, screen.session, counts, screen.size.width, events=folded_events(total - self._seen_events)
+            ctx,
+            workspace.session,
+            workspace.tally.count(ctx.snapshot, ctx.now),
+            workspace.size.width,
+            events=folded_events(total - workspace.seen_events),
+            clusters=self._app.clusters.tabs(),
         )
         self.context_bar.show(content.left, content.right, base=content.base)
 
@@ -100,46 +92,48 @@ class Chrome:
 
     def _draw_status(self) -> None:
         self._tabs()
-        if self._screen.dialog.has_keys:
+        if self._app.workspace.dialog.has_keys:
             self.footer()
 
     def _tabs(self) -> None:
-        screen = self._screen
-        place = screen.nav.location
+        workspace = self._app.workspace
+        place = workspace.nav.location
         active = _tab_of(place.view, place.scope[0].kind if place.scope else None)
         if place.view == "form" and not place.scope:
             active = _list_of(place.argument)
         right = [BarItem(self._status)] if self._status else []
-        self.tab_bar.show(tab_items(active, screen.size.width, line_width(self._status)), right)
+        self.tab_bar.show(tab_items(active, workspace.size.width, line_width(self._status)), right)
 
     # Footer
 
     def footer(self) -> None:
         """Draws the footer: the ``:`` command line if it is open, otherwise the key hints of whatever has the focus."""
-        screen = self._screen
-        if screen.command.is_open:
-            screen.command.show_line(self.footer_bar)
+        workspace = self._app.workspace
+        if workspace.command.is_open:
+            workspace.command.show_line(self.footer_bar)
             return
-        if screen.prompt_pane.is_open:
-            screen.prompt_pane.show_keys(self.footer_bar)
+        if workspace.prompt_pane.is_open:
+            workspace.prompt_pane.show_keys(self.footer_bar)
             return
-        if screen.dialog.has_keys:
-            screen.dialog.show_keys(self.footer_bar, self._status)
+        if workspace.dialog.has_keys:
+            workspace.dialog.show_keys(self.footer_bar, self._status)
             return
-        page = screen.page
-        own = screen.filter_input.footer() if screen.filter_input.active else page.footer(screen.size.width)
+        page = workspace.page
+        if not page.is_attached:
+            return  # its cluster has just been opened
+        own = workspace.filter_input.footer() if workspace.filter_input.active else page.footer(workspace.size.width)
         if own is not None:
             self.footer_bar.show([BarItem(own)], base="on_surf")
             return
-        context = screen.context()
+        context = workspace.context()
         kind = context.target.kind if context.target else only_kind(context.location.view, context.snapshot)
-        width = screen.size.width
+        width = workspace.size.width
         first: Line = ()
-        if states.state_of(screen.ctx.snapshot) is ScreenState.STALE:
+        if states.state_of(workspace.ctx.snapshot) is ScreenState.STALE:
             # The reconnect key comes first; the other keys keep working on cached data.
-            first = line(" ", titles.keys((screen.keymap.key("refresh"), "retry now")), "  ")
+            first = line(" ", titles.keys((workspace.keymap.key("refresh"), "retry now")), "  ")
             width -= sum(len(text) for text, _ in first)
-        row = footer(screen.keymap, context, width, kind=kind, pane=page.pane)
+        row = footer(workspace.keymap, context, width, kind=kind, pane=page.pane)
         self.footer_bar.show(_clickable((*first, *row)), base="on_surf")
 
 

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from textual import events
 
 from tui.frame import titles
 from tui.frame.line_edit import LineEdit
-from tui.screens.protocol import ScreenUi
 from tui.text.span import Line, line
+
+if TYPE_CHECKING:
+    from tui.app.workspace import Workspace
 
 #: Keys that move the list cursor while typing.
 _MOVES = {"up": "cursor-up", "down": "cursor-down", "pageup": "page-up", "pagedown": "page-down"}
@@ -22,8 +26,8 @@ class FilterInput:
     filters, starting with the current one. Once the user has typed, these keys move the cursor in the filtered list.
     """
 
-    def __init__(self, screen: ScreenUi) -> None:
-        self._screen = screen
+    def __init__(self, workspace: Workspace) -> None:
+        self._workspace = workspace
         self._edit: LineEdit | None = None
         self._before = ""
         self._history: list[str] = []
@@ -45,7 +49,7 @@ class FilterInput:
         self._before, self._at = text, 0
         self._remember(text)
         self._set(LineEdit(""))
-        self._screen.chrome.footer()
+        self._workspace.redraw_footer()
 
     def reapply(self) -> None:
         """Applies the text in the filter input to the current page.
@@ -60,9 +64,9 @@ class FilterInput:
         if self._edit is not None:
             text, self._edit = self._edit.text, None
             self._remember(text)
-            self._screen.page.set_filter(text)
-            self._screen.nav.amend(self._screen.page.current_location)
-            self._screen.chrome.footer()
+            self._workspace.page.set_filter(text)
+            self._workspace.nav.amend(self._workspace.page.current_location)
+            self._workspace.redraw_footer()
 
     def cancel(self) -> None:
         """Closes the input and clears the filter."""
@@ -84,7 +88,7 @@ class FilterInput:
             case "up" | "down" if self._browse_history(event.key):
                 pass
             case key if key in _MOVES:
-                self._screen.page.act(_MOVES[key], ())
+                self._workspace.page.act(_MOVES[key], ())
             case key:
                 changed = self._edit.key(key, event.character)
                 if changed is not None:
@@ -106,12 +110,12 @@ class FilterInput:
 
     def footer(self) -> Line:
         """Returns the key hints shown in the footer while a filter or search is being typed."""
-        searches = self._screen.page.searches
+        searches = self._workspace.page.searches
         pairs = [("enter", "find" if searches else "apply"), ("esc", "clear"), ("^u", "erase line")]
         if self._history and self._edit is not None and (self._at or not self._edit.text):
             pairs.append(("up", "history"))
         if searches:
-            key = self._screen.keymap.key
+            key = self._workspace.keymap.key
             pairs.append((f"{key('page.next')} {key('page.previous')}".strip(), "next/previous match"))
         return line(" ", titles.keys(*pairs))
 
@@ -120,12 +124,12 @@ class FilterInput:
 
         If the input is empty, a text page repeats its previous search, and a table removes its filter.
         """
-        repeat = self._screen.page.searches and self._edit is not None and not self._edit.text and self._before
+        repeat = self._workspace.page.searches and self._edit is not None and not self._edit.text and self._before
         if repeat:
             self._edit = LineEdit.of(self._before)
         self.end()
         if repeat:
-            self._screen.page.act("next-match", ())
+            self._workspace.page.act("next-match", ())
 
     def _browse_history(self, key: str) -> bool:
         """Recalls an older (``up``) or newer (``down``) filter from the history. Returns whether one was recalled.
@@ -147,6 +151,6 @@ class FilterInput:
 
     def _set(self, edit: LineEdit) -> None:
         self._edit = edit
-        self._screen.page.set_filter(edit.text, edit)
-        self._screen.chrome.footer()
-        self._screen.watch_soon()
+        self._workspace.page.set_filter(edit.text, edit)
+        self._workspace.redraw_footer()
+        self._workspace.watch_soon()

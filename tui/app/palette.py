@@ -19,11 +19,12 @@ from tui.actions.keys.names import display
 from tui.actions.line.command import NAMED, LineContext, ParsedCommand, parse
 from tui.actions.objects import get, name_of, names
 from tui.actions.spec import ActionContext, ActionSpec
-from tui.screens.protocol import ScreenUi
+from tui.tables.registry import TABLES
 from tui.text.clean import clean
 
 if TYPE_CHECKING:
     from tui.app.app import DnetApp
+    from tui.app.workspace import Workspace
 
 #: Maximum objects per search: Textual takes 0.3 ms to score and lay out each.
 _MAX_RESULTS = 30
@@ -36,26 +37,26 @@ class PaletteProvider(Provider):
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
-        self._context = self._main.context()
+        self._context = self._workspace.context()
         """Action context from when the palette was opened, including the selected row."""
 
     @property
-    def _main(self) -> ScreenUi:
-        return cast("DnetApp", self.app).main
+    def _workspace(self) -> Workspace:
+        return cast("DnetApp", self.app).workspace
 
     @property
     def _current_context(self) -> ActionContext:
-        return replace(self._context, snapshot=self._main.cluster.snapshot)
+        return replace(self._context, snapshot=self._workspace.cluster.snapshot)
 
     def _run(self, action: ActionSpec) -> None:
-        self._main.run_action_spec(action, self._current_context)
+        self._workspace.run_action_spec(action, self._current_context)
 
     def _actions(self) -> Iterator[ActionSpec]:
-        main, context = self._main, self._current_context
+        workspace, context = self._workspace, self._current_context
         kind = context.target.kind if context.target else None
-        own = main.keymap.mode_keys.of(main.page.modes)
+        own = workspace.keymap.mode_keys.of(workspace.page.modes)
         yield from (action for action in own if availability(action, context) is True)
-        for action in main.keymap.actions_in(view=context.location.view, kind=kind, pane="list"):
+        for action in workspace.keymap.actions_in(view=context.location.view, kind=kind, pane="list"):
             if action.group in ("List", "Panes") or action.id == "palette":
                 continue
             if availability(action, context) is True:
@@ -80,7 +81,7 @@ class PaletteProvider(Provider):
             if (score := matcher.match(text) or described * _DESCRIPTION_SCORE) > 0:
                 shown = Content(_label(action, self._context))
                 yield Hit(score, shown, partial(self._run, action), help=clean(action.help))
-        snapshot = self._main.cluster.snapshot
+        snapshot = self._workspace.cluster.snapshot
         for rank, (name, key) in enumerate(closest(query, names(snapshot, NAMED))):
             # Textual's matcher tries every placement of scattered letters, which takes seconds for a name with many
             # zeros.
@@ -89,13 +90,15 @@ class PaletteProvider(Provider):
             yield Hit(score, shown, partial(self._open, key, name), help="Go to this object.")
 
     def _open(self, key: Key, name: str) -> None:
-        main = self._main
-        line_context = LineContext(main.keymap, main, main.cluster.snapshot, main.location, (key,), main.tables)
+        workspace = self._workspace
+        line_context = LineContext(
+            workspace.keymap, workspace, workspace.cluster.snapshot, workspace.location, (key,), TABLES
+        )
         command = parse("open", line_context)
         if isinstance(command, ParsedCommand):
-            main.run_action_spec(command.action, command.context)
+            workspace.run_action_spec(command.action, command.context)
         else:
-            main.show_message(command, bad=True)
+            workspace.show_message(command, bad=True)
 
 
 def closest(query: str, named: Iterable[tuple[str, Key]]) -> list[tuple[str, Key]]:

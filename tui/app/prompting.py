@@ -18,11 +18,11 @@ from tui.frame.input_guard import KEY_ORIGIN, KeyOrigin
 from tui.frame.questions import QuestionQueue
 from tui.screens.dialog import Dialog
 from tui.screens.prompt import Prompt
-from tui.screens.protocol import ScreenUi
 from tui.tables.spec import RenderContext
 
 if TYPE_CHECKING:
     from backends.ssh.questions import Question
+    from tui.app.workspace import Workspace
 
 #: Seconds after a key that connects to a node during which its login prompts count as triggered by the user.
 REQUEST_WINDOW = 60.0
@@ -31,7 +31,7 @@ REQUEST_WINDOW = 60.0
 class DeferredPrompt(Struct, frozen=True, eq=False):
     """A prompt that was queued because the user was busy with something else."""
 
-    question: Prompt | Dialog
+    question: Dialog
     drop: Callable[[], None]
     """Called if the prompt is discarded without being opened."""
 
@@ -43,8 +43,8 @@ class DeferredPrompt(Struct, frozen=True, eq=False):
 class PromptScheduler:
     """Opens each confirmation or SSH login prompt immediately, or defers it if it would interrupt the user."""
 
-    def __init__(self, screen: ScreenUi) -> None:
-        self.screen = screen
+    def __init__(self, workspace: Workspace) -> None:
+        self.workspace = workspace
         self.deferred: list[DeferredPrompt] = []
         self._requested_nodes: dict[str, float] = {}
         """Expiry time of each of the user's requests to connect to a node, by node ID."""
@@ -57,7 +57,7 @@ class PromptScheduler:
     @property
     def queue(self) -> QuestionQueue | None:
         """The session's queue of SSH login questions, such as password prompts; ``None`` if it has none."""
-        return self.screen.session.question_queue
+        return self.workspace.session.question_queue
 
     @property
     def waiting(self) -> tuple[Question, ...]:
@@ -66,12 +66,12 @@ class PromptScheduler:
 
     @property
     def ctx(self) -> RenderContext:
-        return self.screen.ctx
+        return self.workspace.ctx
 
     @property
     def active(self) -> bool:
         """Whether a dialog has the keyboard focus."""
-        return self.screen.dialog.active
+        return self.workspace.dialog.active
 
     def expect_login(self, node_id: str) -> None:
         """Records that the user asked to connect to a node.
@@ -81,7 +81,7 @@ class PromptScheduler:
         """
         self._requested_nodes[node_id] = asyncio.get_running_loop().time() + REQUEST_WINDOW
         question = self._question_for(node_id)
-        if question is not None:
+        if question is not None and self.workspace.on_screen:
             self._open_login(question)
 
     def done(self, node_id: str) -> None:
@@ -93,7 +93,7 @@ class PromptScheduler:
 
         If a dialog is already open but does not have the focus, focuses that dialog instead.
         """
-        dialog = self.screen.dialog
+        dialog = self.workspace.dialog
         if dialog.content is not None and not dialog.active:
             dialog.activate(True)
         elif self.deferred:
@@ -103,21 +103,25 @@ class PromptScheduler:
         elif self.waiting:
             self._open_login(self.waiting[0])
         else:
-            self.screen.hint("no pending prompts")
+            self.workspace.hint("no pending prompts")
 
-    def offer(self, question: Prompt | Dialog, drop: Callable[[], None] = lambda: None) -> None:
+    def offer(self, question: Dialog, drop: Callable[[], None] = lambda: None) -> None:
         """Shows ``question`` to the user now, or queues it if the user is busy, for example with another dialog.
 
         ``drop`` is called if ``question`` is later removed from the queue without being shown.
         """
-        screen = self.screen
+        workspace = self.workspace
         if self.is_free:
             self._open(question, unsolicited=True)
             return
         self.deferred.append(DeferredPrompt(question, drop))
         self._update_header()
-        key = screen.keymap.key("question.open")
-        screen.hint(f"{question.title().rstrip('?')}: confirmation pending, press {key}")
+        key = workspace.keymap.key("question.open")
+        pending = f"{question.title().rstrip('?')}: confirmation pending"
+        if workspace.on_screen:
+            workspace.hint(f"{pending}, press {key}")
+        else:
+            workspace.show_toast(f"{pending}. Switch to that cluster and press {key}.", "warn")
 
     def reopen(self, text: str, refused: str) -> None:
         """Reopens the ``:`` command line so that the user can correct the rejected command ``text``.
@@ -126,12 +130,12 @@ class PromptScheduler:
         shown without reopening the command line.
         """
         if text and self.is_free:
-            self.screen.command.open(text, refused=refused)
-            self.screen.input_guard.interrupt()
+            self.workspace.edit_command(text, refused=refused)
+            self.workspace.input_guard.interrupt()
         else:
-            self.screen.show_message(refused, bad=True)
+            self.workspace.show_message(refused, bad=True)
 
-    async def confirmed(self, question: Callable[[Callable[[bool], None]], Prompt | Dialog]) -> bool:
+    async def confirmed(self, question: Callable[[Callable[[bool], None]], Dialog]) -> bool:
         """Asks the user a yes/no question, waiting until it would not interrupt them. Returns ``True`` for yes.
 
         ``question`` builds the dialog, as in ``lambda on_answer: SomeDialog(on_answer)``.
@@ -152,52 +156,55 @@ class PromptScheduler:
         KEY_ORIGIN.set(origin)  # whatever follows was caused by the key that answered
         return yes
 
-    def _withdraw(self, question: Prompt | Dialog) -> None:
+    def _withdraw(self, question: Dialog) -> None:
         """Removes a prompt whose answer is no longer needed, whether it is open or deferred."""
-        screen = self.screen
-        if not screen.is_running:
+        workspace = self.workspace
+        if not workspace.screen.is_running:
             return
-        if screen.dialog.content is question:
-            screen.dialog.close()
-        elif screen.prompt_pane.prompt is question:
-            screen.prompt_pane.close()
+        if workspace.dialog.content is question:
+            workspace.dialog.close()
+        elif workspace.prompt_pane.prompt is question:
+            workspace.prompt_pane.close()
         self.deferred = [one for one in self.deferred if one.question is not question]
         self._update_header()
 
     def discard_deferred(self) -> None:
-        """Drops the prompts that are still waiting to be shown. Called when switching to another cluster."""
+        """Drops the prompts that are still waiting to be shown. Called when the cluster is closed."""
         late, self.deferred = self.deferred, []
         for prompt in late:
             prompt.drop()
 
     def _update_header(self) -> None:
-        screen = self.screen
-        screen.ctx = replace(screen.ctx, pending_confirmations=tuple(one.title for one in self.deferred))
-        screen.chrome.update(screen.ctx)
+        workspace = self.workspace
+        workspace.ctx = replace(workspace.ctx, pending_confirmations=tuple(one.title for one in self.deferred))
+        workspace.screen.chrome.update()
 
     @property
     def is_free(self) -> bool:
         """Whether a prompt can open without interrupting the user.
 
         A prompt may appear long after the key press that caused it. If the user has since gone to another page or
-        started typing, this is false.
+        cluster, or started typing, this is false.
         """
-        screen, origin = self.screen, KEY_ORIGIN.get()
-        if screen.input_has_focus or screen.shell_active:
+        workspace, origin = self.workspace, KEY_ORIGIN.get()
+        if not workspace.on_screen or workspace.input_has_focus or workspace.shell_active:
             return False
         if origin is None:
             return True
-        previous, current = origin.location, screen.nav.location
+        previous, current = origin.location, workspace.nav.location
         if (previous.view, previous.scope, previous.argument) != (current.view, current.scope, current.argument):
             return False
-        return not screen.page.typing or screen.input_guard.count == origin.number
+        return not workspace.page.typing or workspace.input_guard.count == origin.number
 
     def on_questions_changed(self) -> None:
         """Opens the dialog for a new SSH prompt if the user expects one, such as after asking to connect to a node."""
+        if not self.workspace.on_screen:
+            self.workspace.screen.chrome.header()
+            return
         new = [question for question in self.waiting if question not in self._seen]
         self._seen = set(self.waiting)
-        self.screen.dialog.redraw()
-        if self.screen.dialog.content is None and not self.screen.input_has_focus:
+        self.workspace.dialog.redraw()
+        if self.workspace.dialog.content is None and not self.workspace.input_has_focus:
             for question in new:
                 if self._is_expected(question):
                     self._open_login(question, unsolicited=True)
@@ -205,7 +212,7 @@ class PromptScheduler:
 
     def on_nodes_changed(self) -> None:
         """Shows a node's SSH login prompt, such as for a password, if the user just asked to connect to it."""
-        if self.screen.dialog.content is None and self._requested_nodes and not self.screen.input_has_focus:
+        if self.workspace.dialog.content is None and self._requested_nodes and not self.workspace.input_has_focus:
             now = asyncio.get_running_loop().time()
             self._requested_nodes = {node: end for node, end in self._requested_nodes.items() if end > now}
             for node_id in self._requested_nodes:
@@ -219,7 +226,7 @@ class PromptScheduler:
         self._last_answered = (
             (question.key, asyncio.get_running_loop().time() + REQUEST_WINDOW) if text is not None else None
         )
-        self.screen.dialog.close()
+        self.workspace.dialog.close()
         if self.queue is not None:
             self.queue.answer(question, text)
         if text is None:
@@ -231,8 +238,8 @@ class PromptScheduler:
         Also cancels any shell that is waiting for the login.
         """
         self._requested_nodes.clear()
-        self.screen.dialog.close()
-        self.screen.cancel_shell()
+        self.workspace.dialog.close()
+        self.workspace.cancel_shell()
 
     def _question_for(self, node_id: str) -> Question | None:
         question = question_of(self.ctx.access_status.get(node_id), self.ctx)
@@ -244,26 +251,26 @@ class PromptScheduler:
             return True
         if self.ctx.snapshot.engine is None:
             return True  # there is nothing else to show until the first engine responds
-        if self.screen.typed_ahead.active:
+        if self.workspace.typed_ahead.active:
             return True  # a shell may be waiting for it, and would receive the key that opens prompts as text
-        if self.screen.page.expects_question(question):
+        if self.workspace.page.expects_question(question):
             return True
         return any(self._question_for(node) == question for node, end in self._requested_nodes.items() if end > now)
 
     def _open_login(self, question: Question, *, unsolicited: bool = False) -> None:
-        from tui.screens.questions import dialog_for
+        from tui.app.questions import dialog_for
 
         self._open(dialog_for(self, question), unsolicited=unsolicited)
 
-    def _open(self, question: Prompt | Dialog, *, unsolicited: bool = False) -> None:
+    def _open(self, question: Dialog, *, unsolicited: bool = False) -> None:
         """Opens and focuses a prompt.
 
         ``unsolicited`` means that the user may not expect it. Keys are then ignored until the user pauses typing, so
         that the prompt is not answered by accident.
         """
         if isinstance(question, Prompt):
-            self.screen.prompt_pane.open(question)
+            self.workspace.prompt_pane.open(question)
         else:
-            self.screen.dialog.open(question)
+            self.workspace.dialog.open(question)
         if unsolicited:
-            self.screen.input_guard.interrupt()
+            self.workspace.input_guard.interrupt()

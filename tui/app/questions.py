@@ -10,20 +10,19 @@ from backends.model import Node
 from tui.details import ssh_prompts
 from tui.frame.line_edit import LineEdit
 from tui.screens.dialog import Button, Dialog
-from tui.screens.protocol import ScreenUi
 from tui.tables.spec import RenderContext
 from tui.text.span import Line
 
 if TYPE_CHECKING:
     from backends.ssh.questions import Question
-    from tui.screens.prompting import PromptScheduler
+    from tui.app.prompting import PromptScheduler
+    from tui.app.workspace import Workspace
 
 
 class QuestionDialog(Dialog):
     """Base class of dialogs that ask an SSH login question, such as a password or whether to trust a host key."""
 
     def __init__(self, prompts: PromptScheduler, question: Question) -> None:
-        super().__init__()
         self._prompts = prompts
         self.question = question
 
@@ -87,7 +86,7 @@ class SecretDialog(QuestionDialog):
         if act == "answer":
             text, self._edit = self._edit.text, LineEdit()
             if not text and self.question.kind != "prompt":
-                self._prompts.screen.hint("the field is empty")
+                self._prompts.workspace.hint("the field is empty")
                 return
             self._prompts.answer(self.question, text)
         elif act == "decline":
@@ -120,7 +119,7 @@ class UnknownHostKeyDialog(QuestionDialog):
 
     def press(self, key: str, character: str | None) -> bool:
         if key == "c":
-            self._prompts.screen.copy(self.question.fingerprint, "the fingerprint")
+            self._prompts.workspace.copy(self.question.fingerprint, "the fingerprint")
             return True
         return False
 
@@ -136,14 +135,13 @@ class HostKeysDialog(Dialog):
 
     docked = False
 
-    def __init__(self, screen: ScreenUi, node: Node) -> None:
-        super().__init__()
-        self._screen, self._node = screen, node
+    def __init__(self, workspace: Workspace, node: Node) -> None:
+        self._workspace, self._node = workspace, node
         self.tone = "err" if self._changed is not None else "accent"
 
     @property
     def _changed(self) -> HostKeyChanged | None:
-        access_status = self._screen.ctx.access_status.get(self._node.id)
+        access_status = self._workspace.ctx.access_status.get(self._node.id)
         return (
             access_status.problem
             if access_status is not None and isinstance(access_status.problem, HostKeyChanged)
@@ -177,23 +175,23 @@ class HostKeysDialog(Dialog):
         if key == "c":
             self.on_button("copy")
         elif key == "t":
-            self._screen.dialog.close()
-            self._screen.call("node-try", self._node.id)
+            self._workspace.dialog.close()
+            self._workspace.call("node-try", self._node.id)
         else:
             return False
         return True
 
     def on_button(self, act: str) -> None:
         if act != "copy":
-            self._screen.dialog.close()
+            self._workspace.dialog.close()
             return
-        access_status, changed = self._screen.ctx.access_status.get(self._node.id), self._changed
+        access_status, changed = self._workspace.ctx.access_status.get(self._node.id), self._changed
         report = access_status.link if access_status is not None else None
         if changed is not None:
             name = report.target.key_name if report is not None else self._node.name
-            self._screen.copy(ssh_prompts.commands_to_copy(changed, name), "2 lines")
+            self._workspace.copy(ssh_prompts.commands_to_copy(changed, name), "2 lines")
         elif report is not None and report.fingerprint:
-            self._screen.copy(report.fingerprint, "the fingerprint")
+            self._workspace.copy(report.fingerprint, "the fingerprint")
 
 
 def dialog_for(prompts: PromptScheduler, question: Question) -> QuestionDialog:

@@ -20,7 +20,7 @@ from tui.terminal.handover import HandoverEnd, discard_input, hand_over, raw, wa
 from tui.text.clean import clean
 
 if TYPE_CHECKING:
-    from tui.app.app import DnetApp
+    from tui.app.workspace import Workspace
 
 #: Seconds to wait for the exit code, since the engine may be unreachable.
 EXIT_CODE_TIMEOUT = 3.0
@@ -31,18 +31,19 @@ _KILLED = frozenset({129, 137, 143})
 _MEANING = {126: "not executable", 127: "not found", 130: "interrupted", 137: "killed", 143: "terminated"}
 
 
-def banner(app: DnetApp, title: str, command: str) -> str:
+def banner(workspace: Workspace, title: str, command: str) -> str:
     """Returns the line printed when a shell opens, which says where it runs and how to exit.
 
     On a production or staging cluster, the line starts with a badge that says so.
     """
-    session = app.session
+    session = workspace.session
     chip = {"production": "\x1b[1;97;41m PRODUCTION \x1b[0m ", "staging": "\x1b[30;43m STAGING \x1b[0m "}.get(
         session.mark, ""
     )
     if "NO_COLOR" in os.environ and chip:
         chip = f"\x1b[7m {session.mark.upper()} \x1b[0m "
-    return f"\r\n{chip}\x1b[1m{clean(title)}\x1b[0m  {clean(command)}   \x1b[2mexit or ctrl+] to return\x1b[0m\r\n"
+    where = clean(workspace.labelled(title))
+    return f"\r\n{chip}\x1b[1m{where}\x1b[0m  {clean(command)}   \x1b[2mexit or ctrl+] to return\x1b[0m\r\n"
 
 
 def outcome(title: str, command: str, ending: HandoverEnd, code: int | None, *, node: bool = False) -> tuple[str, bool]:
@@ -63,64 +64,62 @@ def outcome(title: str, command: str, ending: HandoverEnd, code: int | None, *, 
     return f"{command} {title} exited with code {code}{meaning}", False
 
 
-async def run_shell(app: DnetApp, key: Key, request: ExecRequest) -> None:
+async def run_shell(workspace: Workspace, key: Key, request: ExecRequest) -> None:
     """Runs an interactive shell or command in a container or on a node, giving it the terminal until it exits or the
     user detaches.
 
     Raises ``BackendError`` if it cannot start, for example because the image has no shell or the container has stopped.
     """
-    screen = app.main
     try:
-        await _run_shell(app, key, request)
+        await _run_shell(workspace, key, request)
     except _Cancelled:
-        screen.hint("cancelled")
+        workspace.hint("cancelled")
     except Exception:
-        screen.hint("")  # it is no longer opening
+        workspace.hint("")  # it is no longer opening
         raise
     finally:
-        if screen.typed_ahead.end():
-            screen.hint("keys typed for the shell were dropped")
-            screen.input_guard.interrupt()
+        if workspace.typed_ahead.end():
+            workspace.hint("keys typed for the shell were dropped")
+            workspace.input_guard.interrupt()
 
 
-async def _run_shell(app: DnetApp, key: Key, request: ExecRequest) -> None:
-    screen = app.main
-    snapshot = screen.cluster.snapshot
+async def _run_shell(workspace: Workspace, key: Key, request: ExecRequest) -> None:
+    snapshot = workspace.cluster.snapshot
     title, node_id = _where(snapshot, key)
     tools_note = ""
     if request.tools is not None:
-        image, tools_note = await _tools(app, node_id)
+        image, tools_note = await _tools(workspace, node_id)
         title, request = f"the network of {title}", replace(request, tools=image)
     columns, rows = window(1)
     sized = replace(request, env=request.env or ("TERM=xterm-256color",), size=(columns, rows))
     if is_connected(snapshot, node_id):
-        screen.hint(f"opening {title}")
+        workspace.hint(f"opening {title}")
     else:
-        screen.hint(f"connecting to {snapshot.node_name(node_id)}; esc cancels")
-        screen.prompts.expect_login(node_id)
+        workspace.hint(f"connecting to {snapshot.node_name(node_id)}; esc cancels")
+        workspace.prompts.expect_login(node_id)
     try:
-        session = await _start(app, key, sized)
+        session = await _start(workspace, key, sized)
     finally:
-        screen.prompts.done(node_id)
+        workspace.prompts.done(node_id)
     command = "the shell" if tools_note else " ".join(session.command) or "the login shell"
     try:
-        greeting = banner(app, title.removeprefix("the "), tools_note or command)
+        greeting = banner(workspace, title.removeprefix("the "), tools_note or command)
         reads_stdin = bool(request.command) and not request.command[0].endswith("sh")
         lost = partial(_lost_notice, title, command, key=key)
-        ending, code = await _run_in_terminal(app, session, greeting, lost, show_output=reads_stdin)
+        ending, code = await _run_in_terminal(workspace, session, greeting, lost, show_output=reads_stdin)
     except BaseException:
         await session.close()
         raise
     text, bad = outcome(title, command, ending, code, node=key.kind is Kind.NODE)
     # Closing takes a moment, so do it in the background; the user may already open the next shell.
-    screen.start_task(_close_and_report(app, session, text, bad=bad, failed=bool(code)), "shell")
+    workspace.start_task(_close_and_report(workspace, session, text, bad=bad, failed=bool(code)), "shell")
 
 
 class _Cancelled(Exception):
     """Raised when the user declines to start the extra container that a debug shell runs in."""
 
 
-async def _tools(app: DnetApp, node_id: str) -> tuple[str, str]:
+async def _tools(workspace: Workspace, node_id: str) -> tuple[str, str]:
     """Chooses where a debug shell gets its programs: from the configured tools image, or from the node itself.
 
     Returns (image, description). The image is empty if the node's programs are used. The description is printed when
@@ -133,23 +132,23 @@ async def _tools(app: DnetApp, node_id: str) -> tuple[str, str]:
     from backends.probe.tools import has_image
     from tui.screens.helper_consent import prepare_node_access
 
-    screen, image = app.main, app.session_factory.tools_image
-    node = screen.cluster.snapshot.node_name(node_id) or "this machine"
-    screen.hint(f"checking access to {node}; esc cancels")
-    if image and await has_image(screen.cluster, node_id, image):
+    image = workspace.settings.tools_image
+    node = workspace.cluster.snapshot.node_name(node_id) or "this machine"
+    workspace.hint(f"checking access to {node}; esc cancels")
+    if image and await has_image(workspace.cluster, node_id, image):
         return image, f"tools from {image}"
-    if not await prepare_node_access(screen, (node_id,), optional=False):
+    if not await prepare_node_access(workspace, (node_id,), optional=False):
         raise _Cancelled
-    (access,) = await screen.cluster.inside.check_access((node_id,))
+    (access,) = await workspace.cluster.inside.check_access((node_id,))
     return "", f"tools from {node}" if access.method is PrivilegeMethod.HELPER else f"as root on {node}"
 
 
-async def _close_and_report(app: DnetApp, session: ExecSession, text: str, *, bad: bool, failed: bool) -> None:
+async def _close_and_report(workspace: Workspace, session: ExecSession, text: str, *, bad: bool, failed: bool) -> None:
     await session.close()
     if failed and not bad:
-        app.main.hint(text)  # without a check mark
+        workspace.hint(text)  # without a check mark
     else:
-        app.main.show_message(text, bad=bad)
+        workspace.show_message(text, bad=bad)
 
 
 def _lost_notice(title: str, command: str, ending: HandoverEnd, code: int | None, key: Key) -> str:
@@ -182,8 +181,8 @@ def _where(snapshot: Snapshot, key: Key) -> tuple[str, str]:
     return name + (f" on {snapshot.node_name(node_id)}" if node_id else ""), node_id
 
 
-async def _start(app: DnetApp, key: Key, request: ExecRequest) -> ExecSession:
-    cluster = app.main.cluster
+async def _start(workspace: Workspace, key: Key, request: ExecRequest) -> ExecSession:
+    cluster = workspace.cluster
     if key.kind is not Kind.NODE:
         return await cluster.exec(key, request)
     if cluster.nodes is None:
@@ -192,7 +191,7 @@ async def _start(app: DnetApp, key: Key, request: ExecRequest) -> ExecSession:
 
 
 async def _run_in_terminal(
-    app: DnetApp,
+    workspace: Workspace,
     session: ExecSession,
     greeting: str,
     lost: Callable[[HandoverEnd, int | None], str],
@@ -203,35 +202,26 @@ async def _run_in_terminal(
 
     If the session dies, waits for Enter, so that keys meant for the shell do not trigger dnet-tui's shortcuts.
     """
-    app.pause()
-    failure: Exception | None = None
     ending, code = HandoverEnd(), None
     try:
-        with app.suspend(), raw(0):
+        with workspace.suspended(), raw(0):
             os.write(1, greeting.encode("utf-8", "replace"))
-            try:
-                typed = await app.main.typed_ahead.drain(app.enqueue_key)
-                ending, code = await wait_for_exit_code(session, await hand_over(session, typed=typed))
-                killed = not show_output and not ending.detached and (code is None or code in _KILLED)
-                if ending.problem or killed:
-                    await wait_for_enter(lost(ending, code), typed=ending.typing)
-                elif show_output and not ending.detached:
-                    await wait_for_enter(_exit_notice(code), any_key=True)
-                discard_input()
-            except Exception as error:
-                # Textual restores the terminal only if this block does not raise.
-                failure = error
+            typed = await workspace.typed_ahead.drain(workspace.app.enqueue_key)
+            ending, code = await wait_for_exit_code(session, await hand_over(session, typed=typed))
+            killed = not show_output and not ending.detached and (code is None or code in _KILLED)
+            if ending.problem or killed:
+                await wait_for_enter(lost(ending, code), typed=ending.typing)
+            elif show_output and not ending.detached:
+                await wait_for_enter(_exit_notice(code), any_key=True)
+            discard_input()
             if ending.detached:
                 # The abandoned prompt stays on the primary screen; make later output start on a new line.
                 os.write(1, b"\r\n")
     except SuspendNotSupported:
         ending = HandoverEnd(problem="this terminal cannot run a shell")
-    # Skipped on cancellation: the app is exiting and there is nothing to draw on.
-    app.resume()
-    if ending.typing or show_output:
-        app.main.input_guard.interrupt()
-    if failure is not None:
-        raise failure
+    finally:
+        if ending.typing or show_output:
+            workspace.input_guard.interrupt()
     return ending, code
 
 

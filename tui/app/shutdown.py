@@ -84,7 +84,7 @@ def install_exit_deadline(app: DnetApp, skeleton: Skeleton, options: StartOption
     """
 
     def restore_terminal() -> None:
-        if getattr(app._driver, "left", False):
+        if app.left_alternate_screen:
             skeleton.mark_left()
         skeleton.restore()
         if app.crash is not None:

@@ -11,12 +11,12 @@ from textual.events import Event
 
 from backends.api import Cluster
 from tui.config import SLOW_RATE
-from tui.frame.driver import FrameDriver
-from tui.screens.painting import is_busy, paint_all
 from tui.start.startup import Startup
+from tui.textual_internals.frame_driver import FrameDriver
+from tui.textual_internals.painting import is_busy, paint_all
 
 if TYPE_CHECKING:
-    from tui.screens.main import MainScreen
+    from tui.app.app import DnetApp
 
 #: Number of polls, a millisecond apart, after which the takeover stops waiting.
 _POLLS = 200
@@ -45,35 +45,35 @@ class Takeover:
 
     def prepare(self, driver: FrameDriver) -> None:
         """Lets Textual's ``driver`` continue from the start-up screen. Call this before the driver starts."""
-        self._driver = driver
+        self._terminal = driver
         driver.memory, driver.keyboard = self._startup.memory, self._startup.keyboard
         driver.held = True
         if self._startup.config.slow_link:
             driver.rate = SLOW_RATE
 
-    async def run(self, screen: MainScreen) -> None:
+    async def run(self, app: DnetApp) -> None:
         """Replaces the startup screen with the Textual app's screen, once that is fully rendered.
 
         Then replays the keys that the user typed during startup, one by one.
         """
-        startup, driver = self._startup, self._driver
+        startup, driver, screen, cluster = self._startup, self._terminal, app.main, app.workspace.cluster
         # Shells and editors get the terminal as it was found, not as the skeleton set it.
         driver.attrs_before = startup.skeleton.attributes
-        await _until(lambda: not is_busy(screen.app.screen))
+        await _until(lambda: not is_busy(app.screen))
         first_paint_valid = self.snapshot is not None and screen.size == startup.size
         if not first_paint_valid:
             driver.memory.forget()
         driver.reveal(first_paint_valid)
         paint_all(screen)
-        if not self._caught_up(screen.cluster):
-            await _until(lambda: self._caught_up(screen.cluster), _FEED_POLLS)
+        if not self._caught_up(cluster):
+            await _until(lambda: self._caught_up(cluster), _FEED_POLLS)
         screen.typed_blind = startup.typed_blind or self.snapshot is None
         for _ in range(len(self.keys)):
-            screen.dnet.deliver(self.keys.popleft())
-            await _until(lambda: not is_busy(screen.app.screen))
+            app.deliver(self.keys.popleft())
+            await _until(lambda: not is_busy(app.screen))
         screen.typed_blind = False
         while self.keys:  # typed after the app's own paint; waiting after each would never end for a held key
-            screen.dnet.deliver(self.keys.popleft())
+            app.deliver(self.keys.popleft())
 
 
 async def _until(done: Callable[[], bool], polls: int = _POLLS) -> None:

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import math
-from typing import cast
+from typing import TYPE_CHECKING
 
 from textual import events
 from textual.strip import Strip
 from textual.widget import Widget
 
 from tui.frame.input_guard import IDLE_TIME, KeyClock
-from tui.screens.protocol import ScreenUi
 from tui.text.fit import wrap
 from tui.text.span import Line
 from tui.widgets.paint import painter_of
+
+if TYPE_CHECKING:
+    from tui.app.main import MainScreen
 
 #: Usual text width in cells, and maximum rows per message.
 WIDTH, ROWS = 62, 8
@@ -26,8 +28,9 @@ class Toast(Widget):
     Toast { layer: toast; display: none; position: absolute; }
     """
 
-    def __init__(self, *, id: str) -> None:
-        super().__init__(id=id)
+    def __init__(self, screen: MainScreen) -> None:
+        super().__init__(id="toast")
+        self._main = screen
         self._text = ""
         self._rows: list[Line] = []
         self._tone = "err"
@@ -39,23 +42,6 @@ class Toast(Widget):
     def text(self) -> str:
         """The current message, or an empty string."""
         return self._text
-
-    @property
-    def takes_escape(self) -> bool:
-        """True if ``esc`` should just close this toast, because its usual action would discard typed text."""
-        if not self._text:
-            return False
-        screen = cast(ScreenUi, self.screen)
-        prompt, dialog = screen.prompt_pane.prompt, screen.dialog.content
-        if screen.command.is_open:
-            return bool(screen.command.text)
-        if prompt is not None:
-            return prompt.has_input
-        if dialog is not None and screen.dialog.active:
-            return dialog.fields > 0 or dialog.typing
-        return bool(screen.filter_input.text or screen.location.filter) or (
-            screen.page.typing and not screen.page.keeps_input
-        )
 
     def show_message(self, text: str, tone: str = "err") -> None:
         """Replaces the message. A message set before the toast is mounted is shown after mounting."""
@@ -78,7 +64,7 @@ class Toast(Widget):
 
     @property
     def _clock(self) -> KeyClock:
-        return cast(ScreenUi, self.screen).input_guard.clock
+        return self._main.input_guard.clock
 
     def on_mount(self) -> None:
         """Lays out the toast, now that the screen size is known."""
@@ -100,9 +86,9 @@ class Toast(Widget):
         """Lays out the toast above the footer and any open command line or prompt."""
         if not self._text or not self.is_attached:
             return
-        screen = cast(ScreenUi, self.screen)
-        width, height = screen.size
-        height -= max(screen.command.rows_taken, screen.prompt_pane.rows_taken)
+        workspace = self._main.workspace
+        width, height = workspace.size
+        height -= max(workspace.command.rows_taken, workspace.prompt_pane.rows_taken)
         limit = max(1, min(ROWS * (self._text.count("\n") + 1), height - 4))
         texts = wrap(self._text, max(8, min(WIDTH, width - 6)))
         if len(texts) > limit:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from backends.model import Kind, Link, LinkState
+from backends.model import Kind, Link, LinkState, Snapshot
+from backends.state.findings import findings
 from backends.state.health import quorum
 from tui.details.machines.access import logins_waiting
 from tui.frame import states, tabs
@@ -16,7 +18,7 @@ from tui.look.symbols import sym
 from tui.tables.spec import RenderContext
 from tui.text.ago import duration, ordinal, plural
 from tui.text.bar import BarItem
-from tui.text.fit import line_width
+from tui.text.fit import cut_text, line_width
 from tui.text.span import Line, Span, line
 
 if TYPE_CHECKING:
@@ -26,6 +28,8 @@ if TYPE_CHECKING:
 WIDE_HEADER = 140
 #: Lowest drop order of the counts that report a problem.
 _PROBLEM = 5
+#: Maximum cells for a cluster's name while several are open.
+_MAX_NAME = 24
 _SYMBOLS = {"err": "fail", "warn": "look", "chg": "changing", "ok": "ok", "off": "ended"}
 
 
@@ -39,6 +43,17 @@ class Banner(Struct, frozen=True):
     demo: bool = False
 
 
+class ClusterTab(Struct, frozen=True):
+    """An open cluster, as the header lists it while there are several."""
+
+    name: str
+    state: str
+    """The result of ``worst_state``."""
+    current: bool = False
+    pending: bool = False
+    """Whether a confirmation or login prompt is waiting for the user."""
+
+
 class Header(Struct, frozen=True):
     """Content of the header bar."""
 
@@ -48,7 +63,15 @@ class Header(Struct, frozen=True):
     """Name of the header's background style: ``on_prodbar`` in a production context, otherwise ``on_surf``."""
 
 
-def header(ctx: RenderContext, session: Session | Banner, counts: Counts, width: int, *, events: str = "") -> Header:
+def header(
+    ctx: RenderContext,
+    session: Session | Banner,
+    counts: Counts,
+    width: int,
+    *,
+    events: str = "",
+    clusters: Sequence[ClusterTab] = (),
+) -> Header:
     """Builds the screen's header line, ``width`` columns wide.
 
     ``events`` is a summary of recent events to show while the events pane is collapsed; otherwise it is empty.
@@ -57,7 +80,9 @@ def header(ctx: RenderContext, session: Session | Banner, counts: Counts, width:
     gap = "   " if wide else "  "
     left = [BarItem(line(" ", ("dnet", "accent bold"), " "))]
     left += [BarItem(chip) for chip in chips(session, short=not wide)]
-    if wide or not session.demo:
+    if clusters:
+        left += _cluster_tabs(clusters, width)
+    elif wide or not session.demo:
         left.append(BarItem(line(" " if len(left) == 1 else "", (session.context, "strong bold"), gap[1:])))
     state = state_of(ctx.snapshot)
     if state is ScreenState.LIVE:
@@ -74,6 +99,37 @@ def header(ctx: RenderContext, session: Session | Banner, counts: Counts, width:
     if len(right) > 1 and sum(line_width(item.row) for item in essential) > width:
         right = [*_pending_items(ctx, wide, short=True), status]
     return Header(tuple(left), tuple(right), base)
+
+
+def worst_state(snapshot: Snapshot, now: float) -> str:
+    """Returns a cluster's worst state as a colour name: ``err``, ``warn``, ``chg`` (connecting) or ``ok``."""
+    state = state_of(snapshot)
+    if state is not ScreenState.LIVE:
+        return "chg" if state is ScreenState.CONNECTING else "err"
+    worst = {str(finding.severity) for finding in findings(snapshot, now)[:1]}
+    if "err" in worst:
+        return "err"
+    return "warn" if "warn" in worst or snapshot.link.problem or snapshot.manager_problem else "ok"
+
+
+def _cluster_tabs(clusters: Sequence[ClusterTab], width: int) -> list[BarItem]:
+    """Returns an item for each open cluster, in about half of ``width``.
+
+    The names of the clusters in the background are shortened to fit, down to just their state symbols.
+    """
+
+    def item(tab: ClusterTab, cells: int) -> BarItem:
+        name = cut_text(tab.name, _MAX_NAME if tab.current else cells, "m") if tab.current or cells else ""
+        label: Line = ((f" {name} ", "text bold reverse"),) if tab.current else ((name, "muted"),)
+        pending = "?" if tab.pending and not tab.current else ""
+        state = sym(_SYMBOLS[tab.state]) + (" " if name else "")
+        return BarItem(line((state, tab.state), label, (pending, "warn bold"), "  "), f"cluster:{tab.name}")
+
+    for cells in (_MAX_NAME, 16, 12, 8, 5, 0):
+        items = [item(tab, cells) for tab in clusters]
+        if sum(line_width(one.row) for one in items) <= width // 2:
+            break
+    return items
 
 
 def _pending_items(ctx: RenderContext, wide: bool, *, short: bool = False) -> list[BarItem]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal, Protocol
 
@@ -60,6 +60,18 @@ class Session:
     on_shown: Callable[[], object] | None = None
     """Called once the first list is on screen, when expensive loading can start."""
 
+    @property
+    def id(self) -> str:
+        """The name that identifies the cluster in saved files: its docker context or engine address."""
+        return self.name or self.context
+
+    def named_apart_from(self, others: Sequence[Session]) -> Session:
+        """Returns this session, with a longer name for the header if one of the ``others`` already has its name."""
+        if all(other.context != self.context for other in others):
+            return self
+        detail = self.endpoint if self.id == self.context else self.id
+        return replace(self, name=self.id, context=f"{self.context} ({detail})")
+
 
 class ContextRow(Struct, frozen=True):
     """A Docker context in the context picker. ``problem`` is the reason it cannot be used, or empty."""
@@ -67,8 +79,9 @@ class ContextRow(Struct, frozen=True):
     name: str
     url: str = ""
     description: str = ""
-    current: bool = False
     problem: str = ""
+    open: bool = False
+    current: bool = False
 
 
 class SessionFactory(Protocol):
@@ -110,5 +123,5 @@ class SessionFactory(Protocol):
         ...
 
     def contexts(self) -> Sequence[ContextRow]:
-        """Returns all Docker contexts, with the current one marked."""
+        """Returns all Docker contexts."""
         ...

@@ -5,7 +5,7 @@ Each has a message, details and key hints. Does no I/O.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 from enum import Enum
 from typing import TYPE_CHECKING
 
@@ -311,3 +311,8 @@ def no_engine(endpoint: str, problem: str) -> str:
     """Returns the ``No engine responded at …`` message, shown when the app falls back to a simulated cluster."""
     why = as_clause(problem)
     return f"No engine responded at {endpoint}: {why}." if why else f"No engine responded at {endpoint}."
+
+
+def is_loading(snapshot: Snapshot, kinds: Set[Kind]) -> bool:
+    """Returns whether the first connection attempt, or the first listing of one of the ``kinds``, is still running."""
+    return snapshot.link.state is LinkState.CONNECTING or (snapshot.is_manager and not kinds <= snapshot.listed.keys())

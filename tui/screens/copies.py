@@ -140,7 +140,7 @@ class Copies:
             copy.succeeded = True
             remarks = (*((f"Skipped: {listing(skipped)}.",) if skipped else ()), copy.progress.warning)
             if remark := " ".join(remarks).strip():
-                self._screen.toast.add(f"copied {copy.label}. {remark}", "warn")
+                self._screen.show_toast(f"copied {copy.label}. {remark}", "warn")
             else:
                 self._screen.show_message(f"copied {copy.label}")
 

@@ -31,7 +31,7 @@ async def run_custom_command(screen: ScreenUi, key: Key, name: str) -> None:
         screen.hint("cancelled, nothing was run")
         return
     try:
-        code = await run_in_terminal(screen.dnet, "sh", "-c", RUN_AND_WAIT, "sh", *args)
+        code = await run_in_terminal(screen, "sh", "-c", RUN_AND_WAIT, "sh", *args)
     except EditorError as error:
         screen.show_message(str(error), bad=True)
         return

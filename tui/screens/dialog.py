@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from functools import cached_property
-from typing import cast
 
 from msgspec import Struct
 from textual import events
@@ -15,7 +13,8 @@ from tui.frame.titles import keys as key_line
 from tui.screens.protocol import ScreenUi
 from tui.tables.spec import RenderContext
 from tui.text.bar import BarItem
-from tui.text.fit import cut_line, fit, line_width
+from tui.text.fit import cut_line, cut_text, fit, line_width
+from tui.text.fit import width as width_of
 from tui.text.span import BLANK, Line, Span, line
 from tui.widgets.bar import Bar
 from tui.widgets.paint import painter_of
@@ -24,27 +23,6 @@ from tui.widgets.paint import painter_of
 WIDTH = 104
 #: Below this screen width, a dialog fills the screen.
 FULL_SCREEN_BELOW = 120
-
-
-def answer_key(screen: ScreenUi, key: str, confirm_label: str, answer: Callable[[bool], None]) -> None:
-    """Handles a key in a yes/no dialog or prompt: ``y`` confirms, ``n`` declines, and other keys show a hint.
-
-    ``confirm_label`` says what ``y`` does. If it is empty, the dialog can only be closed, and ``y`` shows the hint too.
-    """
-    guard = screen.input_guard
-    if key == "y" and confirm_label:
-        guard.expect_rest_of_answer("es")
-        # A held key would otherwise confirm one prompt after another.
-        guard.call_if_fresh_press(lambda: answer(True))
-    elif key == "n":
-        guard.expect_rest_of_answer("o")
-        answer(False)
-    else:
-        screen.hint(
-            f"y: {confirm_label}; n or esc: cancel" if confirm_label else "nothing to confirm here; n or esc closes"
-        )
-        # The user is typing for something else, and a "y" may follow.
-        guard.interrupt()
 
 
 class Button(Struct, frozen=True):
@@ -78,8 +56,9 @@ class Dialog:
     confirm_label = "confirm"
     """Label shown for the ``y`` key in the dialog's key hints."""
 
-    def __init__(self) -> None:
-        self.at = 0
+    names_cluster = True
+    """Whether the cluster's name follows the title, so that the user sees which cluster they are about to change."""
+    at = 0
 
     @property
     def typing(self) -> bool:
@@ -132,7 +111,7 @@ class Dialog:
         """
         return False
 
-    def press(self, key: str, character: str | None) -> bool:
+    def press(self, key: str, character: str | None) -> bool | None:
         """Lets a subclass handle a key press, such as a typed letter. Returns whether it handled the key.
 
         Not called for the keys that all dialogs share, such as ``tab`` and ``esc``.
@@ -154,6 +133,68 @@ class Dialog:
         return True
 
 
+def handle_key(
+    screen: ScreenUi,
+    dialog: Dialog,
+    event: events.Key,
+    *,
+    is_open: Callable[[], bool],
+    scroll: Callable[[str], bool] = lambda _: False,
+) -> None:
+    """Handles a key in a dialog. The keys that all dialogs share are handled here, and others go to ``press``."""
+    guard, buttons = screen.input_guard, dialog.buttons()
+    stops, on_button = max(1, dialog.fields + len(buttons)), dialog.at >= dialog.fields and bool(buttons)
+
+    def choose(act: Callable[[], str]) -> None:
+        if is_open():
+            dialog.on_button(act())
+            screen.dialog.redraw()
+
+    match event.key:
+        case "escape" | "ctrl+c":
+            dialog.on_button("cancel")
+        case "tab" | "shift+tab":
+            dialog.at = (dialog.at + (1 if event.key == "tab" else -1)) % stops
+        case "enter" if on_button:
+            # If enter is still held from submitting a line, it must not answer the resulting dialog.
+            guard.call_if_fresh_press(lambda: choose(lambda: dialog.buttons()[dialog.at - dialog.fields].act))
+        case "left" | "right" if on_button:
+            dialog.at = dialog.fields + (dialog.at - dialog.fields + (1 if event.key == "right" else -1)) % len(buttons)
+        case key if dialog.press(key, event.character) or scroll(key) or dialog.typing:
+            pass
+        case "y" if dialog.yes:
+            guard.expect_rest_of_answer("es")
+            # A held key would otherwise confirm one prompt after another.
+            guard.call_if_fresh_press(lambda: choose(lambda: dialog.yes))
+        case "n":
+            guard.expect_rest_of_answer("o")
+            dialog.on_button("cancel")
+        case _:
+            confirms = f"y: {dialog.confirm_label}; n or esc: cancel"
+            screen.hint(confirms if dialog.yes else "nothing to confirm here; n or esc closes")
+            # The user is typing for something else, and a "y" may follow.
+            guard.interrupt()
+
+
+def titled(screen: ScreenUi, dialog: Dialog, cells: int, border: Span) -> Line:
+    """Renders a dialog's title and its cluster's name in at most ``cells``. A long title never displaces the name."""
+    cluster: Line = ()
+    if dialog.names_cluster:
+        style = {"production": "strong on_prodbg bold", "staging": "strong on_stagebg bold"}.get(screen.session.mark)
+        name = cut_text(screen.session.context, max(8, cells // 2 - 10), "m")
+        cluster = (border, (" cluster ", "muted"), (name, style or "strong"), (" ", ""))
+    return line(" ", cut_line(((dialog.title(), "strong bold"),), cells - line_width(cluster) - 2), " ", cluster)
+
+
+def button_row(dialog: Dialog, *, active: bool) -> Line:
+    """Renders a dialog's buttons, each followed by a gap."""
+    out: list[Span] = []
+    for number, button in enumerate(dialog.buttons(), dialog.fields):
+        focused = active and dialog.at == number
+        out += [(f"  {button.label}  ", "onaccent on_accent bold" if focused else "strong on_field"), ("  ", "")]
+    return tuple(out)
+
+
 class DialogWidget(Widget):
     """Shows one dialog at a time. The main screen passes key presses to it; Textual's focus is not used."""
 
@@ -161,31 +202,26 @@ class DialogWidget(Widget):
     DialogWidget { layer: over; display: none; position: absolute; }
     """
 
-    def __init__(self, *, id: str) -> None:
-        super().__init__(id=id)
+    def __init__(self, screen: ScreenUi) -> None:
+        super().__init__()
+        self._screen = screen
         self.content: Dialog | None = None
         self.active = False
         """Whether the dialog has the keyboard focus."""
         self._rows: list[Line] = []
         self._tail: list[Line] = []
         self._top = 0
-        self._button_spans: list[tuple[int, int, str]] = []
 
     @property
     def has_keys(self) -> bool:
         """Whether a dialog is open and has the keyboard focus."""
         return self.content is not None and self.active
 
-    @cached_property
-    def _screen(self) -> ScreenUi:
-        return cast(ScreenUi, self.screen)
-
     def open(self, content: Dialog) -> None:
         """Shows a dialog and focuses it."""
         self.content, self.active, self._top = content, True, 0
-        self.display = True
         self.fit()
-        self._screen.chrome.footer()
+        self._screen.redraw_footer()
 
     def close(self) -> None:
         """Hides the dialog and returns the keyboard focus to the page behind it."""
@@ -193,7 +229,7 @@ class DialogWidget(Widget):
             self.content, self.active = None, False
             self._rows = []
             self.display = False
-            self._screen.chrome.footer()
+            self._screen.redraw_footer()
 
     def leave(self) -> None:
         """Closes the dialog as if the user had pressed its Cancel button."""
@@ -205,7 +241,7 @@ class DialogWidget(Widget):
         """Gives the keyboard focus to the dialog if ``on`` is true, otherwise to the page behind it."""
         self.active = on
         self.redraw()
-        self._screen.chrome.footer()
+        self._screen.redraw_footer()
 
     # Keys
 
@@ -214,44 +250,13 @@ class DialogWidget(Widget):
         content = self.content
         if content is None or not self.active:
             return False
-        if content.intercept_key(event.key, event.character):
-            self.redraw()
-            return True
-        stops = content.fields + len(content.buttons())
-        match event.key:
-            case "escape" | "ctrl+c":
-                content.on_button("cancel")
-            case "tab":
-                if content.at + 1 < stops:
-                    content.at += 1
-                else:
-                    content.at = 0
-                    if content.docked and not self._full_screen:
-                        self.activate(False)
-            case "shift+tab":
-                content.at = (content.at - 1) % max(1, stops)
-            case "enter" if content.at >= content.fields:
-                # If enter is still held from submitting a line, it must not answer the resulting dialog.
-                self._screen.input_guard.call_if_fresh_press(lambda: self._choose(content))
-            case "left" | "right" if content.at >= content.fields and content.buttons():
-                step = 1 if event.key == "right" else -1
-                content.at = content.fields + (content.at - content.fields + step) % len(content.buttons())
-            case key:
-                if not content.press(key, event.character) and not self._scroll(key) and not content.typing:
-                    confirm_label = content.confirm_label if content.yes else ""
-                    answer_key(self._screen, key, confirm_label, lambda yes: self._answer(content, yes))
+        last = content.at + 1 >= content.fields + len(content.buttons())
+        if not content.intercept_key(event.key, event.character):
+            handle_key(self._screen, content, event, is_open=lambda: self.content is content, scroll=self._scroll)
+            if event.key == "tab" and last and content.docked and not self._full_screen:
+                self.activate(False)
         self.redraw()
         return True
-
-    def _answer(self, content: Dialog, yes: bool) -> None:
-        if self.content is content:
-            content.on_button(content.yes if yes else "cancel")
-            self.redraw()
-
-    def _choose(self, content: Dialog) -> None:
-        if self.content is content and content.at >= content.fields:
-            content.on_button(content.buttons()[content.at - content.fields].act)
-            self.redraw()
 
     def paste(self, text: str) -> bool:
         """Handles pasted text. Returns ``False`` if the dialog is not focused."""
@@ -291,8 +296,9 @@ class DialogWidget(Widget):
     def fit(self) -> None:
         """Renders the dialog's content, and sets its size and position for the current screen size."""
         content = self.content
-        if content is None:
+        if content is None or not self._screen.on_screen:
             return
+        self.display = True
         screen = self._screen
         width, height = screen.size
         top = 2 if screen.pane_layout.tabs and not self._full_screen else 1
@@ -308,7 +314,7 @@ class DialogWidget(Widget):
         inner = max(10, cells - 6)
         self._rows = list(content.body(screen.ctx, inner))
         foot = list(content.foot(screen.ctx, inner))
-        self._tail = [*foot, BLANK, self._button_row(content)] if content.buttons() else foot
+        self._tail = [*foot, BLANK, button_row(content, active=self.active)] if content.buttons() else foot
         needed = len(self._rows) + len(self._tail) + 2
         rows = max_rows if self._full_screen else min(max_rows, needed)
         y = top if self._full_screen or content.docked else max(top, (height - rows) // 2)
@@ -319,18 +325,6 @@ class DialogWidget(Widget):
         self.styles.width, self.styles.height, self.styles.offset = cells, rows, (x, y)
         self.refresh(layout=True)
 
-    def _button_row(self, content: Dialog) -> Line:
-        out: list[Span] = []
-        self._button_spans = []
-        at = 3
-        for number, button in enumerate(content.buttons()):
-            focused = self.active and content.at == content.fields + number
-            text = f"  {button.label}  "
-            out += [(text, "onaccent on_accent bold" if focused else "strong on_field"), ("  ", "")]
-            self._button_spans.append((at, at + len(text), button.act))
-            at += len(text) + 2
-        return tuple(out)
-
     def render_line(self, y: int) -> Strip:
         painter, width = painter_of(self), self.size.width
         content, height = self.content, self.size.height
@@ -339,12 +333,11 @@ class DialogWidget(Widget):
         tone = content.tone if self.active or content.tone == "err" else "line"
         base = "on_raised"
         if y == 0:
-            return painter.strip(
-                _edge("╭", "╮", ((content.title(), "strong bold"),), content.note(), width, tone), width, base
-            )
+            title = titled(self._screen, content, width - 4, ("─", tone))
+            return painter.strip(_edge("╭", "╮", title, content.note(), width, tone), width, base)
         if y == height - 1:
             hints = key_line(*content.all_keys()) if self.active else (("list has focus", "muted"),)
-            return painter.strip(_edge("╰", "╯", hints, "", width, tone), width, base)
+            return painter.strip(_edge("╰", "╯", line(" ", hints, " ") if hints else (), "", width, tone), width, base)
         row: Line = ()
         inner, tail = y - 1, height - 2 - len(self._tail)
         if inner >= tail:
@@ -375,19 +368,21 @@ class DialogWidget(Widget):
         if content is None:
             return
         if self._tail and event.y == self.size.height - 2:
-            for start, end, act in self._button_spans:
+            start = 3
+            for button in content.buttons():
+                end = start + width_of(button.label) + 4
                 if start <= event.x < end:
-                    content.on_button(act)
+                    content.on_button(button.act)
                     self.redraw()
                     return
+                start = end + 2
         if not self.active:
             self.activate(True)
 
 
 def _edge(left: str, right: str, label: Line, note: str, width: int, tone: str) -> Line:
     tail: Line = ((f" {note} ", "muted"), ("─", tone)) if note else ()
-    room = width - 4 - line_width(tail)
-    shown = cut_line(line(" ", label, " "), room) if label else ()
+    shown = cut_line(label, width - 4)
     fill = width - 3 - line_width(shown) - line_width(tail)
     if fill < 0:
         tail, fill = (), width - 3 - line_width(shown)

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import cached_property
-from typing import cast
 
 from textual.strip import Strip
 from textual.widget import Widget
@@ -24,8 +22,9 @@ class FooterPopup(Widget):
     FooterPopup { layer: over; display: none; position: absolute; }
     """
 
-    def __init__(self, *, id: str) -> None:
-        super().__init__(id=id)
+    def __init__(self, screen: ScreenUi) -> None:
+        super().__init__()
+        self._screen = screen
         self._rows: Sequence[tuple[Line, str]] = ()
 
     @property
@@ -42,38 +41,28 @@ class FooterPopup(Widget):
         """The pane's height in rows; 0 if it is closed."""
         return len(self._rows) if self.is_open else 0
 
-    @cached_property
-    def _screen(self) -> ScreenUi:
-        """The main screen.
-
-        Cached, because a timer can still redraw this widget at exit, when ``self.screen`` is no longer available.
-        """
-        return cast(ScreenUi, self.screen)
-
     def redraw(self) -> None:
         """Redraws the popup, and updates the key hints in the footer."""
         if self.is_open:
-            self.display = True
             self.fit()
-            self._screen.chrome.footer()
+            self._screen.redraw_footer()
 
     def hide(self) -> None:
         """Hides this popup and restores the footer."""
         self.display = False
-        self._screen.toast.fit()
-        self._screen.chrome.footer()
+        self._screen.redraw_footer()
 
     def fit(self) -> None:
         """Sizes the popup for the current screen and places it just above the footer."""
-        if not self.is_open:
+        if not self.is_open or not self._screen.on_screen:
             return
+        self.display = True
         width, height = self._screen.size
         shape = self._screen.pane_layout
         cells = width - shape.detail_width - 1 if shape.detail_width else width
         self._rows = self.rows(cells)
         self.styles.width, self.styles.height = cells, len(self._rows)
         self.styles.offset = (0, max(0, height - 1 - len(self._rows)))
-        self._screen.toast.fit()
         self.refresh(layout=True)
 
     def render_line(self, y: int) -> Strip:

@@ -77,7 +77,6 @@ class HelperConsentDialog(Dialog):
     def __init__(
         self, screen: ScreenUi, accesses: Sequence[NodeAccess], answer: Callable[[bool], None], *, optional: bool
     ) -> None:
-        super().__init__()
         self._screen, self._accesses, self._answer, self._optional = screen, accesses, answer, optional
         self._inside = screen.cluster.inside
         engine = screen.cluster.snapshot.engine

@@ -29,7 +29,6 @@ class LogSourcesDialog(Dialog):
     cursor = 1
 
     def __init__(self, screen: ScreenUi, page: LogsPage) -> None:
-        super().__init__()
         self._screen, self._page = screen, page
         self._names = list(page.replicas)
         """Replica names in stable order; new ones are appended."""

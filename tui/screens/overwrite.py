@@ -45,7 +45,6 @@ class OverwriteDialog(Dialog):
     def __init__(
         self, screen: ScreenUi, overwrite: Overwrite, name: str, production: bool, answer: Callable[[bool], None]
     ) -> None:
-        super().__init__()
         self._screen, self._overwrite, self._name, self._answer = screen, overwrite, name, answer
         self._typed = TypedWord(name, "PRODUCTION") if production else None
         self.fields = 1 if production else 0

@@ -1,6 +1,6 @@
 """Base class of pages. A page is a widget that fills the main area of the screen, such as a list or a log.
 
-``tui.screens.main`` mounts a page on first use, shows one at a time, and uses only the interface defined here. Most
+``tui.app.pages`` mounts a page on first use, shows one at a time, and uses only the interface defined here. Most
 tables share one page (``tui.screens.pages.list``); text, logs and YAML have their own. To add a page, subclass ``Page``
 and register it in ``tui.screens.registry``.
 """
@@ -8,8 +8,7 @@ and register it in ``tui.screens.registry``.
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from functools import cached_property
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 from textual import events
 from textual.layout import Layout as TextualLayout
@@ -45,6 +44,9 @@ class Page(Widget):
     pane_layout: Layout = Layout()
     """The current sizes of the screen's panes, set by :meth:`adapt`."""
 
+    ui: ScreenUi
+    """The page's workspace, through which it reaches its cluster and the rest of the UI. Set before mounting."""
+
     ready = False
     """Whether the page is mounted, so that its methods may be called."""
 
@@ -78,13 +80,8 @@ class Page(Widget):
         for child in self.children[:1]:
             child.refresh(layout=True)
 
-    @cached_property
-    def ui(self) -> ScreenUi:
-        """The main screen, through which the page reaches the cluster connection and the rest of the UI."""
-        return cast(ScreenUi, self.screen)
-
     def on_mount(self) -> None:
-        """Tells the main screen that this page is ready to be shown.
+        """Tells the workspace that this page is ready to be shown.
 
         A subclass that defines ``on_mount`` need not call ``super()``: Textual calls both methods.
         """

@@ -27,7 +27,6 @@ class ReplicaPicker(Dialog):
     confirm_act, confirm_label = "open", "open"
 
     def __init__(self, screen: ScreenUi, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
-        super().__init__()
         self._screen, self._key, self._choice, self._request = screen, key, tuple(choice), request
         self._row = 0
         """Index of the selected replica; -1 after that replica disappears, until the user selects another."""

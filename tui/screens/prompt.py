@@ -11,46 +11,25 @@ from textual import events
 
 from tui.frame.titles import keys as key_line
 from tui.look.symbols import sym
+from tui.screens.dialog import Dialog, button_row, handle_key, titled
 from tui.screens.footer_popup import FooterPopup
+from tui.screens.protocol import ScreenUi
 from tui.text.bar import BarItem
-from tui.text.fit import cut_line, line_width
+from tui.text.fit import line_width
 from tui.text.span import Line, line
 from tui.widgets.bar import Bar
 
 
-class Prompt:
-    """Base class for a question shown in a pane of the main screen. Defines its content and key handling."""
+class Prompt(Dialog):
+    """A dialog that is shown inline, above the footer. Its ``note`` is usually the equivalent Docker command.
 
+    If it has no buttons, ``press`` receives every key except ``esc``.
+    """
+
+    docked = False
     takes_keys = True
     """Whether the prompt receives all keys. Otherwise it gets only ``esc``, and the rest go to the page."""
-    has_input = False
-    """Whether the prompt has a text field, whose content ``esc`` discards."""
-
-    def title(self) -> str:
-        """Returns the title, such as ``Scale web``."""
-        raise NotImplementedError
-
-    def right(self) -> str:
-        """Returns the text at the right end of the title bar, usually the equivalent Docker command."""
-        return ""
-
-    def rows(self, cells: int) -> Sequence[Line]:
-        """Returns the lines below the prompt's title, such as an input field. Each is ``cells`` columns wide."""
-        raise NotImplementedError
-
-    def keys(self) -> Sequence[tuple[str, str]]:
-        """Returns (key, label) hints for the footer."""
-        return ()
-
-    def escape_label(self) -> str:
-        """Returns the footer label for ``esc``."""
-        return "cancel"
-
-    def press(self, key: str, character: str | None) -> None:
-        """Handles any key except ``esc``."""
-
-    def paste(self, text: str) -> None:
-        """Handles pasted text."""
+    escape_label = "cancel"
 
     def on_dismiss(self) -> None:
         """Called when the prompt is closed without an answer: by ``esc``, or because another prompt replaces it."""
@@ -59,8 +38,8 @@ class Prompt:
 class PromptPane(FooterPopup):
     """Pane above the footer that shows one inline prompt at a time."""
 
-    def __init__(self, *, id: str) -> None:
-        super().__init__(id=id)
+    def __init__(self, screen: ScreenUi) -> None:
+        super().__init__(screen)
         self.prompt: Prompt | None = None
 
     @property
@@ -97,7 +76,10 @@ class PromptPane(FooterPopup):
             return True
         if not prompt.takes_keys:
             return False
-        prompt.press(event.key, event.character)
+        if prompt.buttons():
+            handle_key(self._screen, prompt, event, is_open=lambda: self.prompt is prompt)
+        else:
+            prompt.press(event.key, event.character)
         self.redraw()
         return True
 
@@ -114,21 +96,22 @@ class PromptPane(FooterPopup):
         prompt = self.prompt
         if prompt is None:
             return ()
-        lines = [self._rule(prompt, cells), *(line("  ", row) for row in prompt.rows(cells - 4))]
-        return [(row, "on_raised") for row in lines[: max(2, self._screen.size.height - 4)]]
+        # The buttons stay visible on a short terminal.
+        buttons = [button_row(prompt, active=True)] if prompt.buttons() else []
+        body = prompt.body(self._screen.ctx, cells - 4)[: max(1, self._screen.size.height - 5 - len(buttons))]
+        lines = [self._rule(prompt, cells), *(line("  ", row) for row in (*body, *buttons))]
+        return [(row, "on_raised") for row in lines]
 
     def _rule(self, prompt: Prompt, cells: int) -> Line:
-        thick = sym("heavy")
-        title: Line = ((thick * 2, "accent"), (f" {prompt.title()} ", "strong bold"))
-        right = prompt.right()
+        thick, note = sym("heavy"), prompt.note()
+        title = line((thick * 2, "accent"), titled(self._screen, prompt, cells - 2, (thick, "accent")))
         room = cells - line_width(title) - 6
-        tail: Line = ((f" {right} ", "muted"), (thick * 2, "accent")) if right and len(right) <= room else ()
-        fill = max(0, cells - line_width(title) - line_width(tail))
-        return line(cut_line(title, cells), (thick * fill, "accent"), tail)
+        tail: Line = ((f" {note} ", "muted"), (thick * 2, "accent")) if note and len(note) <= room else ()
+        return line(title, (thick * max(0, cells - line_width(title) - line_width(tail)), "accent"), tail)
 
     def show_keys(self, bar: Bar) -> None:
         """Shows the prompt's key hints in the footer."""
         if self.prompt is not None:
-            row = line(" ", key_line(*self.prompt.keys()))
-            leave = key_line(("esc", f"{self.prompt.escape_label()} "))
+            row = line(" ", key_line(*self.prompt.all_keys()))
+            leave = key_line(("esc", f"{self.prompt.escape_label} "))
             bar.show([BarItem(row)], [BarItem(leave, drop_order=1)], base="on_surf")

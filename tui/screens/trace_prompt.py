@@ -21,6 +21,7 @@ from tui.locations import Location
 from tui.screens.pages.list import ListPage
 from tui.screens.prompt import Prompt
 from tui.screens.protocol import ScreenUi
+from tui.tables.spec import RenderContext
 from tui.text.fit import cut_line, width
 from tui.text.span import Line, line
 
@@ -91,7 +92,7 @@ def _service_of(snapshot: Snapshot, key: Key) -> Service | None:
 class TracePrompt(Prompt):
     """Asks the user for the missing end of a connectivity test: where to connect to, or from."""
 
-    has_input = True
+    fields = 1
 
     def __init__(self, screen: ScreenUi, key: Key | None, port: str = "") -> None:
         """Creates the prompt that starts a connectivity trace. Pass either ``key`` or ``port``.
@@ -110,7 +111,7 @@ class TracePrompt(Prompt):
     def title(self) -> str:
         return f"Trace from {name_of(self._snapshot, self._key)}" if self._key else f"Trace to port {self._port[1:]}"
 
-    def right(self) -> str:
+    def note(self) -> str:
         if self._key is None:
             return command_line("dnet-tui trace", self._chosen or "FROM", self._port)
         return command_line("dnet-tui trace", name_of(self._snapshot, self._key), self._chosen or "TO:PORT")
@@ -133,7 +134,7 @@ class TracePrompt(Prompt):
             return self._edit.text
         return suggestions[min(self._at, len(suggestions) - 1)].text if suggestions else ""
 
-    def rows(self, cells: int) -> Sequence[Line]:
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         left, at, right = self._edit.parts
         label = "to    " if self._key is not None else "from  "
         field = line((label, "muted"), (left, "strong bold"), (at or " ", "reverse"), (right, "strong bold"))

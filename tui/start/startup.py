@@ -30,7 +30,7 @@ from tui.terminal.pen import erases_in_colour
 IMPORT_STEPS = (
     *("asyncio", "tui.bootstrap", "backends.swarm", "backends.engine.client"),
     *("rich.console", "textual", "textual.widget", "textual.screen", "textual.command", "textual.app"),
-    *("tui.actions.registry", "tui.screens.main", "tui.app", "tui.screens.pages.overview"),
+    *("tui.actions.registry", "tui.app.main", "tui.app.app", "tui.screens.pages.overview"),
 )
 #: Seconds to wait for the responses before the imports start.
 _GRACE = 0.05

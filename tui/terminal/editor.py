@@ -12,15 +12,10 @@ import signal
 import tempfile
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING
-
-from textual.app import SuspendNotSupported
+from typing import Protocol
 
 from backends import folders
 from tui.terminal.handover import discard_input, preserved_modes
-
-if TYPE_CHECKING:
-    from tui.app import DnetApp
 
 #: Editors tried where neither VISUAL nor EDITOR is set.
 _FALLBACK_EDITORS = ("vi", "nano")
@@ -38,6 +33,11 @@ _TIMEOUT = 2.0
 
 class EditorError(Exception):
     """Raised if the editor produced no usable text."""
+
+
+class Suspendable(Protocol):
+    def suspended(self) -> contextlib.AbstractContextManager[None]:
+        """Gives the terminal to another program during the ``with`` block. Raises ``SuspendNotSupported``."""
 
 
 def editor_command(environ: Mapping[str, str] = os.environ, *, secret: bool = False) -> tuple[str, ...]:
@@ -59,40 +59,29 @@ def editor_command(environ: Mapping[str, str] = os.environ, *, secret: bool = Fa
     return (executable, *args[1:], *(_SECRET_OPTIONS.get(real, ()) if secret else ()))
 
 
-async def edit_file(app: DnetApp, path: Path, *, secret: bool = False) -> None:
+async def edit_file(ui: Suspendable, path: Path, *, secret: bool = False) -> None:
     """Opens a file in the user's editor and waits until the editor exits.
 
     Raises ``EditorError`` if the editor cannot start or exits with a non-zero code, as after Vim's ``:cq``. The edit
     should then be discarded.
     """
     command = editor_command(secret=secret)
-    if code := await run_in_terminal(app, *command, str(path)):
+    if code := await run_in_terminal(ui, *command, str(path)):
         raise EditorError(f"{Path(command[0]).name} exited with code {code}, so the edit was discarded.")
 
 
-async def run_in_terminal(app: DnetApp, *command: str) -> int:
+async def run_in_terminal(ui: Suspendable, *command: str) -> int:
     """Runs a program in the terminal and returns its exit code. Raises ``EditorError`` if it cannot start."""
-    name, code = Path(command[0]).name, 0
-    failure: Exception | None = None
-    app.pause()
     try:
-        with app.suspend(), preserved_modes(0), _without_interrupts():
-            try:
-                code = await _run(*command)
-                discard_input()
-            except Exception as error:
-                # Textual restores the terminal only if this block does not raise.
-                failure = error
-    except SuspendNotSupported:
-        failure = OSError("this terminal does not support running other programs")
-    # Skipped on cancellation: the app is exiting and there is nothing to draw on.
-    app.resume()
-    if failure is not None:
-        raise EditorError(f"{name} cannot be started: {failure}.") from failure
+        with ui.suspended(), preserved_modes(0), _without_interrupts():
+            code = await _run(*command)
+            discard_input()
+    except Exception as error:
+        raise EditorError(f"{Path(command[0]).name} cannot be started: {error}.") from error
     return code
 
 
-async def edit_text(app: DnetApp, content: bytes, name: str, *, secret: bool = False) -> bytes:
+async def edit_text(ui: Suspendable, content: bytes, name: str, *, secret: bool = False) -> bytes:
     """Opens ``content`` in the user's editor and returns the edited text. Raises ``EditorError`` on failure.
 
     ``name`` is the temporary file's name, from which editors detect the language. The file and anything the editor left
@@ -102,7 +91,7 @@ async def edit_text(app: DnetApp, content: bytes, name: str, *, secret: bool = F
         path = folder / (re.sub(r"[^\w.-]+", "_", Path(name).name).lstrip(".-")[-100:] or "text")
         path.touch(0o600)
         path.write_bytes(content)
-        await edit_file(app, path, secret=secret)
+        await edit_file(ui, path, secret=secret)
         try:
             edited = path.read_bytes()
         except OSError as error:

@@ -15,11 +15,11 @@ from types import FrameType
 from textual.events import Key, Paste
 from textual.message import Message
 
-from tui.screens.painting import is_painted, paint_row
 from tui.terminal.backlog import Backlog, ssh_connection, tcp_progress
 from tui.terminal.busy import BusyIndicator
-from tui.terminal.driver import HandoverDriver
 from tui.terminal.memory import ScreenMemory
+from tui.textual_internals.handover_driver import HandoverDriver
+from tui.textual_internals.painting import is_painted, paint_row
 
 _ALTERNATE, _PRIMARY = "\x1b[?1049h", "\x1b[?1049l"
 #: Synchronized output: wraps a frame so that terminals show it atomically.

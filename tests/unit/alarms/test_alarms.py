@@ -27,7 +27,7 @@ from backends.model import SwarmMembership as Membership
 from backends.model.load import NodeLoad
 from backends.state.alarms import REFIRE_DELAY, RULES, Alarm, Alarms, advance, mute
 from backends.state.findings import findings
-from tui.screens.alarms import AlarmWatcher
+from tui.app.alarms import AlarmWatcher
 
 NOW = 1_700_000_000.0
 SERVICE, TASK = "com.docker.swarm.service.id", "com.docker.swarm.task.id"

@@ -13,10 +13,10 @@ from textual import events
 from backends.errors import BackendError
 from backends.model import Key, Kind, Snapshot
 from tui.actions.line.paths import is_local_engine, paths
+from tui.app.command.rows import MAX_COMPLETIONS, CommandLineState, first_shown, pane_rows, typed_row
 from tui.frame.line_edit import LineEdit
-from tui.screens.command.rows import MAX_COMPLETIONS, CommandLineState, first_shown, pane_rows, typed_row
 from tui.screens.footer_popup import FooterPopup
-from tui.screens.protocol import ScreenUi
+from tui.tables.registry import TABLES
 from tui.text.bar import BarItem
 from tui.text.fit import wrap
 from tui.text.span import Line
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from tui.actions.line.command import LineContext, ParsedCommand
     from tui.actions.line.complete import Suggestion
     from tui.actions.line.history import CommandHistory
+    from tui.app.workspace import Workspace
 
 
 def line_after_accept(suggestion: Suggestion) -> LineEdit:
@@ -37,8 +38,9 @@ def line_after_accept(suggestion: Suggestion) -> LineEdit:
 class CommandPane(FooterPopup):
     """Handles input for the ``:`` command line, and shows its completions and preview above the footer."""
 
-    def __init__(self, *, id: str) -> None:
-        super().__init__(id=id)
+    def __init__(self, workspace: Workspace) -> None:
+        super().__init__(workspace)
+        self._workspace = workspace
         self._edit: LineEdit | None = None
         self._candidates: tuple[Suggestion, ...] = ()
         self._prefill = ""
@@ -72,11 +74,11 @@ class CommandPane(FooterPopup):
 
     @property
     def _command_history(self) -> CommandHistory:
-        return self._screen.dnet.session_factory.history
+        return self._workspace.settings.history
 
     def open(self, text: str, *, refused: str = "") -> None:
         """Opens the command line with ``text``. ``refused`` is the error to show if that text was rejected earlier."""
-        self._row = (self._screen.page.targets, self._screen.ctx.snapshot)
+        self._row = (self._workspace.page.targets, self._workspace.ctx.snapshot)
         self._command_history.reset()
         self._listed = CompletionCache()
         self._prefill = text if text.endswith((" ", "--")) and not refused else ""
@@ -187,7 +189,7 @@ class CommandPane(FooterPopup):
             self._resume(LineEdit(f"{head}{name} {tail}", len(head) + len(name) + 1), row)
 
         self.close()
-        create_network(self._screen, suggestion.creates, created, lambda: self._resume(before, row))
+        create_network(self._workspace, suggestion.creates, created, lambda: self._resume(before, row))
 
     def _resume(self, edit: LineEdit, row: tuple[tuple[Key, ...], Snapshot | None]) -> None:
         self.open("")
@@ -227,13 +229,13 @@ class CommandPane(FooterPopup):
         if is_safe_to_store(text):
             self._command_history.add(text)
         self.close()
-        self._screen.run_action_spec(command.action, command.context)
+        self._workspace.run_action_spec(command.action, command.context)
 
     def _is_abbreviated(self) -> bool:
         """Returns whether the typed text is an unfinished command name, such as ``ne`` for ``networks``."""
         from tui.actions.line.command import verbs
 
-        word, keymap = self.text, self._screen.keymap
+        word, keymap = self.text, self._workspace.keymap
         if self._preview[1] or not self._candidates or word.split() != [word]:
             return False
         word = word.removeprefix(":").lower()
@@ -249,18 +251,18 @@ class CommandPane(FooterPopup):
     def _line_context(self) -> LineContext:
         from tui.actions.line.command import LineContext
 
-        screen = self._screen
+        workspace = self._workspace
         return LineContext(
-            keymap=screen.keymap,
-            ui=screen,
-            snapshot=self._listed.merged_into(screen.cluster.snapshot),
-            location=screen.location,
+            keymap=workspace.keymap,
+            ui=workspace,
+            snapshot=self._listed.merged_into(workspace.cluster.snapshot),
+            location=workspace.location,
             targets=self._row[0],
-            tables=screen.tables,
-            contexts=[row.name for row in screen.dnet.session_factory.contexts()],
+            tables=TABLES,
+            contexts=[row.name for row in workspace.settings.contexts()],
             environ=os.environ,
             paths=paths,
-            engine_is_local=is_local_engine(screen.cluster.engine.endpoint, screen.cluster.snapshot),
+            engine_is_local=is_local_engine(workspace.cluster.engine.endpoint, workspace.cluster.snapshot),
             opened=self._row[1],
         )
 
@@ -285,7 +287,7 @@ class CommandPane(FooterPopup):
             self.redraw()
             return
         self.close()
-        self._screen.go(target)
+        self._workspace.go(target)
 
     # Drawing
 
@@ -300,12 +302,12 @@ class CommandPane(FooterPopup):
         self._candidates = complete(edit.text, edit.cursor, line_context)
         change = complete_change_line(edit.text, edit.cursor, line_context)
         if change is not None and change.missing_kind is not None:
-            self._listed.request(change.missing_kind, self._screen, self._relisted)
+            self._listed.request(change.missing_kind, self._workspace, self._relisted)
         self._has_form = change is not None and has_form(edit.text)
         self._at, self._has_selection, self._refused = 0, False, ""
         self._preview = explain(edit.text, line_context) if edit.text.strip() else ("", True)
         self._error_span = (-1, -1) if self._preview[1] else error_span(edit.text, line_context)
-        if edit.text == self._prefill and not self._preview[1] and not self._screen.readonly:
+        if edit.text == self._prefill and not self._preview[1] and not self._workspace.readonly:
             # Prefilled text is incomplete, not invalid.
             self._preview, self._error_span = ("Complete the command, then press enter.", False), (-1, -1)
         if self._candidates and self._error_span[1] >= len(edit.text[: edit.cursor].rstrip()):
@@ -318,7 +320,7 @@ class CommandPane(FooterPopup):
 
         Returns a (line, background style) pair for each row. ``cells`` is the width in terminal cells.
         """
-        width, height = self._screen.size
+        width, height = self._workspace.size
         shown = CommandLineState(
             self.text, self._candidates, self._at, self._preview_rows(cells), self._error_span, self._has_form
         )
@@ -347,7 +349,7 @@ class CommandPane(FooterPopup):
         edit = self._edit
         if edit is None:
             return
-        width = self._screen.size.width
+        width = self._workspace.size.width
         _, at, after = edit.parts
         ghost = ""
         if self._candidates and not after and not at:
@@ -355,7 +357,7 @@ class CommandPane(FooterPopup):
             if insert.startswith(edit.text):
                 ghost = insert[len(edit.text) :].rstrip()
         row = typed_row(edit, ghost, max(4, width - 6), self._error_span)
-        note = "read-only " if self._screen.readonly else ""
+        note = "read-only " if self._workspace.readonly else ""
         bar.show([BarItem(row)], [BarItem(((note, "muted"),), drop_order=1)] if note else [], base="on_fieldf")
 
     def on_click(self, event: events.Click) -> None:
@@ -388,15 +390,15 @@ class CompletionCache:
         }
         return replace(snapshot, **more) if more else snapshot
 
-    def request(self, kind: Kind, screen: ScreenUi, on_loaded: Callable[[], None]) -> None:
+    def request(self, kind: Kind, workspace: Workspace, on_loaded: Callable[[], None]) -> None:
         """Fetches the objects of ``kind`` in the background, at most once, and then calls ``on_loaded``."""
         if kind not in self._requested:
             self._requested.add(kind)
-            screen.start_task(self._load(kind, screen, on_loaded), f"{kind.value}s")
+            workspace.start_task(self._load(kind, workspace, on_loaded), f"{kind.value}s")
 
-    async def _load(self, kind: Kind, screen: ScreenUi, on_loaded: Callable[[], None]) -> None:
+    async def _load(self, kind: Kind, workspace: Workspace, on_loaded: Callable[[], None]) -> None:
         try:
-            objects: list[Any] = list(await screen.cluster.engine.list(kind))
+            objects: list[Any] = list(await workspace.cluster.engine.list(kind))
         except BackendError:
             return  # a name can still be typed
         self._objects[kind] = MappingProxyType({thing.key.id: thing for thing in objects})

@@ -1,7 +1,4 @@
-"""Tracks the docker commands in progress, and asks for confirmation before quitting while there are any.
-
-After quitting, the user would not see their results.
-"""
+"""Tracks a cluster's docker commands that are in progress."""
 
 from __future__ import annotations
 
@@ -10,18 +7,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from tui.look.symbols import sym
-from tui.screens.protocol import ScreenUi
-from tui.screens.yes_no import YesNo
-from tui.text.fit import wrap
-from tui.text.span import Line
-
 if TYPE_CHECKING:
     from backends.change.run.watch import Goal
     from tui.screens.change.waiting import WaitingForPlan
-
-#: Maximum number of rows listing changes.
-_MAX_ROWS = 5
 
 
 @dataclass(slots=True, eq=False)
@@ -44,10 +32,7 @@ class SentChange:
 
 @dataclass(slots=True)
 class ActiveChanges:
-    """The user's unfinished docker commands, tracked in order to warn about them on quit.
-
-    Commands stay listed here even if the user switches to another Docker context.
-    """
+    """A cluster's unfinished docker commands, tracked in order to warn about them on quit."""
 
     sent: list[SentChange] = field(default_factory=list)
     planned: list[WaitingForPlan] = field(default_factory=list)
@@ -85,54 +70,3 @@ class ActiveChanges:
             for name in joining
         ]
         return sent, dropped
-
-
-def confirm_quit(screen: ScreenUi, underway: ActiveChanges) -> bool:
-    """Asks "Quit?" if work is unfinished, such as a half-filled form. Returns whether it asked."""
-    if isinstance(screen.prompt_pane.prompt, QuitPrompt):
-        screen.hint("y: quit; n or esc: stay")
-        return True
-    sent, dropped = underway.messages(screen.joining())
-    dropped += filter(None, [screen.page.unsent_warning])
-    dropped += [f"{label}: the copy will be cancelled and its partial data removed." for label in screen.copying]
-    dropped += [
-        f"{late.title.rstrip('?')}: awaiting confirmation; nothing was sent." for late in screen.prompts.deferred
-    ]
-    if not sent and not dropped:
-        return False
-    # A plan arriving during the quit prompt would replace it with another prompt.
-    for waiting in tuple(underway.planned):
-        waiting.on_dismiss()
-    screen.command.close()
-    screen.prompt_pane.open(QuitPrompt(screen, sent, dropped))
-    return True
-
-
-class QuitPrompt(YesNo):
-    labels = ("Stay", "Quit")
-
-    def __init__(self, screen: ScreenUi, sent: Sequence[str], dropped: Sequence[str]) -> None:
-        super().__init__(screen, "", (), "quit", lambda yes: screen.dnet.exit() if yes else None)
-        self._sent, self._dropped = sent, dropped
-
-    def title(self) -> str:
-        if not self._sent:
-            return "Quit? Nothing was sent"
-        return (
-            "Quit? A change is in progress"
-            if len(self._sent) == 1
-            else f"Quit? {len(self._sent)} changes are in progress"
-        )
-
-    def body(self, cells: int) -> Sequence[Line]:
-        out: list[Line] = []
-        for text in self._sent:
-            out += [((row, ""),) for row in wrap(f"{sym('changing')} {text}", cells, limit=2)]
-        for text in self._dropped:
-            out += [((row, "muted"),) for row in wrap(text, cells, limit=2)]
-        if len(out) > _MAX_ROWS:
-            out = [*out[: _MAX_ROWS - 1], (("… and more; :journal lists the sent changes", "muted"),)]
-        return out
-
-    def escape_label(self) -> str:
-        return "stay"

@@ -30,7 +30,6 @@ class FileErrorDialog(Dialog):
     confirm_act, confirm_label = "again", "reload"
 
     def __init__(self, screen: ScreenUi, error: FlagError, file: FilePosition, retry: Callable[[], None]) -> None:
-        super().__init__()
         self._screen, self._error, self._file, self._retry = screen, error, file, retry
 
     def title(self) -> str:
@@ -84,7 +83,7 @@ class FileErrorDialog(Dialog):
 
     async def _edit(self) -> None:
         try:
-            await edit_file(self._screen.dnet, Path(self._file.path))
+            await edit_file(self._screen, Path(self._file.path))
         except EditorError as error:
             self._screen.show_message(str(error), bad=True)
         else:

@@ -31,13 +31,12 @@ from backends.errors import ApiError, BackendError, ReadOnly
 from backends.model import Key
 from backends.state.wording import listing
 from tui.actions.changing import format_error, request_of
+from tui.screens.change.active import ActiveChanges, SentChange
 from tui.screens.change.file_error import FileErrorDialog
 from tui.screens.change.plan_dialog import DryRunDialog, PlanDialog
 from tui.screens.change.prompts import ConfirmPrompt
-from tui.screens.change.quitting import ActiveChanges, SentChange
 from tui.screens.change.waiting import PlanningCancelled, WaitingForPlan, show_pending, status_row
 from tui.screens.dialog import Dialog
-from tui.screens.prompt import Prompt
 from tui.screens.protocol import ScreenUi
 from tui.screens.yes_no import YesNo
 
@@ -97,14 +96,11 @@ class ChangeFlow:
     """Takes each cluster change that the user requests through planning, confirmation, sending and reporting."""
 
     def __init__(self, screen: ScreenUi, underway: ActiveChanges) -> None:
-        """Each Docker context gets a new ``ChangeFlow``. They all share ``underway``, the unfinished changes."""
         self._screen, self._underway = screen, underway
-        self._session = session = screen.session
+        session = screen.session
         journal = Journal(session.journal, self._without_journal)
-        name = session.name or session.context
-        self.changer = Changer(session.cluster, journal, name, session.readonly, session.clock)
+        self.changer = Changer(session.cluster, journal, session.id, session.readonly, session.clock)
         self._planning: list[_Change] = []
-        self._sent: list[SentChange] = []
         self._unjournaled_task: asyncio.Task[object] | None = None
         """The asyncio task whose change the user agreed to send without a journal entry; stored so that the user is
         asked only once.
@@ -208,7 +204,7 @@ class ChangeFlow:
         elif verb_of(change.request).fetch_output is None:
             screen.hint(plan.message.rstrip("."))
             if batch.whole.compiled.ignored:
-                screen.toast.add(" ".join((f"{plan.title}:", *plan.all_warnings)), "warn")
+                screen.show_toast(" ".join((f"{plan.title}:", *plan.all_warnings)), "warn")
         else:
             self._refused(f"{plan.title}: to see the output, run dnet-tui do -- {plan.redacted_command}", change)
         return None
@@ -242,7 +238,7 @@ class ChangeFlow:
         """Asks the user to confirm the docker commands in ``batch``, if needed. Returns whether to send them."""
         screen, whole = self._screen, batch.whole
 
-        def question(answer: Callable[[bool], None]) -> Prompt | Dialog:
+        def question(answer: Callable[[bool], None]) -> Dialog:
             production = screen.session.mark == "production"
             if whole.plan.verdict is ConfirmationLevel.ASK and not _is_long(whole.plan):
                 return ConfirmPrompt(screen, whole.plan, answer)
@@ -290,7 +286,7 @@ class ChangeFlow:
             if new := [text for text in dict.fromkeys((*unseen, *outcome.warnings)) if text not in seen]:
                 seen.update(new)
                 warned.extend(new)
-                screen.toast.add(" ".join((f"{plan.title}:", *new)), "warn")
+                screen.show_toast(" ".join((f"{plan.title}:", *new)), "warn")
 
         def on_accepted(outcome: Outcome, goals: Sequence[Goal]) -> None:
             nonlocal on_done
@@ -303,10 +299,8 @@ class ChangeFlow:
             if on_done is not None:
                 on_done(outcome)
                 on_done = None  # with several changes, only the first calls back
-            if change.then and screen.session is self._session:
+            if change.then:
                 screen.change(change.then, targets=(), typed=change.then)
-            elif change.then:
-                screen.show_message(f"The context was switched{_skipped_commands(change.then, ': ')}.", bad=True)
 
         def on_followed(outcome: Outcome, goals: Sequence[Goal]) -> None:
             sent.goals = (*sent.goals, *goals)
@@ -330,7 +324,7 @@ class ChangeFlow:
                     end = await batch.execute(on_status, on_followed)
                     if end.outcome.state is OutcomeState.DONE:
                         on_accepted(end.outcome, ())
-                        (screen.show_message if end.ok else screen.toast.add)(end.text)
+                        (screen.show_message if end.ok else screen.show_toast)(end.text)
                     else:
                         self._refused(end.text, change)
                     return
@@ -340,7 +334,7 @@ class ChangeFlow:
                     if not sent.accepted and change.on.refused is not None:
                         change.on.refused(batch.summarize(ends), "", "")
                         return
-                    (screen.show_message if good else screen.toast.add)(batch.summarize(ends))
+                    (screen.show_message if good else screen.show_toast)(batch.summarize(ends))
                     if good and change.on.ended is not None:
                         change.on.ended()
                     return
@@ -367,12 +361,10 @@ class ChangeFlow:
     def in_flight(self, title: str) -> Iterator[SentChange]:
         """Registers a docker command as in progress during the ``with`` block, so that quitting asks first."""
         change = SentChange(title, asyncio.current_task())
-        self._sent.append(change)
         self._underway.sent.append(change)
         try:
             yield change
         finally:
-            self._sent.remove(change)
             self._underway.sent.remove(change)
 
     def with_running_changes(self, interest: Interest) -> Interest:
@@ -380,7 +372,7 @@ class ChangeFlow:
 
         For example, ``docker service update web`` adds the tasks of ``web``.
         """
-        need = interest_for([goal for change in self._sent for goal in change.goals])
+        need = interest_for([goal for change in self._underway.sent for goal in change.goals])
         return replace(interest, kinds=interest.kinds | need.kinds, services=interest.services | need.services)
 
     async def _without_journal(self, error: OSError) -> bool:
@@ -389,7 +381,7 @@ class ChangeFlow:
         if task is self._unjournaled_task:
             return True
         messages = (str(error), "Nothing has been sent yet. You can send the change without a journal entry.")
-        waiting = [change for change in self._sent if change.task is task]
+        waiting = [change for change in self._underway.sent if change.task is task]
         for change in waiting:
             change.awaiting_answer = True
         try:
@@ -424,7 +416,7 @@ class ChangeFlow:
             change.on.refused(outcome.message, outcome.finding.flag if outcome.finding else "", original)
         elif not end.ok:
             rest = _skipped_commands(change.then, " ") if outcome.state is not OutcomeState.DONE else ""
-            self._screen.toast.add(f"{end.text}{rest}")
+            self._screen.show_toast(f"{end.text}{rest}")
         else:
             self._screen.show_message(end.message)
 
@@ -438,7 +430,7 @@ class ChangeFlow:
         elif end.ok:
             # Replaces the "outcome unknown" message, which stays until a key is pressed, so it repeats the warnings.
             text = " ".join((f"{end.message}: the change was applied after all.", *warnings))
-            self._screen.toast.show_message(text, "warn" if warnings else "ok")
+            self._screen.show_toast(text, "warn" if warnings else "ok", replace=True)
         else:
             self._screen.show_message(end.text, bad=True)
 

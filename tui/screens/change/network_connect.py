@@ -51,7 +51,6 @@ class ConnectDialog(Dialog):
         When it reopens after a failed attempt, ``form`` restores the user's input. ``taken`` lists the (network ID, IP
         address) pairs that Docker rejected as already in use.
         """
-        super().__init__()
         self._screen, self._key = screen, key
         self._taken = tuple(taken)
         self._survey: Survey | None = None

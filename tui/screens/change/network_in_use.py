@@ -91,7 +91,6 @@ class NetworkInUseDialog(Dialog):
     confirm_label = "disconnect"
 
     def __init__(self, screen: ScreenUi, network: Network, result: Survey, original: str = "") -> None:
-        super().__init__()
         self._screen, self._network, self._survey, self._original = screen, network, result, original
         self._holders = network_users(network, result.snapshot)
         self._detachable = [holder for holder in self._holders if holder.line][:8]

@@ -69,7 +69,6 @@ class PruneDialog(Dialog):
     tone = "warn"
 
     def __init__(self, screen: ScreenUi, result: Survey, label: str = "") -> None:
-        super().__init__()
         self._screen, self._survey = screen, result
         self._age, self._label = 0.0, label
         self._allowed = default_matcher(result.snapshot)

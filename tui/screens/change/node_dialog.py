@@ -50,7 +50,6 @@ class NodeDialog(Dialog):
 
         The options are never refreshed, so that they cannot change just as the user presses Enter.
         """
-        super().__init__()
         self._screen, self._keys, self._title, self._options = screen, tuple(keys), title, options
         self._row = 0
 

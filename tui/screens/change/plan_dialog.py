@@ -64,7 +64,6 @@ class PlanDialog(Dialog):
         answer: Callable[[bool], None],
         title: str = "",
     ) -> None:
-        super().__init__()
         self._screen, self._prepared, self._answer = screen, prepared, answer
         self._plan = plan = prepared.plan
         self._milder = verb_of(plan.request).safer_alternative(plan.request)
@@ -142,7 +141,6 @@ class DryRunDialog(Dialog):
     docked = False
 
     def __init__(self, screen: ScreenUi, prepared: Prepared, go: Callable[[], None]) -> None:
-        super().__init__()
         self._screen, self._prepared, self._go = screen, prepared, go
 
     def title(self) -> str:

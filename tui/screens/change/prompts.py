@@ -48,7 +48,7 @@ def _preview_rows(preview: LinePreview, cells: int, rows: int = 2) -> list[Line]
 class _ServicePrompt(Prompt):
     """Base class of prompts that change one setting of one or more services by running Docker commands."""
 
-    has_input = True
+    fields = 1
 
     def __init__(self, screen: ScreenUi, keys: Sequence[Key], edit: LineEdit) -> None:
         self.screen, self.service_keys, self.edit = screen, tuple(keys), edit
@@ -84,7 +84,7 @@ class _ServicePrompt(Prompt):
         previews = [preview_line(line, snapshot) for line in self.lines()]
         return next((one for one in previews if one.invalid), LinePreview(" ".join(one.text for one in previews)))
 
-    def right(self) -> str:
+    def note(self) -> str:
         return " && ".join(self.lines())
 
     def paste(self, text: str) -> None:
@@ -162,8 +162,7 @@ class ScalePrompt(_ServicePrompt):
 
     def _render_context(self) -> RenderContext:
         """Returns the current cluster state, including any tasks that this prompt fetched for its preview."""
-        ctx = self.screen.ctx
-        snapshot = self.screen.cluster.snapshot
+        ctx, snapshot = self.screen.ctx, self.screen.cluster.snapshot
         if self._tasks is not None and Kind.TASK not in snapshot.listed:
             listed = MappingProxyType({**snapshot.listed, Kind.TASK: ctx.now})
             snapshot = replace(snapshot, tasks=self._tasks, listed=listed)
@@ -179,7 +178,7 @@ class ScalePrompt(_ServicePrompt):
         value = self.edit.text if self.edit.text.isdecimal() else str(self._current)
         return quoting.join(["docker", "service", "update", "--replicas", value, self.names[0]])
 
-    def rows(self, cells: int) -> Sequence[Line]:
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         service, counts = self.service, self._counts
         if counts != self._shown:
             self._shown, self._changed = counts, time.monotonic()
@@ -270,14 +269,14 @@ class ImagePrompt(_ServicePrompt):
         images = snapshot.images.values() if Kind.IMAGE in snapshot.listed else self._images
         return tags(self.services[0], self.edit.text, images, self.screen.ctx)
 
-    def right(self) -> str:
+    def note(self) -> str:
         """Returns the note at the right of the prompt's title, such as ``3 tasks restart, 1 at a time``.
 
         It is empty until the user edits the image name.
         """
         return rollout_estimate(self.service) if self.service is not None and self.edit.text != self._current else ""
 
-    def rows(self, cells: int) -> Sequence[Line]:
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         candidates = self._candidates()
         first = max(0, min(self._at - MAX_CANDIDATES + 1, len(candidates) - MAX_CANDIDATES))
         shown = candidates[first : first + MAX_CANDIDATES]
@@ -338,10 +337,10 @@ class ConfirmPrompt(YesNo):
         super().__init__(screen, f"{plan.title}?", (), "confirm", answer)
         self._plan, self.labels = plan, ("Cancel", plan.title)
 
-    def right(self) -> str:
+    def note(self) -> str:
         return self._plan.redacted_command
 
-    def body(self, cells: int) -> Sequence[Line]:
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         out: list[Line] = [((text, ""),) for text in wrap(self._plan.message, cells, limit=5)]
         for warning in self._plan.all_warnings:
             out += [((text, "warn"),) for text in wrap(f"{sym('look')} {warning}", cells, limit=4)]

@@ -16,6 +16,7 @@ from backends.state.wording import duration
 from tui.screens.prompt import Prompt
 from tui.screens.protocol import ScreenUi
 from tui.screens.yes_no import YesNo
+from tui.tables.spec import RenderContext
 from tui.text.fit import wrap
 from tui.text.span import Line
 
@@ -44,7 +45,7 @@ async def offer_recovery(screen: ScreenUi, *, explicit: bool) -> None:
     elif explicit and not changes:
         screen.hint("no unfinished changes")
     if changes and session.readonly:
-        screen.toast.add(
+        screen.show_toast(
             f"{changes[-1].record.title} is partly applied; recover it from a session that is not read-only."
         )
     elif changes:
@@ -57,6 +58,8 @@ class RecoveryPrompt(Prompt):
     The prompt itself sends no API request. Choosing to finish or undo first shows what will be sent.
     """
 
+    escape_label = "later"
+
     def __init__(self, screen: ScreenUi, changes: Sequence[Unfinished]) -> None:
         self._screen, self._changes, self._at = screen, changes, len(changes) - 1
         self._flow = screen.change_flow
@@ -68,10 +71,10 @@ class RecoveryPrompt(Prompt):
     def title(self) -> str:
         return f"Unfinished: {self._change.record.title}"
 
-    def right(self) -> str:
+    def note(self) -> str:
         return f"{len(self._changes) - self._at} of {len(self._changes)}" if len(self._changes) > 1 else ""
 
-    def rows(self, cells: int) -> Sequence[Line]:
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         age = duration(max(1.0, self._screen.session.clock() - self._change.record.time))
         text = f"Started {age} ago and interrupted: {self._change.summary}"
         return [
@@ -82,9 +85,6 @@ class RecoveryPrompt(Prompt):
     def keys(self) -> Sequence[tuple[str, str]]:
         others = (("tab", "next"),) if len(self._changes) > 1 else ()
         return (("f", "finish"), ("u", "undo"), ("d", "discard"), *others)
-
-    def escape_label(self) -> str:
-        return "later"
 
     def press(self, key: str, character: str | None) -> None:
         screen = self._screen

@@ -17,7 +17,7 @@ async def login(screen: ScreenUi, registry: str) -> None:
     socket = getattr(screen.cluster.engine, "socket_path", "")
     args = ["docker", *(["-H", f"unix://{socket}"] if socket else []), "login", *([registry] if registry else [])]
     try:
-        code = await run_in_terminal(screen.dnet, "sh", "-c", RUN_AND_WAIT, "sh", *args)
+        code = await run_in_terminal(screen, "sh", "-c", RUN_AND_WAIT, "sh", *args)
     except EditorError as error:
         screen.show_message(str(error), bad=True)
         return

@@ -10,9 +10,10 @@ from backends.change.line import redacted_line
 from backends.change.request import Request
 from backends.change.verbs import verb_of
 from backends.state.wording import listing
-from tui.screens.change.quitting import ActiveChanges, SentChange
+from tui.screens.change.active import ActiveChanges, SentChange
 from tui.screens.prompt import Prompt
 from tui.screens.protocol import ScreenUi
+from tui.tables.spec import RenderContext
 from tui.text.fit import cut_line, cut_text, width
 from tui.text.span import Line, line
 
@@ -37,7 +38,7 @@ class WaitingForPlan(Prompt):
     takes_keys = False
 
     def __init__(self, screen: ScreenUi, request: Request, underway: ActiveChanges) -> None:
-        self._screen, self._session, self._underway = screen, screen.session, underway
+        self._screen, self._underway = screen, underway
         words = verb_of(request).words
         self._title = " ".join(words).capitalize()
         self._names = listing(request.subjects) or words[0]
@@ -49,15 +50,13 @@ class WaitingForPlan(Prompt):
     async def result(self, work: Awaitable[T]) -> T:
         """Awaits ``work``, and shows this prompt if it takes a while.
 
-        Raises ``PlanningCancelled`` if the user cancels or switches Docker context.
+        Raises ``PlanningCancelled`` if the user cancels.
         """
         self._work = future = asyncio.ensure_future(work)
         self._underway.planned.append(self)
         showing = self._screen.start_task(self._show(), "waiting")
         try:
             value: T = await future
-            if self._screen.session is not self._session:
-                raise PlanningCancelled
             return value
         except asyncio.CancelledError:
             future.cancel()
@@ -74,9 +73,7 @@ class WaitingForPlan(Prompt):
         await asyncio.sleep(SHOWN_AFTER)
         screen, pane = self._screen, self._screen.prompt_pane
         while True:
-            if screen.session is not self._session:
-                self.on_dismiss()
-            elif pane.prompt is self:
+            if pane.prompt is self:
                 pane.redraw()
             elif pane.is_open or screen.dialog.has_keys:
                 # Do not displace an open prompt or command line.
@@ -92,17 +89,14 @@ class WaitingForPlan(Prompt):
     def title(self) -> str:
         return self._title
 
-    def right(self) -> str:
+    def note(self) -> str:
         return self.line
 
-    def rows(self, cells: int) -> Sequence[Line]:
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         room = max(10, cells - len("querying the engine for  … 9999 s"))
         names = cut_text(self._names, room, "m")
         row = line(("querying the engine for ", "muted"), (names, "strong"), (f" … {self._seconds} s", ""))
         return (row, cut_line(line(("Nothing has been sent.", "muted")), cells))
-
-    def escape_label(self) -> str:
-        return "cancel"
 
     def on_dismiss(self) -> None:
         self._cancelled = True

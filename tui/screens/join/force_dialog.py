@@ -22,7 +22,6 @@ class JoinAnyway(Dialog):
     tone = "warn"
 
     def __init__(self, screen: ScreenUi, row: JoinCandidate, on_confirm: Callable[[], None]) -> None:
-        super().__init__()
         self._screen, self._row, self._on_confirm = screen, row, on_confirm
 
     def title(self) -> str:

@@ -216,7 +216,7 @@ class JoinPage(OwnKeysPage, FactsPage):
 
     def after_key(self) -> None:
         self._show()
-        self.ui.focus_moved()
+        self.ui.redraw_footer()
 
     def paste(self, text: str) -> bool:
         """Handles pasted addresses of machines to add to the swarm.

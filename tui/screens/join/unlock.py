@@ -98,7 +98,7 @@ class UnlockPage(OwnKeysPage, FactsPage):
 
     def after_key(self) -> None:
         self._show()
-        self.ui.focus_moved()
+        self.ui.redraw_footer()
 
     def _toggle_revealed(self) -> None:
         self._revealed = not self._revealed

@@ -143,7 +143,7 @@ class AlarmsPage(ListPage):
 class MutePrompt(Prompt):
     """Asks how long to mute an alarm."""
 
-    has_input = True
+    fields = 1
 
     def __init__(self, page: AlarmsPage, alarm: Alarm) -> None:
         self._page, self._alarm = page, alarm
@@ -151,7 +151,7 @@ class MutePrompt(Prompt):
     def title(self) -> str:
         return f"Mute {self._alarm.name}"
 
-    def rows(self, cells: int) -> Sequence[Line]:
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         always = f"always: turn off rule {self._alarm.rule} for {self._alarm.name} in the config file"
         return [
             line((key, "strong bold"), f"  {text}") for key, text in zip("123", (*_MUTE_DURATIONS, always), strict=True)

@@ -2,25 +2,23 @@
 
 from __future__ import annotations
 
-from backends.model import Key, Kind, Snapshot
-from tui.frame.session import ContextRow, SessionFactory
-from tui.locations import Location
+from collections.abc import Callable
+
+from backends.model import Key, Kind
+from tui.frame.session import ContextRow
 from tui.look.symbols import sym
 from tui.tables.spec import Column, RenderContext, TableSpec
 from tui.text.span import Line
 
 
-def contexts_table(session_factory: SessionFactory) -> TableSpec[ContextRow]:
+def contexts_table(contexts: Callable[[], list[ContextRow]]) -> TableSpec[ContextRow]:
     """Returns the definition of the Docker contexts table. The contexts are reloaded whenever the table is rebuilt."""
-
-    def rows(_snapshot: Snapshot, _location: Location) -> list[ContextRow]:
-        return list(session_factory.contexts())
 
     return TableSpec(
         id="contexts",
         title="Contexts",
         kind=None,
-        rows=rows,
+        rows=lambda _snapshot, _location: contexts(),
         key=lambda row: Key(Kind.ENGINE, row.name),
         columns=(
             Column("name", "NAME", 24, _name, sort=lambda row, _: row.name, truncate="m", keep=True, sort_key="N"),
@@ -34,7 +32,7 @@ def contexts_table(session_factory: SessionFactory) -> TableSpec[ContextRow]:
 
 
 def _name(row: ContextRow, _ctx: RenderContext) -> Line:
-    return ((row.name, ""), (f" {sym('leader')}" if row.current else "", "accent"))
+    return ((row.name, ""), (f" {sym('leader')}" if row.current else " (open)" if row.open else "", "accent"))
 
 
 def _about(row: ContextRow, _ctx: RenderContext) -> Line:

@@ -84,7 +84,7 @@ class FilesPage(ListPage):
     def _notes(self, ctx: RenderContext) -> list[str]:
         partial_note = ["Partial listing: too many files for an image without 'find' and 'stat'."]
         notes = partial_note if self._folder is not None and self._folder.partial else []
-        if self._folder is None and self.ui.copying:
+        if self._folder is None and self.ui.copies.running:
             notes.append("Waiting: the engine cannot list a container's files during a copy.")
         container = ctx.snapshot.containers.get(self.location.scope[0].id) if self.location.scope else None
         if container is None:
@@ -271,7 +271,7 @@ class FilesPage(ListPage):
             screen.show_message(f"{path} {why}; press 'o' to copy it to this machine.", bad=True)
             return
         try:
-            text = await edit_text(screen.dnet, old.data, Path(path).name)
+            text = await edit_text(screen, old.data, Path(path).name)
         except EditorError as error:
             screen.show_message(f"{path}: {error}", bad=True)
             return

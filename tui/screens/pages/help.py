@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from backends.model import Key
 from tui.actions.keys.help import help_page
 from tui.actions.spec import ActionContext
-from tui.frame.chrome import only_kind
+from tui.app.chrome import only_kind
 from tui.frame.line_edit import LineEdit
 from tui.locations import Location
 from tui.screens.pages.facts import FactsPage

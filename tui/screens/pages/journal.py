@@ -146,7 +146,7 @@ class JournalPage(ListPage):
                 f"connect to that swarm to {what}.",
                 bad=True,
             )
-        elif entry.context in [one.name for one in screen.dnet.session_factory.contexts()]:
+        elif entry.context in [one.name for one in screen.settings.contexts()]:
             screen.show_message(
                 f"This change was made in another swarm: switch with :context {entry.context} to {what}.", bad=True
             )

@@ -512,7 +512,7 @@ class ListPage(Page):
         if self.on_detail:
             self.show_detail()
         self.show_rules()
-        self.ui.focus_moved()
+        self.ui.redraw_footer()
 
     def on_lines_view_resized(self, message: LinesView.Resized) -> None:
         message.stop()

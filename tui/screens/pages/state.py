@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from textual import events
 from textual.app import ComposeResult
 
 from tui.frame.states import FullPageError
@@ -43,12 +44,12 @@ class StatePage(Page):
     def focus_pane(self) -> None:
         self.view.focus()
 
-    def key(self, key: str) -> bool:
+    def consume_key(self, event: events.Key) -> bool:
         """Handles a key press, and returns whether it was handled.
 
         There are keys to scroll, copy a suggested command, switch to a simulated swarm, retry the connection and quit.
         """
-        screen = self.ui
+        screen, key = self.ui, event.key
         copies = self._shown.copies if self._shown else ()
         if key in _MOVES:
             self.view.move(_MOVES[key])
@@ -56,11 +57,11 @@ class StatePage(Page):
             screen.copy(copies[0], "line 1")
         elif key.isdigit() and 1 <= int(key) <= len(copies):
             if int(key) == len(copies):
-                screen.dnet.use_demo()
+                screen.call("demo")
             else:
                 screen.copy(copies[int(key) - 1], f"line {key}: {copies[int(key) - 1]}")
         elif key == "d":
-            screen.dnet.use_demo()
+            screen.call("demo")
         elif key in ("r", "enter"):
             screen.call("refresh")
         elif key == "q":

@@ -180,7 +180,7 @@ class TopologyPage(Page):
         """Highlights the focused pane's title bar."""
         if self._ctx is not None:
             self._show()
-            self.ui.focus_moved()
+            self.ui.redraw_footer()
 
     def on_lines_view_resized(self, message: LinesView.Resized) -> None:
         message.stop()

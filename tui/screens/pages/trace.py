@@ -113,7 +113,9 @@ class TracePage(FactsPage):
         if self._problem:
             return (BLANK, ((f"{sym('fail')} {self._problem}", "err"),))
         if self._asking:
-            how = f"; press {self.ui.keymap.key('question.open')} to answer" if self.ui.prompts.deferred else ""
+            how = (
+                f"; press {self.ui.keymap.key('question.open')} to answer" if self.ui.ctx.pending_confirmations else ""
+            )
             return (BLANK, ((f"{sym('look')} waiting for permission to start helper containers{how}", "warn"),))
         return (BLANK, ((f"{sym('changing')} testing each hop from that hop's network namespace", "chg"),))
 

@@ -1,0 +1,1 @@
+"""The Textual application: its one screen, and a workspace for each open cluster."""

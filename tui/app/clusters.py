@@ -1,0 +1,205 @@
+"""The open clusters: opening one, switching between them, and closing them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from backends.errors import BackendError
+from backends.model import Changes, LinkState
+from tui.actions.views import PAGE_IDS
+from tui.app.quitting import confirm_leaving
+from tui.app.workspace import Workspace
+from tui.frame.header import ClusterTab, worst_state
+from tui.frame.session import ContextRow, Session
+from tui.frame.states import no_engine
+from tui.locations import Location
+
+if TYPE_CHECKING:
+    from tui.app.app import DnetApp
+
+#: Seconds over which changes of background clusters are batched into one update of the header.
+HEADER_INTERVAL = 1.0
+
+
+class OpenClusters:
+    """The workspaces of all open clusters, in the order of the header. ``current`` is the one on screen."""
+
+    def __init__(self, app: DnetApp, session: Session, start: Location, *, demo_if_none: bool) -> None:
+        self._app, self._start = app, start
+        self.all: list[Workspace] = []
+        self._unsubscribe: dict[Workspace, Callable[[], None]] = {}
+        self._header_timer: asyncio.TimerHandle | None = None
+        self._closing: dict[Workspace, asyncio.Task[None]] = {}
+        self.current = self._add(session, start, 0)
+        self._on_probation = self.current if demo_if_none else None
+        """The workspace that the demo replaces if its first connection attempt fails."""
+        self._early: Sequence[str] | None = ()
+        """Contexts to open once the screen is mounted; ``None`` afterwards."""
+
+    # Opening
+
+    def open_in_background(self, names: Sequence[str]) -> None:
+        """Opens docker contexts without showing them. They are listed before the current cluster."""
+        if self._early is not None:
+            self._early = names
+            return
+        for name in names:
+            self._open(name, self.all.index(self.current))
+        self._app.main.chrome.update()
+
+    def screen_mounted(self) -> None:
+        """Draws the cluster updates that arrived before the main screen was mounted."""
+        names, self._early = self._early, None
+        self.current.redraw()
+        if names:
+            self.open_in_background(names)
+
+    def open_context(self, name: str) -> None:
+        """Shows a docker context, opening it if necessary. If it is invalid, shows the error instead."""
+        origin = self.current
+        if (workspace := self._open(name, len(self.all))) is not None:
+            if origin.nav.location.view == "contexts":
+                origin.back()  # the list was only the way to another cluster
+            self.show(workspace)
+            workspace.show_message(f"context {name}")
+
+    def open_demo(self, reason: str = "") -> None:
+        """Shows the demo cluster. It replaces a cluster that could never be reached."""
+        origin = self.current
+        if origin.session.demo:
+            origin.hint("already in the demo")
+            return
+        demo = next((one for one in self.all if one.session.demo), None)
+        self.show(demo or self._mount(self._app.session_factory.demo(reason), len(self.all)))
+        if origin.cluster.snapshot.engine is None:
+            self._close(origin)
+
+    def falls_back_to_demo(self, workspace: Workspace) -> bool:
+        """Implements ``--demo-if-none``. Returns whether ``workspace`` has just been replaced by the demo."""
+        link = workspace.cluster.snapshot.link
+        if workspace is not self._on_probation or (link.state is LinkState.CONNECTING and not link.problem):
+            return False
+        if self._early is not None:
+            return False  # ``screen_mounted`` comes back here
+        self._on_probation = None
+        if link.state is LinkState.LIVE:
+            return False
+        self.open_demo(no_engine(link.endpoint or workspace.session.endpoint, link.problem))
+        return True
+
+    def _open(self, name: str, position: int) -> Workspace | None:
+        try:
+            session = self._app.session_factory.context(name)
+        except BackendError as error:
+            self._app.main.toast.add(f"Context {name}: {error} {error.hint}".strip())
+            return None
+        # An unused session has not connected, and needs no clean-up.
+        same = (one for one in self.all if (one.session.id, one.session.endpoint) == (session.id, session.endpoint))
+        return next(same, None) or self._mount(session, position)
+
+    def _add(self, session: Session, start: Location, position: int) -> Workspace:
+        workspace = Workspace(self._app, session.named_apart_from([one.session for one in self.all]), start)
+        self.all.insert(position, workspace)
+        self._unsubscribe[workspace] = workspace.cluster.subscribe(lambda changes: self._changed(workspace, changes))
+        return workspace
+
+    def _mount(self, session: Session, position: int) -> Workspace:
+        """Adds a workspace in the background, at the view that is on screen if that is a list."""
+        view, screen = self.current.nav.location.view, self._app.main
+        workspace = self._add(session, self._start if view in {*PAGE_IDS, "contexts"} else Location(view), position)
+        workspace.pages.display = False
+        workspace.bridge.pause()
+        screen.mount(workspace.pages, before=screen.chrome.footer_bar)
+        screen.mount(*workspace.overlays, before=screen.toast)
+        workspace.start_task(workspace.start(), "connect")
+        return workspace
+
+    # Switching
+
+    def show(self, workspace: Workspace) -> None:
+        if workspace is self.current:
+            return
+        previous, self.current = self.current, workspace
+        self._app.gather_frames()
+        with self._app.batch_update():
+            self._app.main.chrome.show_status("")
+            previous.hide()
+            workspace.show()
+
+    def show_named(self, name: str) -> None:
+        self.show(next((one for one in self.all if one.session.context == name), self.current))
+
+    def show_next(self) -> None:
+        if len(self.all) == 1:
+            self.current.hint("no other cluster is open; :ctx NAME opens one")
+        self.show(self.all[(self.all.index(self.current) + 1) % len(self.all)])
+
+    # Closing
+
+    def close_current(self) -> None:
+        """Closes the cluster on screen, asking first if that would end anything."""
+        workspace = self.current
+
+        def close() -> None:
+            self.show_next()
+            self._close(workspace)
+            self.current.show_message(f"closed {workspace.session.context}")
+
+        if len(self.all) == 1:
+            workspace.hint(f"this is the only open cluster; {workspace.keymap.quit_hint()}")
+        else:
+            confirm_leaving(workspace, [workspace], close, quitting=False)
+
+    def _close(self, workspace: Workspace) -> None:
+        self.all.remove(workspace)
+        self._unsubscribe.pop(workspace)()
+        self._closing[workspace] = task = self.current.start_task(workspace.aclose(), "close")
+        task.add_done_callback(lambda _: self._closing.pop(workspace))
+        self._app.main.chrome.update()
+
+    def quit(self) -> None:
+        """Quits, asking first if any cluster has a change in progress or a form that is partly filled in."""
+        confirm_leaving(self.current, self.all, self._app.exit, quitting=True)
+
+    async def aclose(self) -> None:
+        if self._header_timer is not None:
+            self._header_timer.cancel()
+        for unsubscribe in self._unsubscribe.values():
+            unsubscribe()
+        await asyncio.gather(*(workspace.disconnect() for workspace in (*self.all, *self._closing)))
+
+    # State for the header and the list of contexts
+
+    def tabs(self) -> tuple[ClusterTab, ...]:
+        """Returns each cluster's name and worst state; nothing while only one is open."""
+        if len(self.all) == 1:
+            return ()
+        return tuple(
+            ClusterTab(
+                one.session.context,
+                worst_state(one.cluster.snapshot, one.session.clock()),
+                current=one is self.current,
+                pending=bool(one.prompts.deferred or one.prompts.waiting),
+            )
+            for one in self.all
+        )
+
+    def context_rows(self) -> list[ContextRow]:
+        """Returns all docker contexts, with the open ones and the one on screen marked."""
+        opened = {one.session.id: one for one in self.all if not one.session.demo}
+        return [
+            replace(row, open=row.name in opened, current=opened.get(row.name) is self.current)
+            for row in self._app.session_factory.contexts()
+        ]
+
+    def _changed(self, workspace: Workspace, changes: Changes) -> None:
+        if workspace is not self.current and self._header_timer is None and (changes.kinds or changes.links):
+            self._header_timer = asyncio.get_running_loop().call_later(HEADER_INTERVAL, self._update_header)
+
+    def _update_header(self) -> None:
+        self._header_timer = None
+        self._app.main.chrome.header()

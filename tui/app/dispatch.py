@@ -1,0 +1,164 @@
+"""Runs the action that a key, a ``:`` command or a palette entry stands for, in one workspace."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Awaitable, Callable, Sequence
+from typing import TYPE_CHECKING
+
+from backends.model import Key, Kind
+from backends.state.wording import listing
+from tui.actions.keys.keymap import availability
+from tui.actions.objects import name_of
+from tui.actions.registry import CALLED
+from tui.actions.spec import ActionContext, ActionSpec
+from tui.frame.input_guard import KEY_ORIGIN, KeyOrigin
+
+if TYPE_CHECKING:
+    from tui.app.workspace import Workspace
+
+#: Actions after which typed keys are meant for a shell.
+SHELLS = ("shell", "shell.node", "shell.tools", "shell.exec")
+
+
+def press(workspace: Workspace, key: str) -> None:
+    """Runs the action bound to a key."""
+    KEY_ORIGIN.set(KeyOrigin(workspace.input_guard.count, workspace.nav.location))
+    page, view = workspace.page, workspace.location.view
+    kind = page.targets[0].kind if page.targets else None
+    action = workspace.keymap.resolve(key, view=view, kind=kind, pane=page.pane)
+    if action is not None:
+        workspace.run_action_spec(action)
+    else:
+        workspace.hint(workspace.keymap.unbound_hint(key, view=view, kind=kind))
+
+
+def run_action(workspace: Workspace, action: ActionSpec, context: ActionContext) -> None:
+    """Runs an action, or tells the user why it is not available. Errors are shown, never raised."""
+    if refusal := _refusal(workspace, action, context):
+        (workspace.show_toast if action.changes else workspace.hint)(f"{action.title}: {refusal}")
+    elif not (action.changes and workspace.defer_until_confirmed(lambda: run_action(workspace, action, context))):
+        try:
+            result = action.run(context)
+        except Exception as error:
+            workspace.report_error(action.title, error)
+            return
+        if inspect.isawaitable(result):
+            workspace.start_task(_finish(result), action.title)
+    if action.id in SHELLS and not workspace.shell_active and not workspace.dialog.has_keys:
+        workspace.input_guard.interrupt()  # no shell opened, so the keys typed for it are dropped
+
+
+def _refusal(workspace: Workspace, action: ActionSpec, context: ActionContext) -> str:
+    """Returns why an action cannot run now, or an empty string."""
+    allowed = True if action.id == "back" else availability(action, context)
+    blind = workspace.screen.typed_blind or workspace.app.behind
+    if allowed is True and blind and action.changes and action.kinds and context.targets:
+        allowed = "the key was pressed before the list was shown; press it again"
+        workspace.input_guard.interrupt()
+    if allowed is True:
+        return ""
+    loading = workspace.ctx.snapshot.listed.keys() - context.snapshot.listed.keys()
+    if any(target.kind in loading for target in context.targets):
+        return "the list is still loading; press the key again"
+    return allowed or "not available here"
+
+
+async def _finish(work: Awaitable[None]) -> None:
+    await work
+
+
+def call(workspace: Workspace, name: str, arguments: Sequence[str]) -> None:
+    """Runs the handler ``name``: one of ``_HANDLERS``, or else that of the open dialog or the current page."""
+    if name in _HANDLERS:
+        _HANDLERS[name](workspace, *arguments)
+        return
+    if name not in CALLED:
+        raise LookupError(f"unknown action {name}")
+    dialog = workspace.dialog.content
+    if not ((dialog is not None and dialog.act(name)) or workspace.page.act(name, arguments)):
+        workspace.hint("not available here")
+
+
+def _try_nodes(workspace: Workspace, *node_ids: str) -> None:
+    nodes = workspace.cluster.nodes
+    if nodes is None:
+        return
+    for node_id in node_ids:
+        workspace.prompts.expect_login(node_id)
+        workspace.start_task(nodes.try_again(node_id), "try")
+    names = [name_of(workspace.cluster.snapshot, Key(Kind.NODE, node_id)) for node_id in node_ids]
+    workspace.hint(f"connecting to {listing(names, max_items=3)}")
+
+
+def _host_keys(workspace: Workspace, node_id: str = "", *_: str) -> None:
+    from tui.app.questions import HostKeysDialog
+
+    if (node := workspace.cluster.snapshot.nodes.get(node_id)) is not None:
+        workspace.dialog.open(HostKeysDialog(workspace, node))
+
+
+def _copy_files(workspace: Workspace, *arguments: str) -> None:
+    from tui.actions.copy_line import CopyLine
+
+    kind, id, name, path, local, into, *flags = arguments
+    if into and workspace.defer_until_confirmed(lambda: _copy_files(workspace, *arguments)):
+        return
+    workspace.hint(f"copying {path if not into else local}")
+    workspace.copies.start(Key(Kind(kind), id), CopyLine(name, path, local, bool(into), "-L" in flags, "-a" in flags))
+
+
+def _forward(workspace: Workspace, *arguments: str) -> None:
+    from tui.screens.forwarding import forward
+
+    workspace.start_task(forward(workspace, *arguments), "forward")
+
+
+def _palette(workspace: Workspace) -> None:
+    from textual.command import CommandPalette
+
+    if not CommandPalette.is_open(workspace.app):
+        workspace.app.push_screen(CommandPalette(placeholder="Find an action or a name", id="--command-palette"))
+
+
+def _last_view(workspace: Workspace) -> None:
+    if workspace.nav.last is None:
+        workspace.hint("no earlier view")
+    else:
+        workspace.go(workspace.nav.last)
+
+
+def _refresh(workspace: Workspace) -> None:
+    workspace.cluster.retry()
+    workspace.cluster.refresh()
+    workspace.hint("refreshing")
+
+
+def _go_to_alarm(workspace: Workspace) -> None:
+    """Goes to the alarm that was just announced, in whichever cluster it fired."""
+    clusters = workspace.app.clusters
+    announced = (one for one in (workspace, *clusters.all) if one.has("alarms") and one.alarms.was_announced)
+    source = next(announced, workspace)
+    clusters.show(source)
+    source.alarms.go()
+
+
+#: Handlers that work on every page. Each takes the workspace and the action's arguments.
+_HANDLERS: dict[str, Callable[..., None]] = {
+    "detail-size": lambda workspace: workspace.screen.resize_detail(),
+    "palette": _palette,
+    "last-view": _last_view,
+    "quit": lambda workspace, *_: workspace.app.clusters.quit(),
+    "refresh": _refresh,
+    "theme": lambda workspace, name="", *_: workspace.app.use_theme(name),
+    "context": lambda workspace, name: workspace.app.clusters.open_context(name),
+    "demo": lambda workspace: workspace.app.clusters.open_demo(),
+    "next-cluster": lambda workspace: workspace.app.clusters.show_next(),
+    "close-cluster": lambda workspace: workspace.app.clusters.close_current(),
+    "node-try": _try_nodes,
+    "node-keys": _host_keys,
+    "forward": _forward,
+    "copy-files": _copy_files,
+    "question": lambda workspace: workspace.prompts.open_next(),
+    "alarm-go": _go_to_alarm,
+}

@@ -1,0 +1,221 @@
+"""The pages of one cluster, and navigation between them."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+from textual.app import ComposeResult
+from textual.containers import Container
+from textual.widget import Widget
+
+from backends.state.projects import is_standalone
+from tui.frame import states
+from tui.frame.history import History
+from tui.frame.layout import DETAIL_SIZES
+from tui.locations import Location
+from tui.screens.page import Page
+from tui.screens.pages.contexts import contexts_table
+from tui.screens.pages.state import StatePage
+from tui.screens.registry import make_page, page_id
+from tui.tables.registry import table_of
+from tui.tables.spec import TableSpec
+
+if TYPE_CHECKING:
+    from tui.app.workspace import Workspace
+
+
+class PageHost(Container):
+    """Holds a cluster's pages and its navigation history. Mounts a page on first use, and shows one at a time."""
+
+    BLANK = True
+    DEFAULT_CSS = "PageHost { height: 1fr; width: 1fr; layout: vertical; overflow: hidden; }"
+
+    def __init__(self, workspace: Workspace, start: Location) -> None:
+        super().__init__()
+        self._workspace = workspace
+        self.nav = History(start)
+        self.by_id: dict[str, Page] = {}
+        self._state_page: StatePage | None = None
+        self._tables: dict[str, TableSpec[Any]] = {}
+        self._pending = False
+        """Whether the current location has yet to be opened, because its cluster was in the background."""
+        self._focused: Widget | None = None
+
+    def compose(self) -> ComposeResult:
+        yield self._page_of(self.nav.location)
+
+    @property
+    def page(self) -> Page:
+        if self._state_page is not None and self._state_page.display:
+            return self._state_page
+        return self._page_of(self.nav.location)
+
+    @property
+    def location(self) -> Location:
+        """Where the user is in the UI, such as one service's task list, with the current cursor and sort order."""
+        page = self.page
+        opened = page.ready and not self._pending and page.current_location.view == self.nav.location.view
+        return page.current_location if opened else self.nav.location
+
+    def table_of(self, location: Location) -> TableSpec[Any]:
+        """Returns the definition of the list that ``location.view`` names; repeated calls return the same object.
+
+        Raises ``LookupError`` if that view is not a list.
+        """
+        workspace = self._workspace
+        view, columns, plain = location.view, workspace.settings.columns, is_standalone(workspace.cluster.snapshot)
+        if (view == "stacks" and plain) or not (view in ("contexts", "events") or columns.get(view)):
+            return table_of(location, plain=plain)
+        if view not in self._tables:
+            self._tables[view] = (
+                contexts_table(workspace.app.clusters.context_rows)
+                if view == "contexts"
+                else table_of(location, workspace.cluster.events, columns)
+            )
+        return self._tables[view]
+
+    # Navigation
+
+    def go(self, location: Location, *, replace: bool = False) -> None:
+        """Shows the list or page at ``location``. With ``replace``, overwrites the current history entry."""
+        self._workspace.filter_input.end()
+        current = self.location
+        if replace:
+            self.nav.amend(location)
+        else:
+            self.nav.amend(current)
+            if location == Location(location.view):
+                if location.view == current.view and not current.scope:
+                    return
+                location = self.nav.last_in_view(location.view)
+            self.nav.go(location)
+        self._show_location()
+
+    def back(self) -> None:
+        """Does the first of these that applies: leave the detail pane, clear the filter, turn off the problems-only
+        filter, unmark the marked rows, or go up to the parent page.
+        """
+        workspace, page, current = self._workspace, self.page, self.location
+        if workspace.on_detail:
+            if workspace.pane_layout.only_detail:
+                workspace.screen.resize_detail(DETAIL_SIZES[0])
+            page.focus_pane()
+        elif current.filter:
+            page.set_filter("")
+            self.nav.amend(page.current_location)
+            workspace.redraw_footer()
+        elif current.faults:
+            self.go(replace(current, faults=False), replace=True)
+        elif page.marked:
+            page.act("clear-marks", ())
+        else:
+            self.nav.amend(current)
+            if (parent := self.nav.parent()) is not None:
+                self.nav.go_up(parent)
+                self._show_location()
+            elif not workspace.screen.toast.dismissed_text:
+                workspace.hint(f"already at the top level; {workspace.keymap.quit_hint()}")
+
+    def walk(self, step: int) -> None:
+        """Moves back (``step=-1``) or forward (``step=1``) in the navigation history."""
+        self._workspace.filter_input.end()
+        self.nav.amend(self.location)
+        if self.nav.walk(step) is None:
+            self._workspace.hint("no earlier view" if step < 0 else "no later view")
+        else:
+            self._show_location()
+
+    # Showing pages
+
+    def _page_of(self, location: Location) -> Page:
+        name = page_id(location)
+        page = self.by_id.get(name)
+        if page is None:
+            page = self.by_id[name] = make_page(location, self.table_of)
+            page.ui, page.pane_layout = self._workspace, self._workspace.pane_layout
+        return page
+
+    def _show_location(self) -> None:
+        """Displays the page for the current entry of the navigation history, and hides the other pages."""
+        page = self._page_of(self.nav.location)
+        self._workspace.app.gather_frames()
+        with self._workspace.app.batch_update():
+            for other in self.by_id.values():
+                if other is not page and other.display:
+                    other.close()
+                    other.display = False
+            if page.ready:
+                self._open(page)
+            elif not page.is_attached and self.is_attached:
+                self.mount(page)
+
+    def on_page_ready(self, page: Page) -> None:
+        """Opens a page that Textual has just mounted, unless the user has navigated elsewhere in the meantime."""
+        if self.by_id.get(page_id(self.nav.location)) is page:
+            self._open(page)
+
+    def _open(self, page: Page) -> None:
+        workspace = self._workspace
+        self._pending = not workspace.on_screen
+        if self._pending:
+            return
+        # Changes that arrived while the page was mounting need no frame of their own.
+        workspace.ctx = workspace.render_context()
+        self.show_state()
+        if self.page is page:
+            page.display = True
+            page.adapt(workspace.pane_layout)
+            page.open(self.nav.location, workspace.ctx)
+            workspace.filter_input.reapply()
+            focused = workspace.screen.focused
+            if focused is None or page not in focused.ancestors:
+                page.focus_pane()
+        workspace.screen.chrome.update()
+        workspace.watch_soon()
+
+    @property
+    def shows_state(self) -> bool:
+        return self.page is self._state_page
+
+    def show_state(self) -> None:
+        """Shows a full-page error if the engine is unreachable or denies access. Otherwise restores the page."""
+        workspace, page = self._workspace, self._state_page
+        content = states.whole_screen(workspace.ctx, workspace.session, workspace.size.width)
+        if content is None:
+            if page is not None and page.display:
+                page.display = False
+                self._show_location()
+            return
+        if page is None:
+            page = self._state_page = StatePage()
+            page.ui = workspace
+            self.mount(page)
+        for other in self.by_id.values():
+            other.display = False
+        page.display = True
+        page.show_state(content)
+        page.focus_pane()
+
+    def fit(self) -> None:
+        """Adapts the pages to the screen's size."""
+        shape = self._workspace.pane_layout
+        for page in self.by_id.values():
+            page.pane_layout = shape
+        if self.shows_state:
+            self.show_state()
+        elif self.page.ready and self.page.display and not self._pending:
+            self.page.adapt(shape)
+            self._workspace.screen.chrome.update()
+
+    def hide(self) -> None:
+        """Hides the pages. The current one stays open, so that a log, capture or form continues where it was."""
+        self._focused = self._workspace.screen.focused
+        self.display = False
+
+    def show(self) -> None:
+        self.display = True
+        focused, self._focused = self._focused, None
+        self._workspace.screen.set_focus(focused)
+        if self._pending:
+            self._show_location()

@@ -1,0 +1,88 @@
+"""Asks before quitting or closing a cluster, if that would end unfinished work."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
+
+from backends.state.wording import plural
+from tui.look.symbols import sym
+from tui.screens.yes_no import YesNo
+from tui.tables.spec import RenderContext
+from tui.text.fit import wrap
+from tui.text.span import Line
+
+if TYPE_CHECKING:
+    from tui.app.workspace import Workspace
+
+#: Maximum number of rows listing changes.
+_MAX_ROWS = 5
+
+
+def confirm_leaving(
+    workspace: Workspace, ending: Sequence[Workspace], leave: Callable[[], None], *, quitting: bool
+) -> None:
+    """Calls ``leave``, after asking in ``workspace`` if any of the ``ending`` workspaces has unfinished work."""
+    if isinstance(workspace.prompt_pane.prompt, LeavePrompt):
+        workspace.hint(f"y: {workspace.prompt_pane.prompt.verb.lower()}; n or esc: stay")
+        return
+    sent: list[str] = []
+    dropped: list[str] = []
+    for one in ending:
+        own_sent, own_dropped = _unfinished(one)
+        if not quitting and one.has("forwards") and one.forwards.open:
+            own_dropped.append(f"{plural(len(one.forwards.open), 'port forward')} will be stopped.")
+        sent += map(one.labelled, own_sent) if quitting else own_sent
+        dropped += map(one.labelled, own_dropped) if quitting else own_dropped
+    if not sent and not dropped:
+        leave()
+        return
+    # A plan arriving during this prompt would replace it with another prompt.
+    for waiting in tuple(workspace.active_changes.planned):
+        waiting.on_dismiss()
+    workspace.command.close()
+    workspace.prompt_pane.open(LeavePrompt(workspace, "Quit" if quitting else "Close", sent, dropped, leave))
+
+
+def _unfinished(workspace: Workspace) -> tuple[list[str], list[str]]:
+    """Returns warnings about the work that was already sent to the engine, and about the work that was not."""
+    sent, dropped = workspace.active_changes.messages(workspace.joining())
+    dropped += filter(None, [workspace.page.unsent_warning])
+    copies = workspace.copies.running if workspace.has("copies") else ()
+    dropped += [f"{copy.label}: the copy will be cancelled and its partial data removed." for copy in copies]
+    unanswered = [late.question for late in workspace.prompts.deferred]
+    if not workspace.on_screen:
+        unanswered += filter(None, (workspace.prompt_pane.prompt, workspace.dialog.content))
+    dropped += [
+        f"{one.title().rstrip('?')}: awaiting confirmation; nothing was sent."
+        for one in unanswered
+        if one not in workspace.active_changes.planned
+    ]
+    return sent, dropped
+
+
+class LeavePrompt(YesNo):
+    escape_label = "stay"
+
+    def __init__(
+        self, workspace: Workspace, verb: str, sent: Sequence[str], dropped: Sequence[str], leave: Callable[[], None]
+    ) -> None:
+        super().__init__(workspace, "", (), verb.lower(), lambda yes: leave() if yes else None)
+        self.verb, self.labels, self.names_cluster = verb, ("Stay", verb), verb != "Quit"
+        self._sent, self._dropped = sent, dropped
+
+    def title(self) -> str:
+        if not self._sent:
+            return f"{self.verb}? Nothing was sent"
+        changes = "A change is" if len(self._sent) == 1 else f"{len(self._sent)} changes are"
+        return f"{self.verb}? {changes} in progress"
+
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        out: list[Line] = []
+        for text in self._sent:
+            out += [((row, ""),) for row in wrap(f"{sym('changing')} {text}", cells, limit=2)]
+        for text in self._dropped:
+            out += [((row, "muted"),) for row in wrap(text, cells, limit=2)]
+        if len(out) > _MAX_ROWS:
+            out = [*out[: _MAX_ROWS - 1], (("… and more; :journal lists the sent changes", "muted"),)]
+        return out

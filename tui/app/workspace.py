@@ -1,0 +1,536 @@
+"""Everything that belongs to one open cluster."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import os
+from collections.abc import Callable, Coroutine, Iterator, Sequence
+from dataclasses import replace
+from functools import cached_property
+from typing import TYPE_CHECKING, Any
+
+from textual.app import SuspendNotSupported
+from textual.geometry import Size
+from textual.timer import Timer
+
+from backends.api import ExecRequest, Interest
+from backends.errors import BackendError
+from backends.model import Changes, Key, Kind, Snapshot, Task
+from tui.actions.spec import ActionContext, ActionSpec
+from tui.app import dispatch
+from tui.app.command.pane import CommandPane
+from tui.app.filtering import FilterInput
+from tui.app.pages import PageHost
+from tui.app.prompting import PromptScheduler
+from tui.bridge import Bridge, Frame
+from tui.frame import states
+from tui.frame.layout import Layout
+from tui.frame.session import Session
+from tui.frame.tally import Tally
+from tui.locations import Location
+from tui.screens.change.active import ActiveChanges
+from tui.screens.dialog import DialogWidget
+from tui.screens.page import Page
+from tui.screens.prompt import PromptPane
+from tui.tables.spec import RenderContext
+from tui.terminal.clipboard import copy_and_report
+from tui.textual_internals.painting import paint_now
+from tui.textual_internals.typeahead import TypedAhead
+
+if TYPE_CHECKING:
+    from backends.forwards import Forwards
+    from backends.traffic.flow import Traffic
+    from tui.actions.exec_targets import ExecTarget
+    from tui.app.alarms import AlarmWatcher
+    from tui.app.app import DnetApp
+    from tui.logs.last_lines import LastLinesReader
+    from tui.screens.change.flow import ChangeFlow
+    from tui.screens.copies import Copies
+    from tui.screens.form.create_and_return import CreateAndReturn
+
+_log = logging.getLogger(__name__)
+
+#: Seconds the screen must be idle before the cluster is told what is visible.
+WATCH_DELAY = 0.15
+#: Seconds after connecting until alarms start, so that the first list is not delayed.
+STARTUP_DELAY = 2.0
+
+
+class Workspace:
+    """One open cluster: its connection, pages, dialogs, alarms, port forwards, running changes and shell.
+
+    A workspace keeps its cluster for life, and pages and dialogs reach a cluster only through their workspace. So
+    nothing that was started for one cluster can act on another. Implements ``ScreenUi``.
+    """
+
+    def __init__(self, app: DnetApp, session: Session, start: Location) -> None:
+        self.app, self.screen, self.settings = app, app.main, app.session_factory
+        self.keymap, self.input_guard = app.main.keymap, app.main.input_guard
+        self.session, self.cluster, self.readonly = session, session.cluster, session.readonly
+        self.ctx = RenderContext(self.cluster.snapshot, session.clock())
+        self.first_snapshot: Snapshot | None = None
+        """The snapshot of the first paint, which is shown until ``start`` is called."""
+        self.pages = PageHost(self, start)
+        self.nav, self.table_of = self.pages.nav, self.pages.table_of
+        self.command, self.prompt_pane, self.dialog = CommandPane(self), PromptPane(self), DialogWidget(self)
+        self.filter_input = FilterInput(self)
+        self.overlays = (self.command, self.prompt_pane, self.dialog)
+        self.inputs = (*self.overlays, self.filter_input)
+        """The inputs that are offered a key before the page, in this order."""
+        self.prompts = PromptScheduler(self)
+        self.active_changes = ActiveChanges()
+        self.typed_ahead = TypedAhead()
+        self.tally, self.seen_events = Tally(), 0
+        self.joining: Callable[[], tuple[str, ...]] = tuple
+        self.traffic: Callable[[bool], Traffic | None] = lambda _: None
+        self.create_and_return: CreateAndReturn | None = None
+        self.bridge = Bridge(
+            self.cluster, self._frame, self._tick, get_context=self.render_context, interval=app.appearance.interval
+        )
+        self._started = self._closed = False
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._shell_task: asyncio.Task[None] | None = None
+        self._watch_timer: Timer | None = None
+        self._timers: list[Timer] = []
+        self._on_shown = session.on_shown
+
+    # Parts that are created on first use
+
+    @cached_property
+    def change_flow(self) -> ChangeFlow:
+        from tui.screens.change.flow import ChangeFlow
+
+        return ChangeFlow(self, self.active_changes)
+
+    @cached_property
+    def alarms(self) -> AlarmWatcher:
+        from tui.app.alarms import AlarmWatcher
+
+        return AlarmWatcher(self)
+
+    @cached_property
+    def forwards(self) -> Forwards:
+        from backends.forwards import Forwards
+
+        return Forwards(self.cluster)
+
+    @cached_property
+    def copies(self) -> Copies:
+        from tui.screens.copies import Copies
+
+        return Copies(self)
+
+    @cached_property
+    def last_logs(self) -> LastLinesReader:
+        from tui.logs.last_lines import LastLinesReader
+
+        return LastLinesReader(self.cluster, self._on_last_logs)
+
+    def has(self, part: str) -> bool:
+        """Returns whether one of the parts above has been created."""
+        return part in vars(self)
+
+    # Life cycle
+
+    async def start(self) -> None:
+        """Connects to the cluster and follows its changes. Does nothing the second time."""
+        if self._started or self._closed:
+            return
+        self._started, self.first_snapshot = True, None
+        if self.session.question_queue is not None:
+            self.session.question_queue.on_change = self.prompts.on_questions_changed
+        await self.cluster.start()
+        self.bridge.start()
+        self._timers.append(self.app.set_timer(STARTUP_DELAY, self._after_start))
+        if reason := states.demo_reason(self.session):
+            self.show_toast(reason, "warn")
+
+    def _after_start(self) -> None:
+        from backends.change.run.shutdown import has_records
+
+        _ = self.alarms
+        if not self.on_screen:
+            self.watch_soon()
+        if self.session.journal is not None and has_records(self.session.journal.parent):
+            from tui.screens.change.recover import offer_recovery
+
+            self.start_task(offer_recovery(self, explicit=False), "unfinished changes")
+
+    @property
+    def on_screen(self) -> bool:
+        return self.app.clusters.current is self
+
+    def hide(self) -> None:
+        """Hides the pages and any open dialog, after another cluster has taken the screen."""
+        if self._shell_task is not None:
+            self._shell_task.cancel()
+        self.bridge.pause()
+        self.pages.hide()
+        for overlay in self.overlays:
+            overlay.display = False
+        self.watch_soon()
+
+    def show(self) -> None:
+        """Shows the pages and dialogs as the user left them, with current data."""
+        self.ctx = self.render_context()
+        self.pages.show()
+        self.fit()
+        self.bridge.resume()
+        self.screen.chrome.update()
+        self.watch_soon()
+        self.prompts.on_questions_changed()
+        if self.overlay_has_keys:
+            self.input_guard.interrupt()
+
+    def redraw(self) -> None:
+        """Draws the cluster's current state, if it has started."""
+        if self._started:
+            self.bridge.flush(whole=True)
+
+    def fit(self) -> None:
+        """Adapts the pages and dialogs to the screen's size."""
+        self.pages.fit()
+        for overlay in self.overlays:
+            overlay.fit()
+
+    async def disconnect(self) -> None:
+        """Cancels running file copies and closes the connection to the cluster."""
+        self._closed = True
+        self.bridge.stop()
+        if self.has("copies"):
+            await self.copies.close()
+        await self.cluster.aclose()
+
+    async def aclose(self) -> None:
+        """Ends everything that runs for this cluster and removes its widgets, while the app goes on."""
+        self._closed = True
+        self.dialog.leave()
+        self.prompt_pane.leave()
+        self.prompts.discard_deferred()
+        if self.page.ready:
+            self.page.close()
+        for timer in filter(None, (self._watch_timer, *self._timers)):
+            timer.stop()
+        if self.has("forwards"):
+            self.forwards.close()
+        if self.has("alarms"):
+            self.alarms.close()
+        if self.has("last_logs"):
+            self.last_logs.stop()
+        await asyncio.sleep(0)  # lets the tasks whose prompts were just declined write that to the journal
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self.disconnect()
+        await self.screen.remove_children([self.pages, *self.overlays])
+
+    # Frames
+
+    def render_context(self) -> RenderContext:
+        """Returns what rendering needs right now: the cluster snapshot, the time and the states of the links."""
+        snapshot, nodes = self.first_snapshot or self.cluster.snapshot, self.cluster.nodes
+        access_status = {}
+        if nodes is not None:
+            access_status = {
+                node_id: status for node_id in snapshot.links if (status := nodes.access_status(node_id)) is not None
+            }
+        return RenderContext(
+            snapshot,
+            self.session.clock(),
+            ascii=self.app.appearance.ascii,
+            keys=self.screen.remapped,
+            ssh_enabled=nodes is not None,
+            access_status=access_status,
+            history=self.cluster.history,
+            ssh_prompts=nodes.waiting if nodes is not None else (),
+            joining=self.joining(),
+            pending_confirmations=tuple(one.title for one in self.prompts.deferred),
+            traffic=self.traffic,
+            last_logs=self.last_logs.by_task if self.has("last_logs") else {},
+        )
+
+    @property
+    def _can_draw(self) -> bool:
+        """False before the widgets are mounted, and during exit, when Textual removes them before updates stop."""
+        return self.app.is_running and self.screen.is_mounted and self.page.is_attached
+
+    def _frame(self, frame: Frame) -> None:
+        """Updates the page, header, footer and any open dialog or prompt with a new cluster state."""
+        if self.app.clusters.falls_back_to_demo(self) or not self._can_draw:
+            return
+        self.ctx = frame.ctx
+        if frame.changes is None or frame.changes.links:
+            self.pages.show_state()
+        if self.page.ready:
+            self.page.frame(frame)
+        self.screen.chrome.frame(frame)
+        self.prompts.on_nodes_changed()
+        self.dialog.redraw()
+        self.prompt_pane.redraw()
+        if self._watch_timer is None:
+            self._read_last_logs()
+        paint_now(self.screen)
+        if self._on_shown is not None and not states.is_loading(frame.ctx.snapshot, self.page.interest.kinds):
+            self.app.call_after_refresh(self._on_shown)
+            self._on_shown = None
+
+    def _tick(self, now: float) -> bool:
+        """Updates elapsed times on screen, such as the age column. Returns whether anything was redrawn."""
+        if not self._can_draw:
+            return False
+        self.ctx = replace(self.ctx, now=now)
+        moved = self.screen.chrome.tick()
+        self.dialog.redraw()
+        if self.pages.shows_state:
+            self.pages.show_state()
+        return (self.page.ready and self.page.tick(now)) or moved
+
+    def watch_soon(self) -> None:
+        """Starts fetching the data that the current page needs, after a short debounce delay."""
+        if self._watch_timer is not None:
+            self._watch_timer.stop()
+        if not self._closed:
+            self._watch_timer = self.screen.set_timer(WATCH_DELAY, self._watch_now)
+
+    def _watch_now(self) -> None:
+        self._watch_timer = None
+        interest = self.page.interest if self.on_screen else Interest(kinds=frozenset({Kind.NODE, Kind.SERVICE}))
+        if self.has("alarms") and Kind.CONTAINER in self.cluster.snapshot.listed:
+            # Alarms report new containers on every page.
+            interest = replace(interest, kinds=interest.kinds | {Kind.CONTAINER})
+        self.cluster.watch(self.change_flow.with_running_changes(interest) if self.active_changes.sent else interest)
+        if self.on_screen:
+            self._read_last_logs()
+
+    def _read_last_logs(self) -> None:
+        """Starts fetching the last log lines of the selected task if it has failed, or of a service's newest such."""
+        key = self.page.current_location.cursor or next(iter(self.page.targets), None)
+        if key is None or key.kind not in (Kind.SERVICE, Kind.TASK) or self.page.pane == "log":
+            return
+        from tui.details.errors import described_failure
+
+        if (task := described_failure(key, self.cluster.snapshot)) is not None:
+            self.last_logs.request(task)
+
+    def _on_last_logs(self, task: Task) -> None:
+        self.ctx = self.render_context()
+        if self.page.ready and self.on_screen:
+            self.page.frame(Frame(self.ctx, Changes(keys=frozenset({task.key}))))
+
+    # Layout and navigation
+
+    @property
+    def size(self) -> Size:
+        return self.screen.size
+
+    @property
+    def pane_layout(self) -> Layout:
+        return self.screen.pane_layout
+
+    @property
+    def detail_size(self) -> str:
+        return self.screen.detail_size
+
+    @property
+    def page(self) -> Page:
+        return self.pages.page
+
+    @property
+    def location(self) -> Location:
+        return self.pages.location
+
+    @property
+    def on_detail(self) -> bool:
+        return self.page.pane == "detail"
+
+    def go(self, location: Location, *, replace: bool = False) -> None:
+        self.pages.go(location, replace=replace)
+
+    def back(self) -> None:
+        if not self.cancel_shell():
+            self.pages.back()
+
+    def history(self, step: int) -> None:
+        self.pages.walk(step)
+
+    def page_mounted(self, page: Page) -> None:
+        self.pages.on_page_ready(page)
+
+    def cursor_moved(self) -> None:
+        self.nav.amend(self.page.current_location)
+        self.redraw_footer()
+        self.watch_soon()
+
+    def redraw_footer(self) -> None:
+        if self.on_screen:
+            self.screen.toast.fit()
+            self.screen.chrome.footer()
+
+    # Input
+
+    @property
+    def overlay_has_keys(self) -> bool:
+        return self.command.is_open or self.prompt_pane.is_open or self.dialog.has_keys
+
+    @property
+    def input_has_focus(self) -> bool:
+        """Whether an input, prompt or dialog has the keyboard, so that a new dialog would steal the user's keys."""
+        prompt = self.prompt_pane.prompt
+        return (
+            self.command.is_open
+            or (prompt is not None and prompt.takes_keys)
+            or self.dialog.has_keys
+            or self.filter_input.active
+            or self.app.screen is not self.screen
+        )
+
+    def edit_command(self, text: str, *, refused: str = "") -> None:
+        self.filter_input.end()
+        self.command.open(text, refused=refused)
+
+    def edit_filter(self) -> None:
+        if self.page.filterable:
+            self.filter_input.start(self.location.filter)
+        else:
+            self.hint("nothing to filter here")
+
+    # Messages
+
+    def labelled(self, text: str) -> str:
+        """Returns ``text``, prefixed with this cluster's name if several clusters are open."""
+        alone = len(self.app.clusters.all) == 1 and self.on_screen
+        return text if alone else f"{self.session.context}: {text}"
+
+    def show_toast(self, text: str, tone: str = "err", *, replace: bool = False) -> None:
+        toast = self.screen.toast
+        (toast.show_message if replace and self.on_screen else toast.add)(self.labelled(text), tone)
+
+    def show_message(self, text: str, *, bad: bool = False) -> None:
+        if bad:
+            self.show_toast(text)
+        elif text or self.on_screen:
+            self.screen.chrome.show_status(text if self.on_screen else self.labelled(text))
+
+    def hint(self, text: str) -> None:
+        if self.on_screen:
+            self.screen.chrome.show_status(text, done=False)
+
+    def report_error(self, what: str, error: BaseException) -> None:
+        if isinstance(error, BackendError):
+            self.show_toast(f"{what}: {error}" + (f" {error.hint}" if error.hint else ""))
+            return
+        _log.error("%s failed", what, exc_info=error)
+        self.show_toast(f"{what} failed: {str(error) or type(error).__name__}. See the log for details.")
+
+    def copy(self, text: str, what: str) -> None:
+        async def report() -> None:
+            message = await copy_and_report(text, what, os.environ)
+            (self.show_message if message.startswith("copied") else self.hint)(message)
+
+        self.app.copy_to_clipboard(text)
+        if self.app.is_headless:  # there is no terminal
+            self.show_message(f"copied {what}".strip())
+        else:
+            self.start_task(report(), "copy")
+
+    # Actions
+
+    def context(self, arguments: Sequence[str] = ()) -> ActionContext:
+        return ActionContext(
+            ui=self,
+            snapshot=self.cluster.snapshot,
+            location=self.location,
+            targets=self.page.targets,
+            arguments=arguments,
+            no_target_reason=self.page.no_target_reason,
+            candidates=self.page.candidates,
+        )
+
+    def press(self, key: str) -> None:
+        dispatch.press(self, key)
+
+    def run_action_spec(self, action: ActionSpec, context: ActionContext | None = None) -> None:
+        dispatch.run_action(self, action, context or self.context())
+
+    def call(self, name: str, *arguments: str) -> None:
+        dispatch.call(self, name, arguments)
+
+    def defer_until_confirmed(self, retry: Callable[[], object]) -> bool:
+        if not self.screen.config_missing or self.session.demo or self.readonly:
+            return False
+        from tui.app.no_config import confirm
+
+        self.start_task(confirm(self, retry))
+        return True
+
+    def change(self, *lines: str, targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
+        self.change_flow.lines(lines, targets, typed, dry)
+
+    def prompt(self, what: str, *keys: Key, label: str = "") -> None:
+        from tui.screens.change.dialogs import open_prompt
+
+        open_prompt(self, what, keys, label)
+
+    def start_task(self, work: Coroutine[Any, Any, None], what: str = "task") -> asyncio.Task[None]:
+        task = asyncio.create_task(work, name=what)
+        self._tasks.add(task)
+        task.add_done_callback(self._task_done)
+        return task
+
+    def _task_done(self, task: asyncio.Task[None]) -> None:
+        self._tasks.discard(task)
+        if not task.cancelled() and (error := task.exception()) is not None:
+            self.report_error(task.get_name(), error)
+
+    # Shells and other programs
+
+    def run_shell(self, key: Key, request: ExecRequest) -> None:
+        from tui.app.shell import run_shell
+
+        if self.shell_active:
+            self.hint("a shell is being opened; esc cancels")
+            return
+        self.typed_ahead.start()
+        self._shell_task = self.start_task(run_shell(self, key, request), "shell")
+
+    def choose_replica(self, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
+        from tui.screens.picker import ReplicaPicker
+
+        self.dialog.open(ReplicaPicker(self, key, choice, request))
+
+    @property
+    def shell_active(self) -> bool:
+        """Whether a shell is starting or running; ``False`` inside its own task, which may still show prompts."""
+        task = self._shell_task
+        return task is not None and not task.done() and task is not asyncio.current_task()
+
+    def cancel_shell(self) -> bool:
+        """Cancels a shell that is still waiting for its connection. Returns ``False`` if there is none."""
+        if self._shell_task is None or self._shell_task.done():
+            return False
+        self._shell_task.cancel()
+        self._shell_task = None
+        self.hint("cancelled")
+        return True
+
+    @contextlib.contextmanager
+    def suspended(self) -> Iterator[None]:
+        if not self.on_screen:
+            raise SuspendNotSupported("its cluster is no longer on screen")
+        failure: Exception | None = None
+        self.bridge.pause()
+        try:
+            with self.app.suspend():
+                try:
+                    yield
+                except Exception as error:
+                    failure = error  # Textual restores the terminal only if this block does not raise
+        except SuspendNotSupported:
+            failure = SuspendNotSupported("this terminal does not support running other programs")
+        # Skipped on cancellation: the app is exiting and there is nothing to draw on.
+        self.input_guard.terminal_returned()
+        self.bridge.resume()
+        if failure is not None:
+            raise failure

@@ -1,0 +1,88 @@
+"""Base classes of the app and its screen, which expose the private parts of Textual that dnet-tui needs."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+
+from textual.app import App
+from textual.dom import NoScreen
+from textual.driver import Driver
+from textual.events import Event, Key
+from textual.screen import Screen
+from textual.widget import Widget
+
+from tui.textual_internals.frame_driver import FrameDriver
+from tui.textual_internals.painting import SteadyCompositor
+
+_log = logging.getLogger(__name__)
+
+
+class TerminalApp(App[object], inherit_bindings=False):
+    """A Textual app with direct access to its terminal driver, and that can survive unhandled errors."""
+
+    prepare_driver: Callable[[FrameDriver], None] | None = None
+    """Called with the terminal driver before it starts."""
+
+    def __init__(self, *, ansi_color: bool) -> None:
+        super().__init__(driver_class=FrameDriver, ansi_color=ansi_color)
+
+    def _build_driver(self, headless: bool, inline: bool, mouse: bool, size: tuple[int, int] | None) -> Driver:
+        driver = super()._build_driver(headless, inline, mouse, size)
+        if self.prepare_driver is not None and isinstance(driver, FrameDriver):
+            self.prepare_driver(driver)
+        return driver
+
+    def forward(self, event: Event, target: Widget) -> None:
+        """Passes an input event straight to ``target``."""
+        self.app_focus = True
+        target._forward_event(event)
+
+    def gather_frames(self) -> None:
+        """Merges the next few repaints into one, so that a newly opened page does not appear half drawn."""
+        if isinstance(self._driver, FrameDriver):
+            self._driver.batch_frames()
+
+    @property
+    def behind(self) -> bool:
+        """Whether the terminal has yet to receive earlier frames."""
+        return isinstance(self._driver, FrameDriver) and self._driver.behind
+
+    @property
+    def left_alternate_screen(self) -> bool:
+        return isinstance(self._driver, FrameDriver) and self._driver.left
+
+    def write_sequence(self, sequence: str) -> None:
+        """Sends an escape sequence to the terminal."""
+        if sequence and self._driver is not None:
+            self._driver.write(sequence)
+
+    def enqueue_key(self, event: Key) -> None:
+        """Queues a key event as if it came from the terminal, behind all keys received so far."""
+        if self._driver is not None:
+            self._driver.send_message(event)
+
+    def handle_error(self, error: Exception) -> None:
+        """Called with an unhandled error, on which Textual would end the app."""
+        raise NotImplementedError
+
+    def _handle_exception(self, error: Exception) -> None:
+        if isinstance(error, NoScreen) and not self.is_running:
+            _log.debug("a timer fired during screen teardown", exc_info=error)
+        elif self.is_headless:  # in tests, the error is raised
+            super()._handle_exception(error)
+        else:
+            self.handle_error(error)
+
+
+class SteadyScreen(Screen[None]):
+    """A screen that is drawn by a ``SteadyCompositor``."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._compositor = SteadyCompositor()
+
+
+async def wait_until_mounted(widget: Widget) -> None:
+    if widget.is_attached:
+        await widget._mounted_event.wait()
