@@ -25,6 +25,7 @@ from tui.app import DnetApp
 from tui.config_nodes import NodeMappings
 from tui.frame import input_guard
 from tui.frame.questions import QuestionQueue
+from tui.locations import Location
 
 
 @dataclass
@@ -362,6 +363,35 @@ async def test_ssh_settings_are_edited_tested_and_saved(tmp_path: Path) -> None:
         assert nodes.tried == ["n3"]
         await pilot.press("escape")
         await until(pilot, app, "ACCESS")
+
+
+async def test_ssh_settings_keep_drafts_and_follow_a_saved_pattern(tmp_path: Path) -> None:
+    path = tmp_path / "config.toml"
+    app, nodes = stage("nodes", path)
+
+    async def open_settings(node_id: str, *texts: str) -> None:
+        app.main.go(Location("reach", (Key(Kind.NODE, node_id),)))
+        await until(pilot, app, *texts)
+
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, app, "worker-3")
+        # GIVEN a node whose settings were looked at, and one with a pasted host
+        await open_settings("n4", "SSH settings of worker-4", "unchanged")
+        await open_settings("n6", "SSH settings of worker-6")
+        assert app.main.page.paste(" 10.9.9.9\n")
+        # WHEN a user name is saved for a pattern with the button, after a typo in the host was reset
+        await open_settings("n3", "SSH settings of worker-3")
+        await pilot.press(
+            "x", "ctrl+z", "down", "enter", *"ops", *["down"] * 4, "right", "down", "right", "down", "enter"
+        )
+        await until(pilot, app, "unchanged")
+        assert nodes.mapped == [{"worker-*": NodeMapping(user="ops", sudo=True)}]
+        # THEN the first node has it too, and the second keeps its draft
+        await open_settings("n4", "SSH settings of worker-4", "unchanged", "ops", "worker-*")
+        await open_settings("n6", "SSH settings of worker-6", "10.9.9.9", "draft")
+        # WHEN tab moves past the button THEN letters are the node's keys
+        await pilot.press(*["tab"] * 9, "t")
+        assert nodes.tried == ["n3", "n6"]
 
 
 async def test_command_runs_on_all_nodes() -> None:

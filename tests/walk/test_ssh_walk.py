@@ -147,6 +147,23 @@ def test_login_shell_on_a_node(start: Start) -> None:
         app.wait("the login shell on worker1 exited with code 3")
 
 
+def test_ssh_settings_are_tested_before_they_are_saved(start: Start) -> None:
+    with start("nodes") as app:
+        app.until(lambda screen: bool(re.search(r"worker1 .*● ssh root", screen)), "worker1 over ssh")
+        app.keys("j", "M")
+        app.wait("SSH settings of worker1")
+        # WHEN the port is no number THEN its field says so
+        app.keys("Tab")
+        app.type("x")
+        app.wait("The port must be a number")
+        # WHEN a valid one is tested THEN the node's engine responds, and the edit is still a draft
+        app.keys("C-z")
+        app.gone("The port must be a number")
+        app.type("22")
+        app.keys("C-t")
+        assert "draft, 1 changed" in app.wait("The engine responds")
+
+
 def test_rows_go_stale_and_recover_after_a_cut_link(swarm: Lab, start: Start) -> None:
     worker = swarm.nodes["worker2"]
     with start("containers", 120, 30) as app:

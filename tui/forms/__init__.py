@@ -13,4 +13,7 @@ This package does not use Textual; ``tui.screens.form.page`` displays the forms.
    duplicate actions; any other ``ActionSpec`` takes ``run=OpensForm(form_id)``.
 
 4. Run ``python -m tui.actions.docs`` and ``pytest tests/hygiene/test_forms.py``.
+
+A form that is not a docker command, such as ``ssh.py``, has no ``FormSpec.command`` and is not registered. Its own page
+draws it with ``draw.field_rows``, and acts on its values.
 """

@@ -74,20 +74,23 @@ class _Size:
 def _size(form: Form, cells: int) -> _Size:
     longest = max((width(clean(field.label)) + 2 for field in form.group.fields), default=10)
     label = max(12, min(longest, cells // 3, 27))
-    room = max(16, cells - label - 4)
+    room = max(14, cells - label - 4)
     hint = max(8, min(30, room * 2 // 5))
     return _Size(label, room - hint, hint)
 
 
-def field_rows(form: Form, cells: int, *, roomy: bool) -> RenderedFields:
-    """Renders the fields of the form's current page. ``roomy`` adds a blank line below each field."""
+def field_rows(form: Form, cells: int, *, roomy: bool, focused: bool = True) -> RenderedFields:
+    """Renders the fields of the form's current page.
+
+    ``roomy`` adds a blank line below each field. Unless the form is ``focused``, no field has the cursor.
+    """
     size = _size(form, cells)
     rows: list[Line] = [BLANK] if roomy else []
     positions: list[FieldPosition] = []
     focus_range = (0, 0)
     for at, field in enumerate(form.group.fields):
         start = len(rows)
-        active = at == form.at
+        active = focused and at == form.at
         parts = [_text_rows(form, field, active, size, roomy)] if field.input_type is InputType.LINES else None
         for number, part in enumerate(parts or _parts(form, field, active, size)):
             positions.append(FieldPosition(len(rows), at, number))
@@ -137,7 +140,7 @@ def _text_rows(form: Form, field: Field, active: bool, size: _Size, roomy: bool)
             column = edit.cursor - sum(len(one) + 1 for one in texts[:cursor_line])
             shown = typed(LineEdit(text, column), room, "strong on_fieldf")
         else:
-            shown = tuple((t, "strong on_field") for t, _ in fit(((text, ""),), room))
+            shown = ((fit(text, room), "strong on_field"),)
         rows.append(line(bar, (f"{number + 1:>4} ", "faint"), shown))
     return rows
 
@@ -158,29 +161,17 @@ def _value(form: Form, field: Field, text: str, focused: bool, cells: int) -> Li
     bar = (sym("cursor") if focused else " ", "accent" if field.spec.fixed else f"accent {tint}")
     if field.spec.fixed:
         return line(bar, *fit(((text, "muted"),), cells))
+    default = field.spec.default(form.view) or (field.flag.default if field.flag is not None else "")
+    if field.input_type is InputType.SWITCH:
+        text, default = {"true": "on", "false": "off"}.get(text, ""), "on" if default == "true" else "off"
     if field.input_type in (InputType.SWITCH, InputType.CHOICE):
-        return line(bar, *_chosen(field, text, focused, cells, tint))
+        style = ("strong bold" if text else "bold") if focused else "strong" if text else "muted"
+        return line(bar, (fit(text or default, cells), f"{style} {tint}"))
     if field.flag is not None and field.flag.secret:
-        dots = sym("ok") * _DOTS if text else ""
-        return line(bar, *((t, f"{tint}") for t, _ in fit(((dots, ""),), cells)))
+        return line(bar, (fit(sym("ok") * _DOTS if text else "", cells), tint))
     if focused:
         return line(bar, *typed(form.edit, cells, f"strong {tint}"))
-    if text:
-        return line(bar, *((t, f"strong {tint}") for t, _ in fit(((text, ""),), cells)))
-    default = field.flag.default if field.flag is not None else ""
-    return line(bar, *((t, f"faint {tint}") for t, _ in fit(((default, ""),), cells)))
-
-
-def _chosen(field: Field, text: str, focused: bool, cells: int, tint: str) -> Line:
-    default = field.flag.default if field.flag is not None else ""
-    if field.input_type is InputType.SWITCH:
-        shown = {"true": "on", "false": "off"}.get(text) or ("on" if default == "true" else "off")
-    else:
-        shown = text or default
-    style = f"strong {tint}" if text else f"muted {tint}"
-    if focused:
-        style = f"strong bold {tint}" if text else f"bold {tint}"
-    return tuple((t, style) for t, _ in fit(((shown, ""),), cells))
+    return line(bar, (fit(text or default, cells), f"{'strong' if text else 'faint'} {tint}"))
 
 
 def typed(edit: LineEdit, cells: int, style: str) -> Line:
@@ -252,9 +243,10 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
         findings = []  # a partly typed name is not an error yet
     rows: list[Line] = []
     key, offer = form.keys.shown("form.offer"), form.offer if active else None
+    max_rows = 3 if active or form.spec.command is None else 1  # a docker command can have errors in dozens of fields
     for number, finding in enumerate(findings[:3]):
         accept_hint = (key, f" use {offer.label}") if offer is not None and number == 0 else None
-        rows += _finding_rows(finding, form.values.get(field.name, ()), size, 3 if active else 1, accept_hint)
+        rows += _finding_rows(finding, form.values.get(field.name, ()), size, max_rows, accept_hint)
     if offer is not None and not findings:
         rows += _text(size, f"{key} use {offer.label}", "muted", 1)
     if (
@@ -299,7 +291,7 @@ def _finding_rows(
         spans.append((f"   {finding.suggestion}", "muted"))
     if offer is not None:
         spans += [("   ", ""), (offer[0], "strong bold"), (offer[1], "muted")]
-    room = max(20, size.value + 1 + size.hint)
+    room = size.value + 1 + size.hint
     rows = wrap_line(tuple(spans), room)
     if len(rows) > max_rows:
         spans[1] = (_shortened(clean(spans[1][0]), map(clean, values), room - 2), style)
@@ -310,7 +302,7 @@ def _finding_rows(
 
 
 def _text(size: _Size, text: str, style: str, max_rows: int) -> list[Line]:
-    room = max(20, size.value + 1 + size.hint)
+    room = size.value + 1 + size.hint
     pad = " " * (2 + size.label)
     return [line(pad, (row, style)) for row in wrap(text, room, limit=max_rows)]
 
@@ -404,16 +396,17 @@ def command_rows(form: Form, cells: int, max_rows: int) -> list[Line]:
     return rows
 
 
-def button_row(form: Form, mark: str, cells: int) -> Line:
-    """Draws the submit button with a summary of its effect, or the reason why it is disabled."""
-    focused = form.field is None and form.search is None
-    blocked = form.validation.request is None or (form.spec.edits and not form.touched) or form.sending
+def button_row(form: Form, mark: str, cells: int, state: Line = (), *, focused: bool = True) -> Line:
+    """Draws the submit button with ``state``: by default a summary of its effect, or the reason why it is disabled."""
+    focused = focused and form.field is None and form.search is None
+    invalid = form.validation.request is None if form.spec.command is not None else bool(form.validation.errors)
+    blocked = invalid or (form.spec.edits and not form.touched) or form.sending
     label = f"  {form.spec.button}{'…' if mark == 'production' and form.spec.edits else ''}  "
     style = "onaccent on_accent bold" if focused and not blocked else "strong bold on_field"
     if blocked:
         style = "muted on_fieldf" if focused else "faint on_field"
     chip: Line = ((" PRODUCTION ", "strong bold on_prodbg"), ("  ", "")) if mark == "production" else ()
-    return cut_line(line(" ", chip, (label, style), "   ", _state(form)), cells)
+    return cut_line(line(" ", chip, (label, style), "   ", state or _state(form)), cells)
 
 
 def _state(form: Form) -> Line:

@@ -212,7 +212,7 @@ def _groups(spec: FormSpec) -> Iterator[FieldGroup]:
 
 
 def _flags(spec: FormSpec) -> Iterator[Field]:
-    for flag in (*spec.verb.table.values(), *spec.extra.flags):
+    for flag in (*(spec.command.table.values() if spec.command is not None else ()), *spec.extra.flags):
         if flag.name in spec.hidden:
             continue
         field_spec = spec.fields.get(flag.name, FieldSpec())
@@ -240,7 +240,9 @@ def arguments(spec: FormSpec) -> tuple[Field, ...]:
 
     A variadic tail such as ``[COMMAND] [ARG...]`` is one field.
     """
-    verb = spec.verb
+    verb = spec.command
+    if verb is None:
+        return ()
     count = verb.min_args + 1 if verb.max_args is None else verb.max_args
     fields = []
     for number in range(count):

@@ -154,6 +154,8 @@ class FieldSpec:
     """Returns completions for the typed text, overriding the flag's completions."""
     choices: Callable[[FormView], Sequence[Candidate]] | None = None
     """Returns fixed choices, selected with ``← →``, overriding the flag's choices."""
+    default: Callable[[FormView], str] = lambda _: ""
+    """Returns the text shown while the field is empty, overriding the flag's default unless it is empty too."""
     fixed: str = ""
     """Why the field is read-only; empty if it is editable."""
     required: bool = True
@@ -216,7 +218,7 @@ class TargetEngine:
 class EditCallbacks:
     """Callbacks of a form that edits an existing object."""
 
-    build: Callable[[FormView, Request], Request | tuple[FlagError, ...]]
+    build: Callable[[FormView, Request], Request | tuple[FlagError, ...]] | None = None
     """Builds the update request from the differences between the original object and the current field values."""
     specs: Callable[[FormView, Request], tuple[Any, Any] | None] | None = None
     """Returns the edited object's Docker spec before and after the edit, for validation; ``None`` if either is unknown.
@@ -245,11 +247,16 @@ def _no_findings(_: FormView) -> Sequence[Diagnostic]:
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class FormSpec:
-    """Declares the form for one Docker command. Instances are compared by identity."""
+    """Declares a form, usually for one docker command. Instances are compared by identity."""
 
     id: str
     """Form ID, such as ``service-create``. Used as ``Location.argument`` to open the form."""
-    verb: AnyVerb
+    command: AnyVerb | None = None
+    """The docker subcommand that the form builds.
+
+    If it is ``None``, the form has only the fields in ``extra``, and the page that shows it decides what submitting
+    does. Each value is validated by the type of its flag.
+    """
     title: str
     """The last part of the breadcrumb, such as ``new service``."""
     view: str
@@ -310,6 +317,12 @@ class FormSpec:
             return await self.gather(cluster, scope)
         except BackendError as error:
             return FormData(problem=f"{error} {error.hint}".strip())
+
+    @property
+    def verb(self) -> AnyVerb:
+        """``command``, for code that handles only the forms of docker commands."""
+        assert self.command is not None
+        return self.command
 
     @property
     def edits(self) -> bool:

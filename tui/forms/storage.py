@@ -51,7 +51,7 @@ def _extra(help: str) -> ExtraFields:
 
 VOLUME = FormSpec(
     id="volume-create",
-    verb=verb_for(VolumeCreate),
+    command=verb_for(VolumeCreate),
     title="new volume",
     view="volumes",
     button="Create",
@@ -71,7 +71,7 @@ VOLUME = FormSpec(
 )
 PULL = FormSpec(
     id="image-pull",
-    verb=verb_for(ImagePull),
+    command=verb_for(ImagePull),
     title="pull image",
     view="images",
     button="Pull",

@@ -29,7 +29,7 @@ class Validation:
     """The form's state, including its request, errors and warnings. In each error or warning, ``flag`` is a field name.
     """
     request: Request | None
-    """The request to send; ``None`` while there are errors."""
+    """The request to send; ``None`` while there are errors, or if the form has no docker command."""
     line: str
     """The equivalent docker command, including invalid values."""
     missing: tuple[str, ...]
@@ -47,6 +47,8 @@ def validate(view: FormView) -> Validation:
     spec, fields = view.spec, all_fields(view.spec)
     rows = {(name, number): finding for name, number, finding in _bad_values(view, fields)}
     diagnostics = list(rows.values())
+    if spec.command is None:
+        return Validation(replace(view, findings=tuple(diagnostics)), None, "", (), rows)
     readable = _without(view, view.values, {finding.flag for finding in diagnostics})
     errors: tuple[FlagError, ...] = ()
     for _ in range(_ROUNDS):
@@ -96,10 +98,9 @@ def _compile_errors(view: FormView, request: Request | None) -> tuple[FlagError,
 
 def _bad_values(view: FormView, fields: Mapping[str, Field]) -> Iterator[tuple[str, int, Diagnostic]]:
     version = view.completion.api_version
-    for name, texts in view.values.items():
-        field = fields.get(name)
-        flag = field.flag if field is not None else None
-        if field is None or flag is None:
+    for name, field in fields.items():
+        flag, texts = field.flag, view.list(name)
+        if flag is None or not texts:
             continue
         if requires_newer_api(flag.since, version):
             message = f'"--{name}" requires API version {flag.since}, but the Docker daemon API version is {version}'

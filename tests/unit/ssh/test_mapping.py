@@ -6,27 +6,33 @@ import tomllib
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from backends.ssh.target import NodeMapping
+from tests.unit.forms.support import make
 from tests.unit.ssh import reach_world as world
 from tests.unit.test_config import settings_of_sample
 from tui.config import load
 from tui.config_nodes import ConfigWriteError, NodeMappings, save_node
-from tui.details.machines.mapping import MappingForm, form_rows, login_rows
-from tui.frame.line_edit import LineEdit
-from tui.frame.mapping import (
-    FIELDS,
-    MappingDraft,
-    draft_of,
-    entries_for,
-    entry,
-    first_problem,
-    mapping,
-    problem,
-    ssh_line,
-)
+from tui.details.machines.access import login_rows
+from tui.forms import ssh
+from tui.forms.draw import field_rows
+from tui.forms.model import Form
 from tui.text.fit import line_width
-from tui.text.span import joined
+from tui.text.span import Line, joined
+
+FIELDS = ssh.SPEC.essentials
+
+
+def form_of(saved: dict[str, NodeMapping] | None = None, hostname: str = "worker-3", **typed: str) -> Form:
+    """The form of a node with the ``saved`` settings, after the user has typed some values."""
+    form = make(ssh.SPEC)
+    form.load(
+        ssh.form_data(replace(world.snapshot().nodes["n3"], hostname=hostname), saved or {}, world.target("10.0.0.3"))
+    )
+    for name, text in typed.items():
+        form.set(name, (text,))
+    return form
 
 
 @pytest.mark.parametrize(
@@ -40,6 +46,7 @@ from tui.text.span import joined
         ("port", "0", False),
         ("port", "٢٢", False),
         ("port", "99999", False),
+        ("port", "ssh", False),
         ("user", "deploy", True),
         ("user", "$(reboot)", False),
         ("jump", "ops@gate:2222,second", True),
@@ -53,12 +60,10 @@ from tui.text.span import joined
     ],
 )
 def test_field_validation(field: str, value: str, valid: bool) -> None:
-    draft = MappingDraft("worker-1").with_value(field, value)
-    assert bool(problem(draft, field)) is not valid
-    assert first_problem(draft) == ("" if valid else field)
-    if not valid:
-        with pytest.raises(ValueError, match=r"\."):
-            mapping(draft)
+    form = form_of(**{field: value})
+    assert [error.flag for error in form.validation.errors] == ([] if valid else [field])
+    assert all(error.message.endswith(".") for error in form.validation.errors)
+    assert (field in ssh.entry(form.view)) is valid
 
 
 @pytest.mark.parametrize(
@@ -69,25 +74,27 @@ def test_field_validation(field: str, value: str, valid: bool) -> None:
         NodeMapping(sudo=False),
     ],
 )
-def test_mapping_round_trips_through_draft(known: NodeMapping) -> None:
-    assert mapping(draft_of("worker-1", known)) == known
+def test_mapping_round_trips_through_the_form(known: NodeMapping) -> None:
+    assert NodeMapping(**ssh.entry(form_of({"worker-3": known}).view)) == known
 
 
 def test_entry_omits_empty_fields() -> None:
-    draft = MappingDraft("worker-1", user="ops", port="2222", sudo="no")
-    assert entry(draft) == {"user": "ops", "port": 2222, "sudo": False}
-    assert entry(MappingDraft("worker-1")) == {}
+    assert ssh.entry(form_of(user="ops", port="2222", sudo="no").view) == {"user": "ops", "port": 2222, "sudo": False}
+    assert ssh.entry(form_of().view) == {}
 
 
 def test_ssh_command_includes_all_settings() -> None:
-    draft = MappingDraft("worker-1", user="ops", port="2222", key="~/.ssh/id", jump="gate", sudo="yes")
-    line = ssh_line(draft, world.target("10.0.0.3"), "worker-3")
+    form = form_of(user="ops", port="2222", key="~/.ssh/id", jump="gate", sudo="yes")
+    line = ssh.ssh_line(form.view, "10.0.0.3")
     assert line == "ssh -i '~/.ssh/id' -p 2222 -J gate ops@10.0.0.3 sudo -n docker system dial-stdio"
 
 
 def test_entry_names_include_a_wildcard() -> None:
-    assert entries_for("worker-3", {}, "") == ("worker-3", "worker-*")
-    assert entries_for("gate", {}, "g*") == ("g*", "gate")
+    for form, names in (
+        (form_of(), ["worker-3", "worker-*"]),
+        (form_of({"g*": NodeMapping()}, "gate"), ["g*", "gate"]),
+    ):
+        assert [one.text for one in form.choices(form.group.fields[-1])] == names
 
 
 # -- the file ------------------------------------------------------------------------------------------
@@ -176,34 +183,41 @@ def test_unwritable_file_is_reported(tmp_path: Path) -> None:
 # -- the page ------------------------------------------------------------------------------------------
 
 
-def form(draft: MappingDraft, saved: MappingDraft, at: int = 0, **more: object) -> MappingForm:
-    """A form on ``worker-3``."""
-    edit = LineEdit.of(draft.value(FIELDS[at])) if at < len(FIELDS) else LineEdit()
-    names = ("worker-3", "worker-*")
-    return MappingForm(
-        draft, saved, at, edit, names, "/home/me/config.toml", True, world.target("10.0.0.3"), "worker-3"
-    )
+def rows_of(form: Form, cells: int, roomy: bool = False) -> list[Line]:
+    fields = field_rows(form, cells, roomy=roomy)
+    assert [position.at for position in fields.positions] == list(range(len(FIELDS)))
+    return ssh.page_rows(form, fields, "/home/me/config.toml", "10.0.0.3", cells, focused=True)
 
 
+@pytest.mark.parametrize("roomy", [False, True])
 @pytest.mark.parametrize("cells", [30, 52, 74])
 @pytest.mark.parametrize("at", range(len(FIELDS) + 1))
-def test_the_form_fits_at_every_field(cells: int, at: int) -> None:
-    draft = MappingDraft("worker-3", host="bad host", user="ops", port="99999", sudo="yes")
-    rows, starts = form_rows(form(draft, MappingDraft("worker-3"), at), cells)
-    assert len(starts) == len(FIELDS) + 1
-    assert starts == sorted(starts)
+def test_the_form_fits_at_every_field(cells: int, at: int, roomy: bool) -> None:
+    form = form_of(host="bad host", user="ops", port="99999", sudo="yes")
+    form.focus(at)
+    rows = rows_of(form, cells, roomy)
     text = joined(rows)
     assert "The port must be a number" in " ".join(text.split())
     assert 'user = "ops"' in text
     assert all(line_width(row) <= cells for row in rows)
 
 
+def test_port_that_is_no_number_is_drawn_as_an_error() -> None:
+    text = joined(rows_of(form_of(port="x"), 74))
+    assert "The port must be a number" in text
+    assert "saving deletes" not in text
+
+
 def test_empty_fields_show_ssh_config_values() -> None:
-    rows, _ = form_rows(form(MappingDraft("worker-3"), MappingDraft("worker-3"), 7), 74)
-    text = joined(rows)
+    text = joined(rows_of(form_of(), 74))
     assert "deploy" in text
     assert "~/.ssh/config" in text
     assert "no saved settings" in text
+
+
+def test_emptied_form_says_that_saving_deletes() -> None:
+    form = form_of({"worker-*": NodeMapping(user="ops")}, user="")
+    assert "saving deletes the settings for worker-*" in joined(rows_of(form, 74))
 
 
 def test_login_rows_show_test_result_sources_and_attempts() -> None:

@@ -1,4 +1,4 @@
-"""Formats the state of the SSH connection to each node, for lists and for the detail pane."""
+"""Formats the state of the SSH connection to each node, for lists, the detail pane and the SSH settings page."""
 
 from __future__ import annotations
 
@@ -73,9 +73,8 @@ def access_text(node: Node, ctx: RenderContext) -> str:
     if access_status is None or access_status.link is None:
         return status
     target = access_status.link.target
-    via = f" via {', '.join(host_label(hop.host, ctx) for hop in target.jump)}" if target.jump else ""
     parts = (
-        f"{address(target)}{via}",
+        address(target) + _via(target, ctx),
         f"from {_origin(target)}",
         _ENGINE_ACCESS.get(access_status.access_method, access_status.access_method),
     )
@@ -244,8 +243,9 @@ def access_block(sheet: Sheet, node: Node) -> None:
             sheet.text(("The managers report its tasks, but not its containers.", "muted"))
         return
     _login(sheet, node, link, access_status)
-    if link.state is not LinkState.LIVE or sheet.full:
-        _add_attempts(sheet, access_status)
+    if access_status.steps and (link.state is not LinkState.LIVE or sheet.full):
+        sheet.head("Attempts")
+        _add_steps(sheet, access_status)
 
 
 def _keys(ctx: RenderContext, *pairs: tuple[str, str]) -> Line:
@@ -259,10 +259,10 @@ def _login(sheet: Sheet, node: Node, link: Link, access_status: NodeAccessStatus
     ctx = sheet.ctx
     report = access_status.link
     live = link.state is LinkState.LIVE
-    target = report.target if report is not None else access_status.targets[0] if access_status.targets else None
+    target = target_of(access_status)
     status = access_line(node, ctx)
     if target is not None:
-        via = f" via {', '.join(host_label(hop.host, ctx) for hop in target.jump)}" if target.jump else ""
+        via = _via(target, ctx)
         summary = (status[0], (" ", ""), (address(target), ""), (via, "muted")) if live else status
         sheet.fact("ssh", summary)
         if not live:
@@ -285,7 +285,18 @@ def _login(sheet: Sheet, node: Node, link: Link, access_status: NodeAccessStatus
     for message in access_status.skipped:
         sheet.fact("skipped", (message, "muted"))
     if sheet.full and target is not None:
-        sheet.rows += facts_grid(target, sheet.cells)
+        sheet.rows += _facts_grid(target, sheet.cells)
+
+
+def target_of(access_status: NodeAccessStatus | None) -> SshTarget | None:
+    """Returns the login that a node's connection uses or, if there is no connection, the first one to try."""
+    if access_status is None:
+        return None
+    return access_status.link.target if access_status.link is not None else next(iter(access_status.targets), None)
+
+
+def _via(target: SshTarget, ctx: RenderContext) -> str:
+    return f" via {', '.join(host_label(hop.host, ctx) for hop in target.jump)}" if target.jump else ""
 
 
 def address(target: SshTarget) -> str:
@@ -299,7 +310,7 @@ def _origin(target: SshTarget) -> str:
     return ", ".join(dict.fromkeys((target.origin, *sources))) if target.origin else ", ".join(sources)
 
 
-def facts_grid(target: SshTarget, cells: int) -> list[Line]:
+def _facts_grid(target: SshTarget, cells: int) -> list[Line]:
     """Renders a table of SSH settings: each value, where it comes from, and which other sources it overrides."""
     rows: list[list[Line | str]] = [
         [((fact.field, "muted"),), fact.value or "none", ((fact.source, "muted"),), ((fact.overridden, "muted"),)]
@@ -308,21 +319,67 @@ def facts_grid(target: SshTarget, cells: int) -> list[Line]:
     return [(), *grid(("", "value", "source", "also set in"), rows, cells, cuts="lmrr")] if rows else []
 
 
-def _add_attempts(sheet: Sheet, access_status: NodeAccessStatus) -> None:
+def _add_steps(sheet: Sheet, access_status: NodeAccessStatus) -> None:
+    """Adds the steps of connecting to a node over SSH, one per row: ``0.1 s  ✓ login  key ~/.ssh/id``."""
+    for step in access_status.steps:
+        mark = (sym("check"), "ok") if step.ok else (sym("fail"), "err")
+        sheet.text((f"{step.seconds:4.1f} s  ", "muted"), mark, (f" {step.name}  ", "muted"), step.text, hang=8)
+
+
+# -- the report beside the SSH settings form ------------------------------------------------------------
+
+
+def login_rows(
+    node: Node,
+    access_status: NodeAccessStatus | None,
+    tested: NodeAccessStatus | None,
+    trying: str,
+    ctx: RenderContext,
+    cells: int,
+) -> list[Line]:
+    """Renders a node's SSH status and settings.
+
+    ``trying`` is the progress message of a running test login, and ``tested`` is the result of a finished one.
+    """
+    sheet = Sheet(ctx, cells, label=11)
+    if trying:
+        sheet.text((f"{sym('changing')} ", "chg"), trying)
+        sheet.gap()
+    elif tested is not None:
+        _tested(sheet, tested)
+    sheet.fact("now", access_line(node, ctx))
+    target = target_of(access_status)
+    if access_status is None or target is None:
+        sheet.text(("Not connected yet; ", "muted"), (ctx.hint("t"), "strong bold"), (" to connect.", "muted"))
+        return list(sheet.lines)
+    sheet.fact(
+        "login", address(target), (f"  {access_status.link.login}" if access_status.link is not None else "", "muted")
+    )
+    others = [address(one) for one in access_status.targets if one is not target]
+    sheet.fact("also tried", (", ".join(others), "muted"))
+    if access_status.problem is not None:
+        sheet.fact("why", (str(access_status.problem), "err"))
+        sheet.fact("fix", access_status.problem.hint)
+    for message in access_status.skipped:
+        sheet.fact("skipped", (message, "muted"))
+    sheet.head("Sources", "in order of priority")
+    sheet.rows += _facts_grid(target, cells)[1:]
     if access_status.steps:
         sheet.head("Attempts")
-        for row in step_rows(access_status):
-            sheet.text(row, hang=8)
+        _add_steps(sheet, access_status)
+    if access_status.note:
+        sheet.text((access_status.note, "muted"))
+    sheet.gap()
+    sheet.text(("A refused login is not retried automatically: servers may ban repeated attempts.", "muted"))
+    return list(sheet.lines)
 
 
-def step_rows(access_status: NodeAccessStatus) -> list[Line]:
-    """Renders the steps of connecting to a node over SSH, one per row: ``0.1 s  ✓ login  key ~/.ssh/id``."""
-    return [
-        line(
-            (f"{step.seconds:4.1f} s  ", "muted"),
-            (sym("check") if step.ok else sym("fail"), "ok" if step.ok else "err"),
-            (f" {step.name}  ", "muted"),
-            step.text,
-        )
-        for step in access_status.steps
-    ]
+def _tested(sheet: Sheet, tested: NodeAccessStatus) -> None:
+    sheet.head("Connection test")
+    if tested.problem is None:
+        sheet.text((f"{sym('ok')} ", "ok"), f"The engine responds: {tested.access_method}.")
+    else:
+        sheet.text((f"{sym('fail')} ", "err"), str(tested.problem), hang=2)
+        sheet.text((tested.problem.hint, "muted"), indent=2)
+    _add_steps(sheet, tested)
+    sheet.gap()

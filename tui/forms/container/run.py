@@ -75,7 +75,7 @@ FIELDS = MappingProxyType(
 )
 SPEC = FormSpec(
     id="container-run",
-    verb=verb_for(ContainerRun),
+    command=verb_for(ContainerRun),
     title="run",
     view="containers",
     button="Run",

@@ -113,7 +113,7 @@ def _spec(request: type[DataCreate]) -> FormSpec:
     name = noun.upper()
     return FormSpec(
         id=f"{noun}-create",
-        verb=verb_for(request),
+        command=verb_for(request),
         title=f"new {noun}",
         view=f"{noun}s",
         button="Create",

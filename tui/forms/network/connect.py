@@ -249,7 +249,7 @@ def _done(view: FormView, outcome: Outcome) -> Location:
 
 SPEC = FormSpec(
     id="network-connect",
-    verb=verb_for(NetworkConnect),
+    command=verb_for(NetworkConnect),
     title="connect a container",
     view="networks",
     button="Connect",

@@ -130,7 +130,7 @@ async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
 
 SPEC = FormSpec(
     id="network-create",
-    verb=verb_for(NetworkCreate),
+    command=verb_for(NetworkCreate),
     title="new network",
     view="networks",
     button="Create",

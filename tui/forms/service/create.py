@@ -70,7 +70,7 @@ FIELDS = MappingProxyType(
 
 SPEC = FormSpec(
     id="service-create",
-    verb=verb_for(ServiceCreate),
+    command=verb_for(ServiceCreate),
     title="new service",
     view="services",
     button="Create",

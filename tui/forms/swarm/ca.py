@@ -53,7 +53,7 @@ def _done(view: FormView, outcome: Outcome) -> Location:
 
 SPEC = FormSpec(
     id="swarm-ca",
-    verb=verb_for(SwarmCa),
+    command=verb_for(SwarmCa),
     title="certificate authority",
     view="nodes",
     button="Rotate",

@@ -117,7 +117,7 @@ async def _facts(cluster: Cluster) -> Facts | None:
 
 SPEC = FormSpec(
     id="swarm-init",
-    verb=verb_for(SwarmInit),
+    command=verb_for(SwarmInit),
     title="start a swarm",
     view="nodes",
     button="Start",

@@ -222,7 +222,7 @@ def rebase(view: FormView, spec: Any, version: int) -> Original:
 
 SPEC = FormSpec(
     id="node-update",
-    verb=verb_for(NodeUpdate),
+    command=verb_for(NodeUpdate),
     title="edit",
     view="nodes",
     button="Update",

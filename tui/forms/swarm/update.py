@@ -128,7 +128,7 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
 
 SPEC = FormSpec(
     id="swarm-update",
-    verb=verb_for(SwarmUpdate),
+    command=verb_for(SwarmUpdate),
     title="swarm settings",
     view="nodes",
     button="Update",

@@ -14,15 +14,18 @@ from backends.errors import BackendError
 from backends.folders import abbreviate as short_path
 from backends.model import Key, Kind, Node
 from backends.ssh.report import NodeAccessStatus
-from backends.ssh.target import NodeMapping, mapping_of
+from backends.ssh.target import NodeMapping
 from tui.bridge import Frame
 from tui.config_nodes import ConfigWriteError
-from tui.details.machines.mapping import MappingForm, form_rows, login_rows
+from tui.details.machines.access import login_rows, target_of
+from tui.forms import ssh
+from tui.forms.draw import RenderedFields, field_rows
+from tui.forms.fields import InputType
+from tui.forms.keys import type_key
+from tui.forms.model import Form, new_form
 from tui.frame import titles
 from tui.frame.interest import ALWAYS
 from tui.frame.layout import Layout
-from tui.frame.line_edit import LineEdit
-from tui.frame.mapping import FIELDS, SUDO, MappingDraft, draft_of, entries_for, entry, first_problem, mapping, problem
 from tui.locations import Location
 from tui.screens.own_keys import OwnKeysPage
 from tui.tables.spec import RenderContext
@@ -33,8 +36,10 @@ from tui.widgets.scrolling import MOVES
 
 #: Minimum width for showing the form beside the connection report.
 SIDE_BY_SIDE_WIDTH = 120
-#: Maximum height of the form when it is above the connection report.
-FORM_ROWS = 18
+#: Height of the form when it is above the connection report: the fields, one line of help and the button.
+FORM_ROWS = 11
+#: Minimum height of the form for showing the help of every field.
+_ROOMY_ROWS = 36
 
 
 class SshSettingsPage(OwnKeysPage):
@@ -47,24 +52,18 @@ class SshSettingsPage(OwnKeysPage):
         self.report = LinesView(id="report")
         self.line = VLine(id="reach-line")
         self.form_rule = TitleRule(id="form-rule")
-        self.form = LinesView(id="form")
+        self.fields = LinesView(id="form", margin=0)
         self.lay_out(self.regions)
-        self._field_starts: list[int] = []
-        """Index of the first line of each field of the SSH settings form, and of its save button."""
+        self._drawn = RenderedFields((), (), (0, 0))
         self._ctx: RenderContext | None = None
-        self._drafts: dict[str, MappingDraft] = {}
-        self._at = 0
-        self._edit = LineEdit()
+        self._forms: dict[str, Form] = {}
+        """The form of each node that has been shown, by node ID."""
         self._on_form = True
         self._testing: asyncio.Task[None] | None = None
         self._tested: NodeAccessStatus | None = None
 
     def compose(self) -> ComposeResult:
-        yield self.rule
-        yield self.report
-        yield self.line
-        yield self.form_rule
-        yield self.form
+        yield from (self.rule, self.report, self.line, self.form_rule, self.fields)
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
         """Returns the pane positions.
@@ -72,7 +71,7 @@ class SshSettingsPage(OwnKeysPage):
         The SSH settings form is beside the node's SSH connection status if there is room, otherwise above it.
         """
         if width >= SIDE_BY_SIDE_WIDTH:
-            right = min(76, max(54, width * 2 // 5))
+            right = min(80, max(60, width * 9 // 20))
             left = width - right - 1
             self.line.show({0: "┬"})
             return {
@@ -82,7 +81,7 @@ class SshSettingsPage(OwnKeysPage):
                 "form-rule": Region(left + 1, 0, right, 1),
                 "form": Region(left + 1, 1, right, height - 1),
             }
-        form = max(3, min(FORM_ROWS, height - 5))
+        form = max(3, min(max(FORM_ROWS, height // 2), height - 5))
         return {
             "form-rule": Region(0, 0, width, 1),
             "form": Region(0, 1, width, form),
@@ -90,7 +89,7 @@ class SshSettingsPage(OwnKeysPage):
             "report": Region(0, 2 + form, width, max(0, height - form - 2)),
         }
 
-    # The node and its draft
+    # The node and its form
 
     @property
     def node(self) -> Node | None:
@@ -105,51 +104,34 @@ class SshSettingsPage(OwnKeysPage):
         return self._ctx.access_status.get(node.id) if node is not None and self._ctx is not None else None
 
     @property
-    def saved(self) -> MappingDraft:
-        """The node's SSH settings as saved in the configuration."""
-        node = self.node
-        if node is None:
-            return MappingDraft("")
-        name, saved_mapping = mapping_of(self._mappings(), node.hostname, node.id)
-        return draft_of(name or node.hostname or node.id, saved_mapping)
+    def form(self) -> Form:
+        """The form of the node that is shown, which must still be in the swarm."""
+        node, ctx = self.node, self._ctx
+        assert node is not None
+        assert ctx is not None
+        if node.id not in self._forms:
+            self._forms[node.id] = new_form(ssh.SPEC, ctx, self.ui.cluster.engine, self.ui.keymap.mode_keys)
+            self._load(node)
+        return self._forms[node.id]
 
-    @property
-    def draft(self) -> MappingDraft:
-        """The node's SSH settings as currently edited."""
-        node = self.node
-        return self._drafts.get(node.id, self.saved) if node is not None else MappingDraft("")
-
-    def _mappings(self) -> dict[str, NodeMapping]:
-        store = self.ui.session.mappings
-        return store.all() if store is not None else {}
-
-    @property
-    def _field(self) -> str:
-        """Name of the focused form field; empty if the save button has the focus."""
-        return FIELDS[self._at] if self._at < len(FIELDS) else ""
-
-    def _set(self, field: str, value: str) -> None:
-        node = self.node
-        if node is not None:
-            self._drafts[node.id] = self.draft.with_value(field, value)
-            if self._field == field and self._edit.text != value:
-                self._edit = LineEdit.of(value)
-
-    def _names(self) -> Sequence[str]:
-        node = self.node
-        return entries_for(node.hostname or node.id, self._mappings(), self.saved.name) if node is not None else ()
+    def _load(self, node: Node, *, keep_edits: bool = True) -> None:
+        """Updates the form with the node's saved settings, which saving a pattern for another node can change."""
+        form, store = self.form, self.ui.session.mappings
+        edited = keep_edits and form.touched
+        form.gathered = ssh.form_data(node, store.all() if store is not None else {}, target_of(self.access_status))
+        if form.touched and not edited:
+            form.fill(form.saved, undo=False)
 
     # Testing and saving
 
     def _is_valid(self) -> bool:
-        """Returns whether the edited SSH settings are valid. If not, focuses the first invalid field and shows its
-        error.
-        """
-        invalid_field = first_problem(self.draft)
-        if invalid_field:
-            self._move(True, FIELDS.index(invalid_field))
-            self.ui.show_message(problem(self.draft, invalid_field), bad=True)
-        return not invalid_field
+        """Returns whether the form is valid. If not, focuses the first invalid field and shows its error."""
+        errors = self.form.validation.errors
+        if errors:
+            self.form.go(errors[0].flag)
+            self._focus(on_form=True)
+            self.ui.show_message(errors[0].message, bad=True)
+        return not errors
 
     def _start_test(self) -> None:
         node = self.node
@@ -158,7 +140,8 @@ class SshSettingsPage(OwnKeysPage):
         self.close()
         self.ui.prompts.expect_login(node.id)
         self._tested = None
-        self._testing = asyncio.create_task(self._test(node, mapping(self.draft)), name="test a mapping")
+        candidate = NodeMapping(**ssh.entry(self.form.view))
+        self._testing = asyncio.create_task(self._test(node, candidate), name="test a mapping")
         self._testing.add_done_callback(lambda task: None if task.cancelled() else task.exception())
 
     async def _test(self, node: Node, candidate: NodeMapping) -> None:
@@ -175,48 +158,42 @@ class SshSettingsPage(OwnKeysPage):
             self._show()
 
     def _apply_suggestion(self) -> None:
-        tested = self._tested or self.access_status
+        tested = (self._tested or self.access_status) if self.node is not None else None
         if tested is not None and tested.problem is not None and "sudo" in tested.problem.hint:
-            self._set("sudo", "yes")
+            self.form.set("sudo", ("yes",))
         else:
             self.ui.hint("no suggestion")
 
     def _save(self) -> None:
-        node, screen = self.node, self.ui
-        draft, store = self.draft, screen.session.mappings
+        node, screen, store = self.node, self.ui, self.ui.session.mappings
         if node is None or store is None:
             screen.show_message("This session has no configuration file to save to.", bad=True)
             return
         if not self._is_valid():
             return
-        if draft == self.saved:
+        if not self.form.touched:
             screen.hint("no changes")
             return
+        name, values = ssh.entry_name(self.form.view), ssh.entry(self.form.view)
         try:
-            mappings = store.save(draft.name, mapping(draft), entry(draft))
+            mappings = store.save(name, NodeMapping(**values), values)
         except ConfigWriteError as error:
             screen.show_message(str(error), bad=True)
             return
-        self._drafts.pop(node.id, None)
-        nodes = screen.cluster.nodes
-        if nodes is not None:
-            nodes.map(mappings)
+        self._load(node, keep_edits=False)
+        if screen.cluster.nodes is not None:
+            screen.cluster.nodes.map(mappings)
             screen.call("node-try", node.id)
-        live = (
-            self.access_status is not None
-            and self.access_status.problem is None
-            and bool(self.access_status.access_method)
-        )
+        status = self.access_status
+        live = status is not None and status.problem is None and bool(status.access_method)
         later = "; applies to the next connection" if live else ""
-        screen.show_message(f"saved {draft.name} to {short_path(str(store.path))}{later}")
+        screen.show_message(f"saved {name} to {short_path(str(store.path))}{later}")
 
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        if location.scope != self.location.scope or self._ctx is None:
-            self.location, self._ctx = location, ctx
-            self._at, self._on_form, self._tested = 0, True, None
-            self._edit = LineEdit.of(self.draft.value(FIELDS[0]))
+        if location.scope != self.location.scope:
+            self._on_form, self._tested = True, None
         self.location, self._ctx = location, ctx
         self._show()
 
@@ -259,7 +236,7 @@ class SshSettingsPage(OwnKeysPage):
         return Interest(ALWAYS | {Kind.ENGINE})
 
     def focus_pane(self) -> None:
-        (self.form if self._on_form else self.report).focus()
+        (self.fields if self._on_form else self.report).focus()
 
     def footer(self, width: int) -> Line | None:
         if self._on_form:
@@ -275,7 +252,7 @@ class SshSettingsPage(OwnKeysPage):
         if name in MOVES:
             self.report.move(MOVES[name])
         elif name in ("next-pane", "previous-pane"):
-            self._move(not self._on_form)
+            self._focus(on_form=not self._on_form)
         else:
             return False
         return True
@@ -295,69 +272,37 @@ class SshSettingsPage(OwnKeysPage):
     @property
     def action_handlers(self) -> Mapping[str, Callable[[], object]]:
         return {
-            "reach.next": self._next,
-            "reach.previous": lambda: self._move(True, max(0, self._at - 1)),
-            "reach.down": lambda: self._move(True, min(self._at + 1, len(FIELDS))),
-            "reach.enter": self._enter,
+            "reach.next": lambda: self._step(1) if self.form.field else self._focus(on_form=False),
+            "reach.previous": lambda: self._step(-1),
+            "reach.down": lambda: self._step(1),
+            "reach.enter": lambda: self._step(1) if self.form.field else self._save(),
             "reach.try": self._start_test,
             "reach.save": self._save,
-            "reach.as-saved": self._revert_field,
+            "reach.as-saved": lambda: self.form.reset_field(),
             "reach.offer": self._apply_suggestion,
             "reach.story-down": lambda: self.report.move("page-down"),
             "reach.story-up": lambda: self.report.move("page-up"),
         }
 
-    def _next(self) -> None:
-        if self._field:
-            self._move(True, self._at + 1)
-        else:
-            self._move(False)
-
-    def _enter(self) -> None:
-        if self._field:
-            self._move(True, self._at + 1)
-        else:
-            self._save()
-
-    def _revert_field(self) -> None:
-        if self._field:
-            self._set(self._field, self.saved.value(self._field))
-
     def after_key(self) -> None:
         self._show()
 
     def paste(self, text: str) -> bool:
-        if not self._on_form or self._field in ("", "sudo", "name"):
+        field = self.form.field if self.typing else None
+        if field is None or field.input_type is not InputType.TEXT:
             return False
-        self._edit = self._edit.insert(text.strip())
-        self._set(self._field, self._edit.text)
+        self.form.paste(text.strip())
         self._show()
         return True
 
     def type_key(self, key: str, character: str | None) -> bool:
-        if not self.typing or key == "escape":
-            return False
-        field = self._field
-        if field in ("sudo", "name"):
-            if key in ("left", "right", "space"):
-                options = SUDO if field == "sudo" else self._names()
-                step = -1 if key == "left" else 1
-                current = self.draft.value(field)
-                at = options.index(current) if current in options else 0
-                self._set(field, options[(at + step) % len(options)])
-        elif field:
-            changed = self._edit.key(key, character)
-            if changed is not None:
-                self._edit = changed
-                self._set(field, changed.text)
-        return True
+        return self.typing and (type_key(self.form, key, character) or key != "escape")
 
-    def _move(self, on_form: bool, at: int | None = None) -> None:
+    def _step(self, by: int) -> None:
+        self.form.focus(self.form.at + by)
+
+    def _focus(self, *, on_form: bool) -> None:
         self._on_form = on_form
-        if at is not None:
-            self._at = at
-            if self._field:
-                self._edit = LineEdit.of(self.draft.value(self._field))
         self.focus_pane()
         self._show()
         self.ui.focus_moved()
@@ -368,39 +313,24 @@ class SshSettingsPage(OwnKeysPage):
         ctx, node = self._ctx, self.node
         if ctx is None or not self.ready:
             return
-        left = titles.path(ctx.snapshot, self.location, "reach")
-        self.rule.show(left, (), active=not self._on_form)
+        self.rule.show(titles.path(ctx.snapshot, self.location, "reach"), (), active=not self._on_form)
         if node is None:
             self.report.show([(("The node has left the swarm.", "strong bold"),)])
-            self.form.show(())
+            self.fields.show(())
             self.form_rule.show((("SSH settings", ""),), (), active=False)
             return
         trying = f"testing {node.name} with this draft" if self._testing is not None else ""
-        width = max(20, self.report.text_width)
-        self.report.show(login_rows(node, self.access_status, self._tested, trying, ctx, width))
-        access_status, draft, saved = self.access_status, self.draft, self.saved
-        target = access_status.link.target if access_status is not None and access_status.link is not None else None
-        if target is None and access_status is not None and access_status.targets:
-            target = access_status.targets[0]
-        store = self.ui.session.mappings
-        form = MappingForm(
-            draft,
-            saved,
-            self._at,
-            self._edit,
-            self._names(),
-            str(store.path) if store is not None else "",
-            self._on_form,
-            target,
-            node.hostname,
-            self.ui.keymap.mode_keys.shown("reach.save"),
-        )
-        rows, starts = form_rows(form, max(30, self.form.text_width))
-        self.form.show(rows)
-        self._field_starts = starts
-        self.form.reveal(min(starts[self._at] + 1, len(rows) - 1))
-        self.form.reveal(starts[self._at])
-        count = sum(draft.value(field) != saved.value(field) for field in FIELDS)
+        self.report.show(login_rows(node, self.access_status, self._tested, trying, ctx, self.report.text_width))
+        self._load(node)
+        form, store, target = self.form, self.ui.session.mappings, target_of(self.access_status)
+        cells = max(30, self.fields.text_width - 1)
+        self._drawn = field_rows(form, cells, roomy=self.fields.size.height >= _ROOMY_ROWS, focused=self._on_form)
+        path, host = str(store.path) if store is not None else "", target.host if target else node.hostname
+        self.fields.show(ssh.page_rows(form, self._drawn, path, host, cells, focused=self._on_form))
+        if self._on_form:
+            for row in reversed(self._drawn.focus_range) if form.field else (len(self._drawn.lines),):
+                self.fields.reveal(row)
+        count = sum(map(form.changed, ssh.SPEC.essentials))
         note: Line = ((f"draft, {count} changed", ""),) if count else (("unchanged", "muted"),)
         self.form_rule.show(((f"SSH settings of {node.name}", ""),), note, active=self._on_form)
 
@@ -409,10 +339,9 @@ class SshSettingsPage(OwnKeysPage):
         self._show()
 
     def on_lines_view_clicked(self, message: LinesView.Clicked) -> None:
-        """Focuses the clicked field."""
+        """Focuses the clicked pane, and the clicked field or button."""
         message.stop()
-        if message.view is self.form:
-            at = sum(start <= message.index for start in self._field_starts) - 1
-            self._move(True, max(0, at))
-        else:
-            self._move(False)
+        if message.view is self.fields and self.node is not None:
+            above = sum(position.line <= message.index for position in self._drawn.positions)
+            self.form.focus(above if message.index >= len(self._drawn.lines) else above - 1)
+        self._focus(on_form=message.view is self.fields)
