@@ -9,11 +9,12 @@ import signal
 from pathlib import Path
 
 import pytest
+from rich.color import ColorSystem
 
 from tui.cli import StartOptions, parse
-from tui.look.colors import INDEX, TRUE
-from tui.look.tokens import Depth, detect, wants_ascii
-from tui.start.skeleton import COLOURS, Skeleton, _ascii, _SgrStyler, frame, read_appearance
+from tui.look.detection import wants_ascii
+from tui.look.tokens import ColorMode, Depth, detect, palette
+from tui.start.skeleton import Skeleton, _SgrStyler, frame, read_appearance
 
 UTF8 = {"LANG": "C.UTF-8", "TERM": "xterm-256color"}
 
@@ -32,12 +33,18 @@ def cells(text: str, width: int, height: int) -> list[str]:
     return ["".join(row).rstrip() for row in rows]
 
 
-def test_colours_match_the_palette() -> None:
-    # GIVEN the tokens it repeats, since the palette itself needs Rich
-    for token, (dark, light, dark_index, light_index) in COLOURS.items():
-        # THEN they are the same
-        assert TRUE[token] == (f"#{dark}", f"#{light}")
-        assert INDEX[token] == (dark_index, light_index)
+@pytest.mark.parametrize("theme", ["dark", "light"])
+@pytest.mark.parametrize("depth", [Depth.TRUE, Depth.C256, Depth.C16])
+def test_colours_match_the_palette(theme: str, depth: Depth) -> None:
+    # GIVEN its own escape codes, since the palette needs Rich
+    ink = _SgrStyler(StartOptions(), {}, {"theme": theme, "color": depth.value})
+    colours = palette(ColorMode(depth, theme == "dark"))
+    system = {Depth.TRUE: ColorSystem.TRUECOLOR, Depth.C256: ColorSystem.EIGHT_BIT}.get(depth, ColorSystem.STANDARD)
+    for token in ("bg", "surf", "text", "strong", "muted", "faint", "line", "accent", "onaccent", "chg"):
+        # THEN they are the same, as text and as background
+        colour = colours.color(token).downgrade(system)
+        codes = (*colour.get_ansi_codes(), *colour.get_ansi_codes(foreground=False))
+        assert colour.is_default or ink(token, token) == f"\x1b[0;{';'.join(codes)}m"
 
 
 @pytest.mark.parametrize(
@@ -62,9 +69,9 @@ def test_terminal_detection_matches_the_app(environ: dict[str, str]) -> None:
     # WHEN both look at the same environment
     ink, choice = _SgrStyler(StartOptions(), environ, {}), detect(environ)
     # THEN they draw alike
-    assert ink.depth == {Depth.TRUE: "true", Depth.C256: "256", Depth.C16: "16", Depth.MONO: "none"}[choice.depth]
+    assert ink.depth == choice.depth
     assert ink.light != choice.dark
-    assert _ascii(StartOptions(), environ) == wants_ascii(environ)
+    assert frame(StartOptions(), 80, 24, environ).isascii() == wants_ascii(environ)
 
 
 @pytest.mark.parametrize("size", [(80, 24), (120, 36), (160, 48), (200, 60), (40, 10), (20, 5), (3, 2)])

@@ -1,83 +1,42 @@
-"""Colour tables for each terminal colour depth. Each entry is a (dark theme, light theme) pair."""
+"""Colour tables for each terminal colour depth. Imported in the first milliseconds of startup, so it imports nothing."""
 
-from __future__ import annotations
-
-from collections.abc import Mapping
-from typing import Final
-
-Pair = tuple[str, str]
-
-TRUE: Final[Mapping[str, Pair]] = {
-    "bg": ("#0f131a", "#fbfbf9"),
-    "surf": ("#151b24", "#f1f3f1"),
-    "raised": ("#1b232e", "#ffffff"),
-    "field": ("#1b232e", "#eef1f3"),
-    "fieldf": ("#22303f", "#dcebf8"),
-    "sel": ("#1a344e", "#cfe4f6"),
-    "selx": ("#1c2632", "#e6eaed"),
-    "shade": ("#0b0e13", "#e3e5e4"),
-    "line": ("#303b49", "#c3cad1"),
-    "text": ("#d6dde7", "#22303c"),
-    "strong": ("#f2f6fb", "#0b141c"),
-    "muted": ("#8e9baa", "#55626f"),
-    "faint": ("#647182", "#7a8794"),
-    "accent": ("#5cb8f5", "#0a63ad"),
-    "onaccent": ("#07121c", "#ffffff"),
-    "ok": ("#6fc98b", "#1a7335"),
-    "chg": ("#c6a2f2", "#7439ad"),
-    "warn": ("#e8b65a", "#8a5700"),
-    "err": ("#f47c7c", "#b3261e"),
-    "off": ("#8e9baa", "#55626f"),
-    "errbg": ("#3a1d22", "#fbe3e1"),
-    "prodbg": ("#a4262c", "#b3261e"),
-    "prodbar": ("#25161a", "#f8e7e5"),
-    "stagebg": ("#8a5a00", "#8a5700"),
-    "term": ("#0a0d12", "#ffffff"),
-    "r1": ("#7cc4ff", "#0a63ad"),
-    "r2": ("#f0b27a", "#9a4f00"),
-    "r3": ("#8fd19e", "#1a7335"),
-    "r4": ("#e59ad6", "#96307f"),
-    "r5": ("#d8c97a", "#6b5d00"),
-    "r6": ("#9db4ff", "#3f4fb5"),
-}
-
-#: Indices into the 256-colour palette.
-INDEX: Final[Mapping[str, tuple[int, int]]] = {
-    "bg": (233, 231),
-    "surf": (234, 255),
-    "raised": (235, 231),
-    "field": (235, 254),
-    "fieldf": (237, 195),
-    "sel": (236, 153),
-    "selx": (235, 254),
-    "shade": (232, 254),
-    "line": (238, 250),
-    "text": (253, 236),
-    "strong": (231, 233),
-    "muted": (247, 240),
-    "faint": (243, 244),
-    "accent": (75, 25),
-    "onaccent": (233, 231),
-    "ok": (78, 22),
-    "chg": (183, 91),
-    "warn": (179, 94),
-    "err": (210, 124),
-    "off": (247, 240),
-    "errbg": (52, 224),
-    "prodbg": (124, 124),
-    "prodbar": (234, 224),
-    "stagebg": (94, 94),
-    "term": (232, 231),
-    "r1": (117, 25),
-    "r2": (216, 94),
-    "r3": (115, 23),
-    "r4": (176, 96),
-    "r5": (186, 58),
-    "r6": (147, 61),
+#: The colour in the dark theme and in the light theme, each as (24-bit colour, index into the 256-colour palette).
+THEMED = {
+    "bg": (("#0f131a", 233), ("#fbfbf9", 231)),
+    "surf": (("#151b24", 234), ("#f1f3f1", 255)),
+    "raised": (("#1b232e", 235), ("#ffffff", 231)),
+    "field": (("#1b232e", 235), ("#eef1f3", 254)),
+    "fieldf": (("#22303f", 237), ("#dcebf8", 195)),
+    "sel": (("#1a344e", 236), ("#cfe4f6", 153)),
+    "selx": (("#1c2632", 235), ("#e6eaed", 254)),
+    "shade": (("#0b0e13", 232), ("#e3e5e4", 254)),
+    "line": (("#303b49", 238), ("#c3cad1", 250)),
+    "text": (("#d6dde7", 253), ("#22303c", 236)),
+    "strong": (("#f2f6fb", 231), ("#0b141c", 233)),
+    "muted": (("#8e9baa", 247), ("#55626f", 240)),
+    "faint": (("#647182", 243), ("#7a8794", 244)),
+    "accent": (("#5cb8f5", 75), ("#0a63ad", 25)),
+    "onaccent": (("#07121c", 233), ("#ffffff", 231)),
+    "ok": (("#6fc98b", 78), ("#1a7335", 22)),
+    "chg": (("#c6a2f2", 183), ("#7439ad", 91)),
+    "warn": (("#e8b65a", 179), ("#8a5700", 94)),
+    "err": (("#f47c7c", 210), ("#b3261e", 124)),
+    "off": (("#8e9baa", 247), ("#55626f", 240)),
+    "errbg": (("#3a1d22", 52), ("#fbe3e1", 224)),
+    "prodbg": (("#a4262c", 124), ("#b3261e", 124)),
+    "prodbar": (("#25161a", 234), ("#f8e7e5", 224)),
+    "stagebg": (("#8a5a00", 94), ("#8a5700", 94)),
+    "term": (("#0a0d12", 232), ("#ffffff", 231)),
+    "r1": (("#7cc4ff", 117), ("#0a63ad", 25)),
+    "r2": (("#f0b27a", 216), ("#9a4f00", 94)),
+    "r3": (("#8fd19e", 115), ("#1a7335", 23)),
+    "r4": (("#e59ad6", 176), ("#96307f", 96)),
+    "r5": (("#d8c97a", 186), ("#6b5d00", 58)),
+    "r6": (("#9db4ff", 147), ("#3f4fb5", 61)),
 }
 
 #: The terminal's own 16 colours; missing tokens use its default.
-ANSI: Final[Mapping[str, int]] = {
+ANSI = {
     "line": 8,
     "faint": 8,
     "accent": 6,

@@ -17,22 +17,6 @@ _NAMES16 = (
     *("bright_blue", "bright_magenta", "bright_cyan", "bright_white"),
 )
 
-#: Component colours by state name, so that a skin can change one of them.
-STATE_VARIABLES = {
-    "task-running": "ok",
-    "task-starting": "chg",
-    "task-pending": "warn",
-    "task-failed": "err",
-    "task-complete": "off",
-    "service-healthy": "ok",
-    "service-updating": "chg",
-    "service-pending": "warn",
-    "service-failing": "err",
-    "node-ready": "ok",
-    "node-down": "err",
-    "node-drained": "off",
-}
-
 
 def css_color(choice: ColorMode, token: str) -> str:
     """Returns a named theme colour, such as ``accent``, in Textual CSS syntax.
@@ -46,15 +30,8 @@ def css_color(choice: ColorMode, token: str) -> str:
     return f"#{red:02x}{green:02x}{blue:02x}"
 
 
-def variables(choice: ColorMode) -> dict[str, str]:
-    """Returns the theme's Textual CSS variables: ``$d-<name>`` for each colour, and aliases like ``$task-running``."""
-    return {f"d-{token}": css_color(choice, token) for token in sorted(TOKENS)} | {
-        name: css_color(choice, token) for name, token in STATE_VARIABLES.items()
-    }
-
-
 def theme(choice: ColorMode) -> Theme:
-    """Returns the Textual theme for a colour mode. The theme is named ``choice.name``."""
+    """Returns the Textual theme for a colour mode. It is named ``choice.name``, and defines ``$d-<colour>``."""
 
     def c(token: str) -> str:
         return css_color(choice, token)
@@ -91,7 +68,7 @@ def theme(choice: ColorMode) -> Theme:
         dark=choice.dark,
         ansi=choice.ansi,
         variables={
-            **variables(choice),
+            **{f"d-{token}": c(token) for token in TOKENS},
             "text": c("text"),
             "text-muted": c("muted"),
             "text-disabled": c("faint"),

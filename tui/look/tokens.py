@@ -1,4 +1,4 @@
-"""Detects terminal capabilities, and converts style names ("tokens", such as ``err`` or ``muted``) to Rich styles."""
+"""Describes a terminal's colours, and converts style names ("tokens", such as ``err`` or ``muted``) to Rich styles."""
 
 from __future__ import annotations
 
@@ -11,7 +11,9 @@ from msgspec import Struct
 from rich.color import Color, ColorSystem
 from rich.style import Style
 
-from tui.look.colors import ANSI, INDEX, TRUE, rgb_of_index
+from tui.look.colors import ANSI, THEMED, rgb_of_index
+from tui.look.detection import DEPTHS, color_depth, is_dark
+from tui.look.detection import wants_ascii as wants_ascii
 from tui.text.span import ATTRIBUTES, TOKENS, Span
 
 
@@ -39,11 +41,6 @@ class ColorMode(Struct, frozen=True):
         return self.depth in (Depth.C16, Depth.MONO)
 
 
-#: Terminals that support 24-bit colour even without ``COLORTERM``, which SSH rarely forwards.
-_TRUE_TERMS = ("xterm-kitty", "alacritty", "foot", "wezterm", "xterm-ghostty", "contour", "rio")
-_DEPTHS = {"truecolor": Depth.TRUE, "24bit": Depth.TRUE, "256": Depth.C256, "16": Depth.C16, "none": Depth.MONO}
-
-
 def detect(environ: Mapping[str, str], theme: str = "auto", color: str = "auto") -> ColorMode:
     """Returns how many colours the terminal supports and whether its background is dark.
 
@@ -53,46 +50,9 @@ def detect(environ: Mapping[str, str], theme: str = "auto", color: str = "auto")
     """
     if theme not in ("auto", "dark", "light"):
         raise ValueError(f"theme must be auto, dark or light, not {theme}")
-    if color != "auto" and color not in _DEPTHS:
+    if color != "auto" and color not in DEPTHS:
         raise ValueError(f"color must be auto, truecolor, 256, 16 or none, not {color}")
-    dark = _dark(environ) if theme == "auto" else theme == "dark"
-    return ColorMode(_depth(environ) if color == "auto" else _DEPTHS[color], dark)
-
-
-def _depth(environ: Mapping[str, str]) -> Depth:
-    term = environ.get("TERM", "").lower()
-    if environ.get("NO_COLOR") or term in ("dumb", "unknown"):
-        return Depth.MONO
-    if environ.get("COLORTERM", "").strip().lower() in ("truecolor", "24bit") or environ.get("WT_SESSION"):
-        return Depth.TRUE
-    if term.startswith(_TRUE_TERMS) or term.endswith("-direct"):
-        return Depth.TRUE
-    return Depth.C256 if "256" in term else Depth.C16
-
-
-def _dark(environ: Mapping[str, str]) -> bool:
-    """Returns whether the terminal's background is dark; true if unknown.
-
-    Terminals such as rxvt and Konsole put the background's colour number in the last field of ``COLORFGBG``. Colours 0
-    to 6 and 8 are dark.
-    """
-    background = environ.get("COLORFGBG", "").rpartition(";")[2]
-    return not (background.isdigit() and int(background) >= 7 and int(background) != 8)
-
-
-def wants_ascii(environ: Mapping[str, str], option: str = "auto") -> bool:
-    """Returns whether to draw in ASCII only. ``option`` is ``auto``, ``yes`` or ``no``.
-
-    ASCII is needed for non-UTF-8 locales and terminals that lack the symbols. The ``C`` locale, common over SSH, is
-    ignored because it says nothing about the terminal.
-    """
-    if option != "auto":
-        return option == "yes"
-    if environ.get("TERM", "").lower() in ("dumb", "linux", "vt100", "vt220"):
-        return True
-    locale = next((environ[name] for name in ("LC_ALL", "LC_CTYPE", "LANG") if environ.get(name)), "")
-    charset = locale.partition(".")[2].partition("@")[0].lower().replace("-", "")
-    return bool(charset) and charset != "utf8"
+    return ColorMode(Depth(color_depth(environ, color)), is_dark(environ, theme))
 
 
 def prepare(choice: ColorMode, environ: MutableMapping[str, str]) -> None:
@@ -136,15 +96,14 @@ class Palette:
         """Returns the colour for a name such as ``accent``; the terminal's default if the theme leaves it unset."""
         if token not in TOKENS:
             raise KeyError(token)
-        side = 0 if self.choice.dark else 1
+        rgb, index = THEMED[token][not self.choice.dark]
         match self.choice.depth:
             case Depth.TRUE:
-                return Color.parse(TRUE[token][side])
+                return Color.parse(rgb)
             case Depth.C256:
-                return Color.from_rgb(*rgb_of_index(INDEX[token][side]))
+                return Color.from_rgb(*rgb_of_index(index))
             case Depth.C16:
-                index = ANSI.get(token)
-                return Color.default() if index is None else Color.from_ansi(index)
+                return Color.from_ansi(ANSI[token]) if token in ANSI else Color.default()
             case Depth.MONO:
                 return Color.default()
 

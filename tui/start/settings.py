@@ -8,6 +8,7 @@ from backends.contexts import EndpointSpec
 from tui.cli import StartOptions
 from tui.config import Settings
 from tui.frame.header import Banner
+from tui.look.detection import requested_color
 from tui.look.tokens import ColorMode, detect
 
 
@@ -18,11 +19,7 @@ def choose_theme(theme: str, config: Settings, options: StartOptions) -> ColorMo
     then what the terminal reports.
     """
     name = theme or options.theme or config.theme
-    color: str = config.color
-    if options.no_color:
-        color = "none"
-    elif name == "ansi":
-        color = "16"
+    color = requested_color(name, config.color, options.no_color)
     return detect(os.environ, "auto" if name == "ansi" else name, color)
 
 

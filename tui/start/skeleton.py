@@ -10,35 +10,17 @@ import os
 
 from backends import folders
 from tui.frame import tabs
+from tui.look.colors import ANSI, THEMED
+from tui.look.detection import color_depth, is_dark, requested_color, wants_ascii
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from tui.cli import StartOptions
 
-#: (token, dark hex, light hex, dark 256, light 256): a copy of the part of ``tui.look.tokens`` needed here, since that
-#: module imports Rich. A test keeps them in sync.
-COLOURS: dict[str, tuple[str, str, int, int]] = {
-    "bg": ("0f131a", "fbfbf9", 233, 231),
-    "surf": ("151b24", "f1f3f1", 234, 255),
-    "text": ("d6dde7", "22303c", 253, 236),
-    "strong": ("f2f6fb", "0b141c", 231, 233),
-    "muted": ("8e9baa", "55626f", 247, 240),
-    "faint": ("647182", "7a8794", 243, 244),
-    "line": ("303b49", "c3cad1", 238, 250),
-    "accent": ("5cb8f5", "0a63ad", 75, 25),
-    "onaccent": ("07121c", "ffffff", 233, 231),
-    "chg": ("c6a2f2", "7439ad", 183, 91),
-}
-#: SGR codes of the 16 colour rendering (foreground, background).
-_ANSI = {
-    "faint": ("90", ""),
-    "line": ("90", ""),
-    "accent": ("36", "46"),
-    "onaccent": ("30", ""),
-    "chg": ("35", ""),
-    "muted": ("2", ""),
-    "strong": ("1", ""),
-}
+#: SGR attributes that replace a foreground colour on a terminal with 16 colours.
+_ATTRIBUTES = {"muted": "2", "strong": "1"}
+#: Ways to write the ``ascii`` setting.
+_SWITCH = dict.fromkeys(("yes", "true", "1", "on"), "yes") | dict.fromkeys(("no", "false", "0", "off"), "no")
 
 
 class Skeleton:
@@ -162,7 +144,7 @@ def frame(
     """
     config = config or {}
     ink = _SgrStyler(options, environ, config)
-    plain = _ascii(options, environ, config.get("ascii", ""))
+    plain = wants_ascii(environ, "yes" if options.ascii else _SWITCH.get(config.get("ascii", "").lower(), "auto"))
     heavy, thin, cut = ("=", "-", "~") if plain else ("━", "─", "…")
     dot = "~" if heavy == "=" else "◐"
     roomy = height >= 15
@@ -224,72 +206,28 @@ def _row(number: int, width: int, style: str) -> str:
     return f"\x1b[{number};1H{style}{' ' * width}\x1b[{number};1H"
 
 
-def _ascii(options: StartOptions, environ: dict[str, str], config: str = "") -> bool:
-    """Returns whether to draw only ASCII characters.
-
-    Duplicates ``tui.look.tokens.wants_ascii``, which is slow to import; a test checks that they agree.
-    """
-    if config.lower() in ("no", "false", "0", "off") and not options.ascii:
-        return False
-    if options.ascii or config.lower() in ("yes", "true", "1", "on"):
-        return True
-    if environ.get("TERM", "").lower() in ("dumb", "linux", "vt100", "vt220"):
-        return True
-    locale = next((environ[name] for name in ("LC_ALL", "LC_CTYPE", "LANG") if environ.get(name)), "")
-    charset = locale.partition(".")[2].partition("@")[0].lower().replace("-", "")
-    return bool(charset) and charset != "utf8"
-
-
 class _SgrStyler:
     """Converts colour names to ANSI escape codes (SGR) for the terminal's colour depth."""
 
     def __init__(self, options: StartOptions, environ: dict[str, str], config: dict[str, str]) -> None:
         theme = options.theme or config.get("theme", "")
-        color = config.get("color", "")
-        self.light = theme == "light" or (theme in ("", "auto", "ansi") and _light(environ))
-        if options.no_color:
-            self.depth = "none"
-        elif theme == "ansi":
-            self.depth = "16"
-        elif color in ("truecolor", "256", "16", "none"):
-            self.depth = "true" if color == "truecolor" else color
-        else:
-            self.depth = _depth(environ)
+        self.light = not is_dark(environ, theme)
+        self.depth = color_depth(environ, requested_color(theme, config.get("color", ""), options.no_color))
 
     def __call__(self, background: str, foreground: str, bold: bool = False) -> str:
         codes = ["0"] + (["1"] if bold else [])
         if self.depth == "none":
             codes += ["7"] if background == "accent" else []
-        elif self.depth == "16":
-            codes += [code for code in (_ANSI.get(foreground, ("", ""))[0], _ANSI.get(background, ("", ""))[1]) if code]
         else:
-            codes += [self._code(foreground, "38"), self._code(background, "48")]
-        return f"\x1b[{';'.join(codes)}m"
+            codes += [_ATTRIBUTES.get(foreground, "")] if self.depth == "16" else []
+            codes += [self._code(foreground, 30), self._code(background, 40)]
+        return f"\x1b[{';'.join(filter(None, codes))}m"
 
-    def _code(self, token: str, layer: str) -> str:
-        colour = COLOURS[token]
+    def _code(self, token: str, base: int) -> str:
+        """``base`` is the SGR code of black: 30 for the foreground, 40 for the background."""
+        if self.depth == "16":
+            return str(base + ANSI[token] % 8 + (60 if ANSI[token] >= 8 else 0)) if token in ANSI else ""
+        rgb, index = THEMED[token][self.light]
         if self.depth == "256":
-            return f"{layer};5;{colour[3] if self.light else colour[2]}"
-        value = int(colour[1] if self.light else colour[0], 16)
-        return f"{layer};2;{value >> 16};{value >> 8 & 255};{value & 255}"
-
-
-#: Terminals that support 24-bit colour without advertising it; the same as in ``tui.look.tokens``.
-_TRUE_TERMS = ("xterm-kitty", "alacritty", "foot", "wezterm", "xterm-ghostty", "contour", "rio")
-
-
-def _depth(environ: dict[str, str]) -> str:
-    term = environ.get("TERM", "").lower()
-    if environ.get("NO_COLOR") or term in ("dumb", "unknown"):
-        return "none"
-    if environ.get("COLORTERM", "").strip().lower() in ("truecolor", "24bit") or environ.get("WT_SESSION"):
-        return "true"
-    if term.startswith(_TRUE_TERMS) or term.endswith("-direct"):
-        return "true"
-    return "256" if "256" in term else "16"
-
-
-def _light(environ: dict[str, str]) -> bool:
-    """Returns whether ``COLORFGBG`` (e.g. ``0;15``) reports a light background."""
-    background = environ.get("COLORFGBG", "").rpartition(";")[2]
-    return background.isdigit() and int(background) >= 7 and int(background) != 8
+            return f"{base + 8};5;{index}"
+        return f"{base + 8};2;{';'.join(map(str, bytes.fromhex(rgb[1:])))}"

@@ -5,9 +5,10 @@ from __future__ import annotations
 import pytest
 from rich.color import Color, ColorSystem
 
-from tui.look.colors import ANSI, INDEX, TRUE, rgb_of_index
+from tui.look.colors import ANSI, THEMED, rgb_of_index
+from tui.look.detection import wants_ascii
 from tui.look.themes import theme
-from tui.look.tokens import ColorMode, Depth, detect, palette, prepare, wants_ascii
+from tui.look.tokens import ColorMode, Depth, detect, palette, prepare
 from tui.text.span import TOKENS
 
 CHOICES = [ColorMode(depth, dark) for depth in Depth for dark in (True, False)]
@@ -22,7 +23,7 @@ def test_every_token_has_a_colour_in_every_palette(choice: ColorMode) -> None:
 
 
 def test_colour_tables_contain_exactly_the_tokens() -> None:
-    assert set(TRUE) == set(INDEX) == TOKENS
+    assert set(THEMED) == TOKENS
     assert set(ANSI) <= TOKENS
 
 
@@ -32,7 +33,7 @@ def test_unknown_style_is_an_error(style: str) -> None:
         palette(ColorMode()).resolve(style)
 
 
-@pytest.mark.parametrize("index", sorted({index for pair in INDEX.values() for index in pair}))
+@pytest.mark.parametrize("index", sorted({index for pair in THEMED.values() for _, index in pair}))
 def test_256_colours_reach_the_terminal_with_their_own_index(index: int) -> None:
     # GIVEN the RGB colour that represents an index in Textual
     color = Color.from_rgb(*rgb_of_index(index))
@@ -57,15 +58,15 @@ def test_text_colours_have_enough_contrast(side: int) -> None:
     for back in ("bg", "surf", "sel"):
         for token in ("text", "strong", "muted", "accent", "ok", "chg", "warn", "err"):
             # THEN each has the contrast that WCAG asks of text
-            assert _contrast(TRUE[token][side], TRUE[back][side]) >= 4.5, (token, back)
+            assert _contrast(THEMED[token][side][0], THEMED[back][side][0]) >= 4.5, (token, back)
 
 
 def test_later_tokens_win_and_attributes_accumulate() -> None:
     # GIVEN a row's base and a span's own style
     style = palette(ColorMode()).resolve("muted on_sel bold err")
     # THEN the span's colour is taken, on the row's background, with all attributes
-    assert style.color == Color.parse(TRUE["err"][0])
-    assert style.bgcolor == Color.parse(TRUE["sel"][0])
+    assert style.color == Color.parse(THEMED["err"][0][0])
+    assert style.bgcolor == Color.parse(THEMED["sel"][0][0])
     assert style.bold
 
 

@@ -1,0 +1,61 @@
+"""Decides how to draw on a terminal, from its environment variables and the user's settings.
+
+Imported in the first milliseconds of startup, so it imports nothing.
+"""
+
+from __future__ import annotations
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+#: The values of the ``color`` setting that override the detection.
+DEPTHS = ("truecolor", "256", "16", "none")
+#: Terminals that support 24-bit colour even without ``COLORTERM``, which SSH rarely forwards.
+_TRUE_TERMS = ("xterm-kitty", "alacritty", "foot", "wezterm", "xterm-ghostty", "contour", "rio")
+
+
+def requested_color(theme: str, color: str, no_color: bool) -> str:
+    """Returns the ``color`` setting after ``--no-color`` and the ``ansi`` theme, which override it."""
+    return "none" if no_color else "16" if theme == "ansi" else color
+
+
+def color_depth(environ: Mapping[str, str], color: str) -> str:
+    """Returns ``color`` if it is one of ``DEPTHS``, otherwise the one that the terminal supports."""
+    if color in DEPTHS:
+        return color
+    term = environ.get("TERM", "").lower()
+    if environ.get("NO_COLOR") or term in ("dumb", "unknown"):
+        return "none"
+    if environ.get("COLORTERM", "").strip().lower() in ("truecolor", "24bit") or environ.get("WT_SESSION"):
+        return "truecolor"
+    if term.startswith(_TRUE_TERMS) or term.endswith("-direct"):
+        return "truecolor"
+    return "256" if "256" in term else "16"
+
+
+def is_dark(environ: Mapping[str, str], theme: str) -> bool:
+    """Returns whether to draw for a dark background. Unless ``theme`` says so, the terminal decides; true if unknown.
+
+    Terminals such as rxvt and Konsole put the background's colour number in the last field of ``COLORFGBG``. Colours 0
+    to 6 and 8 are dark.
+    """
+    if theme in ("dark", "light"):
+        return theme == "dark"
+    background = environ.get("COLORFGBG", "").rpartition(";")[2]
+    return not (background.isdecimal() and int(background) >= 7 and int(background) != 8)
+
+
+def wants_ascii(environ: Mapping[str, str], option: str = "auto") -> bool:
+    """Returns whether to draw in ASCII only. ``option`` is ``auto``, ``yes`` or ``no``.
+
+    ASCII is needed for non-UTF-8 locales and terminals that lack the symbols. The ``C`` locale, common over SSH, is
+    ignored because it says nothing about the terminal.
+    """
+    if option != "auto":
+        return option == "yes"
+    if environ.get("TERM", "").lower() in ("dumb", "linux", "vt100", "vt220"):
+        return True
+    locale = next((environ[name] for name in ("LC_ALL", "LC_CTYPE", "LANG") if environ.get(name)), "")
+    charset = locale.partition(".")[2].partition("@")[0].lower().replace("-", "")
+    return bool(charset) and charset != "utf8"
