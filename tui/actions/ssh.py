@@ -6,7 +6,7 @@ Also has the action that opens the next queued prompt, such as an SSH login ques
 from __future__ import annotations
 
 from backends.errors import HostKeyRefused
-from backends.model import Kind, LinkState
+from backends.model import Key, Kind, LinkState
 from tui.actions.handlers import CallHandler
 from tui.actions.opening import GoTo
 from tui.actions.spec import ActionContext, ActionSpec, Applies
@@ -30,15 +30,19 @@ def _retry_targets(context: ActionContext) -> tuple[str, ...]:
     return marked or unreachable_nodes(context)
 
 
-def _can_retry(context: ActionContext) -> Applies:
+def _uses_ssh(context: ActionContext) -> Applies:
+    """Restricts an action to clusters whose nodes are reached over SSH, and to nodes other than the connected one."""
     if context.ui.cluster.nodes is None:
         return "other nodes cannot be reached from here"
-    marked = tuple(key.id for key in context.targets if key.kind is Kind.NODE)
-    if marked == (context.snapshot.node_id,):
+    if context.targets == (Key(Kind.NODE, context.snapshot.node_id),):
         return "this node is not accessed over SSH"
-    if not marked and not unreachable_nodes(context):
-        return "no connection to a node has failed"
     return True
+
+
+def _can_retry(context: ActionContext) -> Applies:
+    if (refusal := _uses_ssh(context)) is not True:
+        return refusal
+    return True if _retry_targets(context) else "no connection to a node has failed"
 
 
 def _retry(context: ActionContext) -> None:
@@ -59,30 +63,21 @@ def nodes_with_rejected_host_key(context: ActionContext) -> tuple[str, ...]:
     )
 
 
-def _can_show_keys(context: ActionContext) -> Applies:
-    if context.ui.cluster.nodes is None:
-        return "other nodes cannot be reached from here"
+def _node_with_keys(context: ActionContext) -> str:
     key = context.target
-    if key is not None and key.kind is Kind.NODE:
-        return "this node is not accessed over SSH" if key.id == context.snapshot.node_id else True
-    return True if nodes_with_rejected_host_key(context) else "no host key was rejected"
+    return (
+        key.id if key is not None and key.kind is Kind.NODE else next(iter(nodes_with_rejected_host_key(context)), "")
+    )
+
+
+def _can_show_keys(context: ActionContext) -> Applies:
+    if (refusal := _uses_ssh(context)) is not True:
+        return refusal
+    return True if _node_with_keys(context) else "no host key was rejected"
 
 
 def _keys(context: ActionContext) -> None:
-    key = context.target
-    node = (
-        key.id if key is not None and key.kind is Kind.NODE else next(iter(nodes_with_rejected_host_key(context)), "")
-    )
-    context.ui.call("node-keys", node)
-
-
-def _can_edit_ssh(context: ActionContext) -> Applies:
-    key = context.target
-    if context.ui.cluster.nodes is None:
-        return "other nodes cannot be reached from here"
-    if key is not None and key.id == context.snapshot.node_id:
-        return "this node is not accessed over SSH"
-    return True
+    context.ui.call("node-keys", _node_with_keys(context))
 
 
 SSH_ACTIONS: tuple[ActionSpec, ...] = (
@@ -139,7 +134,7 @@ SSH_ACTIONS: tuple[ActionSpec, ...] = (
         verb="reach",
         arguments="NAME",
         footer=4,
-        when=_can_edit_ssh,
+        when=_uses_ssh,
         run=GoTo("reach"),
     ),
     ActionSpec(

@@ -13,13 +13,13 @@ from backends.redaction import redacted_text
 from backends.state.wording import listing, plural
 from tui.details.command import command_lines
 from tui.forms.fields import Field, FieldGroup, InputType, all_fields, groups_of
-from tui.forms.lines import bad
+from tui.forms.lines import bad, wrapped
 from tui.forms.model import Form, Suggestions
 from tui.forms.registry import sent_as
 from tui.frame.line_edit import LineEdit
 from tui.look.symbols import sym
 from tui.text.clean import clean
-from tui.text.fit import cut_line, cut_text, fit, head, line_width, tail, width, wrap, wrap_line
+from tui.text.fit import cut_line, cut_text, fit, head, line_width, tail, width, wrap_line
 from tui.text.span import BLANK, Line, Span, line
 
 #: Two assignments in one value (``A=1,B=2``, ``A=1 B=2``); long forms (``type=bind,…``) start in lower case.
@@ -302,9 +302,7 @@ def _finding_rows(
 
 
 def _text(size: _Size, text: str, style: str, max_rows: int) -> list[Line]:
-    room = size.value + 1 + size.hint
-    pad = " " * (2 + size.label)
-    return [line(pad, (row, style)) for row in wrap(text, room, limit=max_rows)]
+    return wrapped(text, size.cells - 1, style, indent=2 + size.label, limit=max_rows)
 
 
 def about_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Line]:
@@ -328,8 +326,7 @@ def about_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Li
         )
     elif field.input_type is InputType.LIST:
         texts.append(("One value per row; enter starts a new row.", "muted"))
-    pad = " " * indent
-    return [line(pad, (row, style)) for text, style in texts for row in wrap(text, max(20, cells - indent))]
+    return [row for text, style in texts for row in wrapped(text, cells, style, indent=indent)]
 
 
 def foot_row(form: Form) -> Line:
@@ -365,7 +362,7 @@ def section_rows(form: Form, cells: int) -> list[Line]:
         keys += [(key("form.as-read"), "reset field"), (key("form.changed"), "show changed")]
     rows += [line("  ", (shown, "strong bold"), (f" {word}", "muted")) for shown, word in keys if shown]
     rows.append(BLANK)
-    rows += [(("  " + row, "faint"),) for row in wrap("Paste a docker command to fill in the form", cells - 3)]
+    rows += wrapped("Paste a docker command to fill in the form", cells - 1, "faint", indent=2)
     return rows
 
 

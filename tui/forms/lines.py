@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from backends.state.wording import plural
+from tui.forms.spec import FieldHint, FormView
 from tui.look.symbols import sym
 from tui.text.fit import cut_line, fit, line_width, wrap
 from tui.text.span import Line, line
@@ -17,6 +19,11 @@ def caution(text: str) -> Line:
     return ((f"{sym('look')} ", "warn"), (text, ""))
 
 
+def alert(text: str) -> Line:
+    """Like ``caution``, but the text has the warning colour too."""
+    return ((f"{sym('look')} {text}", "warn"),)
+
+
 def bad(text: str) -> Line:
     """Returns an error hint, such as ``✗ in use``."""
     return ((f"{sym('fail')} ", "err"), (text, "err"))
@@ -25,6 +32,22 @@ def bad(text: str) -> Line:
 def quiet(text: str) -> Line:
     """Returns ``text`` as a dimmed hint for a form field, without a status symbol such as ``✓``."""
     return ((text, "muted"),)
+
+
+def free_hint(name: str, if_empty: str = "") -> FieldHint:
+    """Returns the hint for a field whose value must be unique: ``✓ free`` if it is valid, or ``if_empty``."""
+
+    def hint(view: FormView) -> Line | None:
+        if if_empty and not view.list(name):
+            return quiet(if_empty)
+        return good("free") if view.is_valid(name) else None
+
+    return hint
+
+
+def restarts(tasks: int, how: str) -> Line:
+    """Returns the effect shown beside the submit button, such as ``▲ 3 tasks restart, one at a time``."""
+    return line(alert(f"{plural(tasks, 'task')} restart{'s' if tasks == 1 else ''}"), quiet(how and f", {how}"))
 
 
 def wrapped(text: str, cells: int, style: str = "muted", *, indent: int = 0, limit: int = 0) -> list[Line]:

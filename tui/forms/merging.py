@@ -19,6 +19,7 @@ from backends.change.service.ports import parse_ports, show_port
 from backends.change.spec import as_object
 from tui.forms.fields import InputType, all_fields
 from tui.forms.model import Form
+from tui.forms.service.facts import ports_in
 from tui.forms.spec import Original, Values
 from tui.forms.validation import validate
 
@@ -112,7 +113,7 @@ def merge_rows(base: Values, theirs: Values, yours: Values, lists: Sequence[str]
     There is one row per differing setting, conflicts first.
     """
     rows: list[MergeRow] = []
-    published = _published(theirs)
+    published = {int(port.get("PublishedPort") or 0) for text in theirs.get("publish", ()) for port in ports_in(text)}
     for name in dict.fromkeys((*theirs, *yours, *base)):
         old, others, own = (tuple(side.get(name, ())) for side in (base, theirs, yours))
         if old == others == own:
@@ -123,17 +124,8 @@ def merge_rows(base: Values, theirs: Values, yours: Values, lists: Sequence[str]
             continue
         was, their_values, your_values = (each or {} for each in keyed)
         for key in dict.fromkeys((*their_values, *your_values, *was)):
-            mine = _value_at(your_values, key)
-            rows.append(
-                MergeRow(
-                    name,
-                    key,
-                    _value_at(was, key),
-                    _value_at(their_values, key),
-                    mine,
-                    _on_free_port(name, mine, published),
-                )
-            )
+            before, other, mine = (_value_at(side, key) for side in (was, their_values, your_values))
+            rows.append(MergeRow(name, key, before, other, mine, _on_free_port(name, mine, published)))
     differing = [row for row in rows if row.base != row.theirs or row.base != row.yours]
     return tuple(sorted(differing, key=lambda row: not row.conflict))
 
@@ -197,24 +189,9 @@ def _keyed(name: str, texts: Sequence[str]) -> dict[str, str] | None:
     return by_key if len(by_key) == len(texts) else None
 
 
-def _published(values: Values) -> set[int]:
-    ports: set[int] = set()
-    for text in values.get("publish", ()):
-        try:
-            ports |= {int(port.get("PublishedPort") or 0) for port in parse_ports(text)}
-        except BadValue:
-            continue
-    return ports
-
-
 def _on_free_port(name: str, yours: Sequence[str], published: set[int]) -> str:
     """Suggests the next free port for a ``--publish`` value: ``8080:80`` becomes ``8081:80``."""
-    if name != "publish" or not yours:
-        return ""
-    try:
-        ports = parse_ports(yours[0])
-    except BadValue:
-        return ""
+    ports = ports_in(yours[0]) if name == "publish" and yours else []
     if len(ports) != 1 or not ports[0].get("PublishedPort"):
         return ""
     number = int(ports[0]["PublishedPort"])

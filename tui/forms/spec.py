@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from functools import wraps
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from backends.change.candidates import Candidate, CompletionContext
 from backends.change.cli.environment import CommandEnvironment
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
     from backends.api import Cluster
     from backends.change.run.outcome import Outcome
 
+_T = TypeVar("_T")
 #: Values by field: a flag's name without dashes, or an argument in capitals. An empty field is absent.
 Values = Mapping[str, tuple[str, ...]]
 
@@ -73,6 +75,11 @@ class FieldOffer:
     values: tuple[str, ...]
     """The field's values after the offer is accepted."""
 
+    @classmethod
+    def first_of(cls, texts: Iterable[str]) -> FieldOffer | None:
+        """Offers the first of ``texts`` as the field's only value; ``None`` if there is none."""
+        return next((cls(text, (text,)) for text in texts), None)
+
 
 @dataclass(frozen=True, slots=True)
 class FormView:
@@ -89,8 +96,8 @@ class FormView:
     request: Request | None = None
     """The request built from the valid field values; ``None`` if no request can be built."""
     findings: tuple[Diagnostic, ...] = ()
-    memo: dict[str, Any] = field(default_factory=dict, compare=False, repr=False)
-    """Cache for ``once``; each view has its own."""
+    memo: dict[object, Any] = field(default_factory=dict, compare=False, repr=False)
+    """Results of ``cached`` functions; each view has its own."""
 
     @property
     def snapshot(self) -> Snapshot:
@@ -98,8 +105,7 @@ class FormView:
 
         The node matters because a name such as ``bridge`` means a different network on each node.
         """
-        snapshot: Snapshot = self.once("snapshot", lambda: self.spec.engine.snapshot(self))
-        return snapshot
+        return _engine_snapshot(self)
 
     @property
     def original(self) -> Original | None:
@@ -120,20 +126,26 @@ class FormView:
         """Returns whether a field is filled in and has no errors."""
         return bool(self.list(name)) and not any(f.severity is Severity.ERROR for f in self.errors(name))
 
-    def once(self, name: str, make: Callable[[], Any]) -> Any:
-        """Returns the result of ``make()``, which is called only once per ``name`` and ``FormView``."""
-        if name not in self.memo:
-            self.memo[name] = make()
-        return self.memo[name]
+
+def cached(compute: Callable[[FormView], _T]) -> Callable[[FormView], _T]:
+    """Decorates a function of a form's state, so that it runs only once per ``FormView``."""
+
+    @wraps(compute)
+    def lookup(view: FormView) -> _T:
+        if compute not in view.memo:
+            view.memo[compute] = compute(view)
+        return cast(_T, view.memo[compute])
+
+    return lookup
+
+
+@cached
+def _engine_snapshot(view: FormView) -> Snapshot:
+    return view.spec.engine.snapshot(view)
 
 
 #: A line beside a field or below it; ``None`` shows nothing.
 FieldHint = Callable[[FormView], Line | None]
-
-
-def no_line(_: FormView) -> None:
-    """Default for a form's optional text callbacks, such as a field's hint: shows nothing."""
-    return
 
 
 @dataclass(frozen=True, slots=True)
@@ -144,11 +156,11 @@ class FieldSpec:
     """Defaults to a label derived from the flag's name."""
     about: str = ""
     """Extra help, shown after the flag's help text."""
-    hint: FieldHint = no_line
+    hint: FieldHint = lambda _: None
     """Returns the hint shown to the right of the value, such as ``✓ free``."""
-    below: FieldHint = no_line
+    below: FieldHint = lambda _: None
     """Returns the hint shown under the field."""
-    offer: Callable[[FormView], FieldOffer | None] = no_line
+    offer: Callable[[FormView], FieldOffer | None] = lambda _: None
     """Returns a proposed value, which the user accepts with ``ctrl+o``."""
     suggest: Callable[[FormView, str], Sequence[Candidate]] | None = None
     """Returns completions for the typed text, overriding the flag's completions."""
@@ -170,18 +182,6 @@ class FieldSpec:
     """The section in which a positional argument appears if it is not on the first page."""
 
 
-def _same_values(values: Values) -> Values:
-    return values
-
-
-def _same_request(_: Values, request: Request) -> Request:
-    return request
-
-
-def _same_finding(_: FormView, finding: Diagnostic) -> Diagnostic:
-    return finding
-
-
 @dataclass(frozen=True, slots=True)
 class ExtraFields:
     """Form fields that have no docker flag of their own.
@@ -190,18 +190,14 @@ class ExtraFields:
     """
 
     flags: tuple[Flag, ...] = ()
-    to_flags: Callable[[Values], Values] = _same_values
+    to_flags: Callable[[Values], Values] = lambda values: values
     """Converts field values to flag values; for example, ``mtu`` goes into ``opt``."""
-    from_flags: Callable[[Values], Values] = _same_values
+    from_flags: Callable[[Values], Values] = lambda values: values
     """The inverse of ``to_flags``, used when a docker command prefills the form."""
-    locate: Callable[[FormView, Diagnostic], Diagnostic] = _same_finding
+    locate: Callable[[FormView, Diagnostic], Diagnostic] = lambda _, finding: finding
     """Reassigns an error or warning about a docker flag to the form field that supplied the flag's value."""
-    extend_request: Callable[[Values, Request], Request] = _same_request
+    extend_request: Callable[[Values, Request], Request] = lambda _, request: request
     """Returns the request extended with the field values that no flag can express."""
-
-
-def _seen_from_node(view: FormView) -> Snapshot:
-    return seen_from(view.ctx.snapshot, view.spec.engine.node(view))
 
 
 @dataclass(frozen=True, slots=True)
@@ -210,7 +206,7 @@ class TargetEngine:
 
     node: Callable[[FormView], str] = lambda _: ""
     """Returns the engine's node ID; empty for the engine that dnet-tui is connected to."""
-    snapshot: Callable[[FormView], Snapshot] = _seen_from_node
+    snapshot: Callable[[FormView], Snapshot] = lambda view: seen_from(view.ctx.snapshot, view.spec.engine.node(view))
     """Returns the cluster state as seen by the target engine."""
 
 
@@ -223,7 +219,7 @@ class EditCallbacks:
     specs: Callable[[FormView, Request], tuple[Any, Any] | None] | None = None
     """Returns the edited object's Docker spec before and after the edit, for validation; ``None`` if either is unknown.
     """
-    impact: FieldHint = no_line
+    impact: FieldHint = lambda _: None
     """Returns the effect shown beside the submit button, such as ``3 tasks restart``."""
     fill: Callable[[FormView, Request], Values | str] | None = None
     """Returns the field values after applying a pasted update command, or an error message."""
@@ -231,18 +227,6 @@ class EditCallbacks:
     """Returns the key of the object that a pasted update command refers to."""
     rebase: Callable[[FormView, Any, int], Original] | None = None
     """Returns a new ``Original`` from the object's current spec and version, after a concurrent change."""
-
-
-def _no_side(_: FormView, cells: int) -> Sequence[Line]:
-    return ()
-
-
-def _no_follow_up(_: FormView) -> None:
-    return
-
-
-def _no_findings(_: FormView) -> Sequence[Diagnostic]:
-    return ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -278,9 +262,9 @@ class FormSpec:
     """
     extra: ExtraFields = ExtraFields()
     engine: TargetEngine = TargetEngine()
-    side: Callable[[FormView, int], Sequence[Line]] = _no_side
+    side: Callable[[FormView, int], Sequence[Line]] = lambda *_: ()
     """Renders the side panel, given its width in cells."""
-    checks: Callable[[FormView], Sequence[Diagnostic]] = _no_findings
+    checks: Callable[[FormView], Iterable[Diagnostic]] = lambda _: ()
     """Returns errors and warnings specific to this form, in addition to those of ``backends.change.plan``.
 
     Each appears at the field named by ``Diagnostic.flag``.
@@ -296,7 +280,7 @@ class FormSpec:
     done: Callable[[FormView, Outcome], Location] | None = None
     """Returns the location to open after a successful submit. By default, the object is selected in the ``view`` list.
     """
-    follow_up: Callable[[FormView], Request | None] = _no_follow_up
+    follow_up: Callable[[FormView], Request | None] = lambda _: None
     """Returns a request to plan and confirm after the form's own request has succeeded, or ``None``."""
     editor: bool = False
     """Whether the form's multi-line field opens in the user's editor as soon as the form has loaded."""

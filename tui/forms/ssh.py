@@ -68,7 +68,7 @@ _SETTINGS = (
     ),
     _setting(
         "jump",
-        '[user@]host[:port], comma-separated; "none" for none',
+        '[user@]host[:port], comma-separated; "none" is direct',
         _is_jump,
         "Enter [user@]host[:port], comma-separated, or none to connect directly.",
         "direct",

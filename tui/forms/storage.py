@@ -14,12 +14,8 @@ from backends.change.verbs import verb_for
 from backends.change.volume.verbs import VolumeCreate
 from backends.model import Key, Kind
 from tui.forms.network import facts
-from tui.forms.spec import ExtraFields, FieldSpec, FormData, FormSpec, FormView, TargetEngine, Values
+from tui.forms.spec import ExtraFields, FieldSpec, FormData, FormSpec, FormView, TargetEngine
 from tui.locations import Location
-
-
-def _without_node(values: Values) -> Values:
-    return {name: texts for name, texts in values.items() if name != "node"}
 
 
 async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
@@ -46,7 +42,7 @@ _ENGINE = TargetEngine(facts.node_id)
 
 
 def _extra(help: str) -> ExtraFields:
-    return ExtraFields((Flag("node", types.STRING, help, Section.BASIC),), _without_node)
+    return ExtraFields((Flag("node", types.STRING, help, Section.BASIC),))
 
 
 VOLUME = FormSpec(

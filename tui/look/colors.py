@@ -1,4 +1,7 @@
-"""Colour tables for each terminal colour depth. Imported in the first milliseconds of startup, so it imports nothing."""
+"""Colour tables for each terminal colour depth.
+
+Imported in the first milliseconds of startup, so it imports nothing.
+"""
 
 #: The colour in the dark theme and in the light theme, each as (24-bit colour, index into the 256-colour palette).
 THEMED = {

@@ -9,7 +9,8 @@ from types import MappingProxyType
 from backends.joining.checks import Check, CheckState
 from backends.joining.join_queue import JoinCandidate
 from backends.joining.ports import GOSSIP_PORT, Probe, Reachability
-from tui.details.machines.join_progress import command_rows, joining_rows, rule
+from tui.details.machines.join_progress import command_rows, joining_rows, paragraph, rule
+from tui.details.ssh_prompts import field_row
 from tui.frame.line_edit import LineEdit
 from tui.look.symbols import sym
 from tui.tables.spec import RenderContext
@@ -104,7 +105,7 @@ def join_rows(candidates: Candidates, ctx: RenderContext, cells: int) -> tuple[l
     if candidates.edit is not None:
         out += _input_rows(candidates, cells)
     if not candidates.rows:
-        return [*out, *_empty_rows(ctx, cells)], 1
+        return [*out, *_empty_rows(cells)], 1
     wide = cells >= WIDE
     out.append(cut_line(_header(candidates.rows, wide), cells))
     cursor = len(out)
@@ -120,11 +121,7 @@ def join_rows(candidates: Candidates, ctx: RenderContext, cells: int) -> tuple[l
 
 
 def _input_rows(candidates: Candidates, cells: int) -> list[Line]:
-    edit = candidates.edit or LineEdit()
-    before, at, after = edit.parts
-    room = max(20, min(50, cells - 14))
-    shown = line((before, "strong on_fieldf"), (at or " ", "strong reverse"), (after, "strong on_fieldf"))
-    field = line((" ", "on_fieldf"), *((t, s or "on_fieldf") for t, s in fit(shown, room - 1)))
+    field = field_row(candidates.edit or LineEdit(), max(20, min(50, cells - 14)), hidden=False, active=True)
     out = [line(("  Machine   ", "strong bold"), field)]
     if candidates.problem:
         error_lines = wrap(f"{sym('fail')} {candidates.problem}", max(20, cells - 12))
@@ -135,12 +132,12 @@ def _input_rows(candidates: Candidates, cells: int) -> list[Line]:
     return [*out, cut_line(line(" " * 12, (hint, "muted")), cells), BLANK]
 
 
-def _empty_rows(ctx: RenderContext, cells: int) -> list[Line]:
+def _empty_rows(cells: int) -> list[Line]:
     intro = (
         "The machine's engine, clock and name are checked over SSH, as are the swarm ports in both directions. "
         "Nothing is changed until you join it. The token never appears in a command line or a file."
     )
-    return [((f"  {text}", "muted"),) for text in wrap(intro, max(20, min(96, cells - 4)))]
+    return paragraph(intro, "muted", min(100, cells))
 
 
 def _header(rows: Sequence[JoinCandidate], wide: bool) -> Line:
@@ -256,12 +253,15 @@ def _probe_mark(probe: Probe | None) -> list[Span]:
 _ORDER = {CheckState.STOP: 0, CheckState.FAIL: 1, CheckState.WARN: 2, CheckState.UNKNOWN: 3, CheckState.OK: 4}
 
 
+def _worst_first(row: JoinCandidate) -> list[Check]:
+    return sorted((check for check in row.checks if check.message), key=lambda check: _ORDER.get(check.state, 5))
+
+
 def _findings(row: JoinCandidate, cells: int) -> list[Line]:
     out: list[Line] = []
     number = 0
-    with_message = [check for check in row.checks if check.message]
     seen: set[str] = set()
-    for check in sorted(with_message, key=lambda one: _ORDER.get(one.state, 5)):
+    for check in _worst_first(row):
         symbol, tone = _MARKS[check.state] if check.state is not CheckState.OK else _MARKS[CheckState.UNKNOWN]
         if check.message in seen and not check.fix:
             continue  # same message for another port
@@ -279,5 +279,4 @@ def _findings(row: JoinCandidate, cells: int) -> list[Line]:
 
 def fixes(row: JoinCandidate) -> tuple[str, ...]:
     """Returns the shell commands suggested for a machine's failed pre-join checks, in on-screen order."""
-    fixable = [check for check in row.checks if check.message and check.fix]
-    return tuple(check.fix for check in sorted(fixable, key=lambda one: _ORDER.get(one.state, 5)))
+    return tuple(check.fix for check in _worst_first(row) if check.fix)

@@ -6,6 +6,7 @@ from types import MappingProxyType
 
 from backends.joining.join import STEPS, JoinPhase
 from backends.joining.join_queue import JoinCandidate
+from tui.details.sheet import hanging_rows
 from tui.frame import titles
 from tui.look.symbols import sym
 from tui.tables.spec import RenderContext
@@ -34,25 +35,29 @@ def rule(title: str, note: str, cells: int) -> Line:
     return cut_line(((head, "muted"), ("─" * max(0, room), "line"), (tail, "muted")), cells)
 
 
+def paragraph(text: str, style: str, cells: int) -> list[Line]:
+    """Wraps text to a page of ``cells`` columns, with a margin on both sides."""
+    return [((f"  {row}", style),) for row in wrap(text, max(20, cells - 4))]
+
+
 def joining_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Line]:
     """Renders the steps and the result of a machine's attempt to join the swarm, and the available actions."""
     progress = row.progress
     assert progress is not None
     out = [rule("Joining", row.name, cells), BLANK, *_steps(row, cells), BLANK]
-    room = max(20, cells - 4)
     tone = {
         JoinPhase.PENDING: "warn",
         JoinPhase.REFUSED: "err",
         JoinPhase.GAVE_UP: "err",
         JoinPhase.JOINED: "strong",
     }.get(progress.phase, "")
-    out += [((f"  {text}", tone),) for text in wrap(progress.message, room)] if progress.message else []
+    out += paragraph(progress.message, tone, cells)
     if progress.phase in (JoinPhase.PENDING, JoinPhase.GAVE_UP):
         out += pending_rows(row, ctx, cells)
-    elif progress.hint:
-        out += [((f"  {text}", "muted"),) for text in wrap(progress.hint, room)]
+    else:
+        out += paragraph(progress.hint, "muted", cells)
     if progress.engine_error and progress.engine_error not in progress.message:
-        out += [BLANK, *(((f"  {text}", "muted"),) for text in wrap(f"Engine: {progress.engine_error}", room))]
+        out += [BLANK, *paragraph(f"Engine: {progress.engine_error}", "muted", cells)]
     if progress.phase is JoinPhase.JOINED:
         out += [BLANK, line("  ", titles.keys(("esc", "back to Nodes"), ("a", "another machine")))]
     return [*out, BLANK, *command_rows(row, cells)]
@@ -79,8 +84,7 @@ def pending_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Lin
         )
     out: list[Line] = [BLANK]
     for key, text in options:
-        for index, part in enumerate(wrap(text, max(20, cells - 6))):
-            out.append(line((f"  {key if index == 0 else '':<3}", "strong bold"), part))
+        out += hanging_rows((f"  {key:<3}", "strong bold"), text, max(25, cells - 1))
     checked = (
         f"   checked {duration(max(0, int(ctx.now - progress.polled_at)))} ago, every 5 s" if progress.polled_at else ""
     )
@@ -127,4 +131,4 @@ def command_rows(row: JoinCandidate, cells: int) -> list[Line]:
     note = "The token lets any machine join, so it never appears in a log, dnet-tui's journal or a process list."
     out = [rule("Equivalent command", "", cells)]
     out += wrap_line(((f"  {row.progress.command}", ""),), cells, indent=4)
-    return [*out, BLANK, *(((f"  {text}", "faint"),) for text in wrap(note, max(20, cells - 4)))]
+    return [*out, BLANK, *paragraph(note, "faint", cells)]

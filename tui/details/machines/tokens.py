@@ -8,12 +8,12 @@ from functools import partial
 
 from backends.joining.preflight import join_address
 from backends.quoting import command_line
-from tui.details.machines.join_progress import rule
+from tui.details.machines.join_progress import paragraph, rule
 from tui.frame.titles import keys
 from tui.look.symbols import sym
 from tui.tables.spec import RenderContext
 from tui.text.ago import duration, plural
-from tui.text.fit import wrap, wrap_line
+from tui.text.fit import wrap_line
 from tui.text.span import BLANK, Line, line
 
 #: Seconds for which a secret is shown.
@@ -45,16 +45,13 @@ def tokens_rows(secrets: RevealedToken, ctx: RenderContext, cells: int) -> list[
     room = max(20, cells - 4)
     out: list[Line] = [BLANK]
     warning = f"Anyone who has a token and can reach {address or 'a manager'} can add a machine to this swarm."
-    out += [((f"  {text}", "strong bold"),) for text in wrap(warning, room)]
+    out += paragraph(warning, "strong bold", cells)
     if secrets.problem:
-        out += [BLANK, *(((f"  {text}", "err"),) for text in wrap(f"{sym('fail')} {secrets.problem}", room))]
-    for which, title, name, show, copy in (
-        (WORKER, "To join as a worker", "worker", "w", "c"),
-        (MANAGER, "To join as a manager", "manager", "m", "C"),
-    ):
-        out += _secret(which, title, shown("show-" + name, show), secrets, ctx, cells)
+        out += [BLANK, *paragraph(f"{sym('fail')} {secrets.problem}", "err", cells)]
+    for which, show, copy in ((WORKER, "w", "c"), (MANAGER, "m", "C")):
+        out += _secret(which, f"To join as a {which}", shown("show-" + which, show), secrets, ctx, cells)
         joins = command_line("docker swarm join --token •••", *filter(None, [address]))
-        out += _fact("command", line(joins, "   ", keys((shown("copy-" + name, copy), "copy with token"))), room)
+        out += _fact("command", line(joins, "   ", keys((shown("copy-" + which, copy), "copy with token"))), room)
     autolock = snapshot.swarm is not None and snapshot.swarm.autolock
     if autolock:
         out += _secret(UNLOCK, "To unlock a restarted manager", shown("show-unlock", "u"), secrets, ctx, cells)

@@ -17,7 +17,8 @@ from backends.network_survey import skip_reason
 from backends.state.relations import relations
 from backends.state.wording import listing
 from tui.forms.lines import caution, good, heading, pair, quiet, wrapped
-from tui.forms.service.facts import nodes_with_image
+from tui.forms.network.connect import network_candidate
+from tui.forms.service.facts import image_on
 from tui.forms.spec import FieldOffer, FormView
 from tui.text.ago import size
 from tui.text.span import Line
@@ -51,19 +52,15 @@ def _nodes(view: FormView) -> dict[str, str]:
 
 
 def _image(view: FormView, id: str) -> str:
-    """Returns a hint on whether node ``id`` has the form's image: ``has the image`` or ``pulls the image``.
+    return image_on(view, id) if view.is_valid("IMAGE") else ""
 
-    Empty if that is unknown.
-    """
-    if not view.is_valid("IMAGE"):
-        return ""
-    have, checked = nodes_with_image(view)
-    return "has the image" if id in have else "pulls the image" if id in checked else ""
+
+def _ports(view: FormView) -> Sequence[tuple[int, str]]:
+    return requested_ports(view.request) if isinstance(view.request, ContainerCreate) else ()
 
 
 def _ports_taken(view: FormView, id: str) -> list[int]:
-    request = view.request
-    requested = requested_ports(request) if isinstance(request, ContainerCreate) else []
+    requested = _ports(view)
     taken = taken_ports(view.ctx.snapshot, id) if requested else {}
     return [port for port, protocol in requested if (port, protocol) in taken]
 
@@ -108,8 +105,7 @@ def node_offer(view: FormView) -> FieldOffer | None:
     """Suggests another node for a new container if a port it publishes is taken on the node chosen in the form."""
     if not _ports_taken(view, view.snapshot.node_id):
         return None
-    free = next((one.text for one in node_list(view, "") if "in use" not in one.detail), "")
-    return FieldOffer(free, (free,)) if free else None
+    return FieldOffer.first_of(one.text for one in node_list(view, "") if "in use" not in one.detail)
 
 
 def checks(view: FormView) -> Sequence[Diagnostic]:
@@ -144,12 +140,7 @@ def _usable(view: FormView) -> list[Network]:
 
 def network_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Suggests the networks that the container can join, plus ``host`` and ``none``."""
-    options = [
-        Candidate(
-            n.name, "  ".join(filter(None, (n.driver, ", ".join(n.subnets), describe_capacity(n, view.snapshot))))
-        )
-        for n in _usable(view)
-    ]
+    options = [network_candidate(n, view.snapshot) for n in _usable(view)]
     options += [Candidate("host", "the node's network stack"), Candidate("none", "no networking")]
     return tuple(one for one in options if typed.lower() in one.text.lower())
 
@@ -263,10 +254,9 @@ def _peers(view: FormView, cells: int) -> Iterator[Line]:
 
 def _addresses(view: FormView, cells: int) -> Iterator[Line]:
     yield heading("Reachable at", (), cells)
-    node, request = _node(view), view.request
+    node, ports = _node(view), _ports(view)
     address = node.address if node is not None and node.address not in ("", "0.0.0.0") else ""
     address = address or (node.name if node is not None else "localhost")
-    ports = requested_ports(request) if isinstance(request, ContainerCreate) else []
     for port, protocol in ports:
         yield ((f"{address}:{port}" if protocol == "tcp" else f"{address}:{port}/{protocol}", ""),)
     if ports:

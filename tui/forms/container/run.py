@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from types import MappingProxyType
 
 from backends.change.cli import value_types as types
@@ -10,25 +11,17 @@ from backends.change.container.run_compile import new_container
 from backends.change.container.run_requests import ContainerRun
 from backends.change.verbs import verb_for
 from tui.forms.container import facts
-from tui.forms.service.facts import env_hint, image_hint, image_offer
+from tui.forms.service.create import FIELDS as SERVICE_FIELDS
 from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, TargetEngine
 
 NODE = Flag("node", types.STRING, "Node to run it on", Section.BASIC, source=Source.NODE)
 FIELDS = MappingProxyType(
     {
-        "IMAGE": FieldSpec(
-            "Image",
-            "NAME:TAG. The node pulls it first if it is missing.",
-            hint=image_hint,
-            offer=image_offer,
-            placeholder="image-not-typed-yet",
+        **{name: SERVICE_FIELDS[name] for name in ("env", "mount", "label", "cap-add", "cap-drop", "no-healthcheck")},
+        "IMAGE": replace(
+            SERVICE_FIELDS["IMAGE"], about="NAME:TAG. The node pulls it first if it is missing.", below=lambda _: None
         ),
-        "COMMAND": FieldSpec(
-            "Command",
-            "Replaces the image's default command; quoted as in a shell.",
-            hint=facts.command_hint,
-            section=Section.CONTAINER,
-        ),
+        "COMMAND": replace(SERVICE_FIELDS["COMMAND"], hint=facts.command_hint),
         "node": FieldSpec(
             "Node", hint=facts.node_hint, below=facts.node_below, suggest=facts.node_list, offer=facts.node_offer
         ),
@@ -46,21 +39,15 @@ FIELDS = MappingProxyType(
             offer=facts.publish_offer,
         ),
         "publish-all": FieldSpec("Publish all"),
-        "env": FieldSpec("Environment", hint=env_hint),
         "volume": FieldSpec(
             "Volumes", "NAME:/PATH is a volume, /DIR:/PATH a bind mount from the node.", suggest=facts.volume_list
         ),
-        "mount": FieldSpec("Mounts"),
         "restart": FieldSpec("Restart", hint=facts.restart_hint, suggest=facts.restart_list),
         "memory": FieldSpec("Memory limit", hint=facts.memory_hint),
         "cpus": FieldSpec("CPU limit"),
         "pids-limit": FieldSpec("PIDs limit"),
         "rm": FieldSpec("Remove on exit"),
-        "label": FieldSpec("Labels"),
-        "cap-add": FieldSpec("Capabilities added"),
-        "cap-drop": FieldSpec("Capabilities dropped"),
         "add-host": FieldSpec("Extra hosts"),
-        "no-healthcheck": FieldSpec("Disabled"),
         "interactive": FieldSpec("Keep stdin open"),
         "tty": FieldSpec("Terminal"),
         "device": FieldSpec("Devices"),

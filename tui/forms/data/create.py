@@ -18,7 +18,7 @@ from backends.change.spec import nested
 from backends.change.verbs import verb_for
 from backends.model import Key
 from backends.wire.decode import config_content
-from tui.forms.lines import good, heading, quiet, wrapped
+from tui.forms.lines import free_hint, heading, quiet, wrapped
 from tui.forms.spec import ExtraFields, FieldSpec, FormData, FormSpec, FormView, Values
 from tui.text.ago import size
 from tui.text.span import BLANK, Line, line
@@ -86,10 +86,6 @@ def _text_flag(noun: str) -> Flag:
     return Flag("text", types.STRING, about, Section.BASIC, secret=noun == "secret")
 
 
-def _name_hint(view: FormView) -> Line | None:
-    return good("free") if view.is_valid(view.spec.essentials[0]) else None
-
-
 def _text_hint(view: FormView) -> Line:
     text, noun = view.text("text"), noun_of(view)
     editor = line((view.ctx.keys.get("form.editor", "^x"), "strong bold"), (" opens your editor", "muted"))
@@ -120,7 +116,7 @@ def _spec(request: type[DataCreate]) -> FormSpec:
         essentials=(name, "text", "FILE", "label"),
         fields=MappingProxyType(
             {
-                name: FieldSpec("Name", hint=_name_hint, placeholder=f"{noun}-not-typed-yet"),
+                name: FieldSpec("Name", hint=free_hint(name), placeholder=f"{noun}-not-typed-yet"),
                 "FILE": FieldSpec("Or a file", "Path of a local file with the content.", required=False),
                 "text": FieldSpec("Text" if noun == "config" else "Value", hint=_text_hint, lines=True),
                 "label": FieldSpec("Labels"),

@@ -25,10 +25,9 @@ from backends.model import Key, Kind
 from backends.state.relations import relations
 from tui.forms.data import create
 from tui.forms.data.create import noun_of, values_of_stored
-from tui.forms.lines import caution, heading, quiet, wrapped
+from tui.forms.lines import caution, heading, quiet, restarts, wrapped
 from tui.forms.spec import EditCallbacks, FieldSpec, FormData, FormSpec, FormView, Original
 from tui.locations import Location
-from tui.look.symbols import sym
 from tui.text.ago import plural
 from tui.text.fit import cut_line
 from tui.text.span import BLANK, Line, line
@@ -101,8 +100,7 @@ def _impact(view: FormView) -> Line | None:
     count = sum(_tasks(view, name) for name in view.list("service"))
     if not count or view.request is None:
         return None
-    text = f"{sym('look')} {plural(count, 'task')} restart{'s' if count == 1 else ''}"
-    return line((text, "warn"), (", one service at a time" if len(view.list("service")) > 1 else "", "muted"))
+    return restarts(count, "one service at a time" if len(view.list("service")) > 1 else "")
 
 
 def _side(view: FormView, cells: int) -> Sequence[Line]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from types import MappingProxyType
 
@@ -71,14 +71,13 @@ def _why_not(network: Network, container: Container | None, snapshot: Snapshot) 
 def network_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Suggests networks that the container can be connected to."""
     networks, _ = joinable(container_of(view), view.snapshot)
-    needle = typed.lower()
-    return tuple(
-        Candidate(
-            n.name, "  ".join(filter(None, (n.driver, ", ".join(n.subnets), describe_capacity(n, view.snapshot))))
-        )
-        for n in networks
-        if needle in n.name.lower()
-    )
+    return tuple(network_candidate(n, view.snapshot) for n in networks if typed.lower() in n.name.lower())
+
+
+def network_candidate(network: Network, snapshot: Snapshot) -> Candidate:
+    """Returns a network as a suggestion, with its driver, subnets and free addresses."""
+    details = (network.driver, ", ".join(network.subnets), describe_capacity(network, snapshot))
+    return Candidate(network.name, "  ".join(filter(None, details)))
 
 
 def container_list(view: FormView, typed: str) -> Sequence[Candidate]:
@@ -142,7 +141,9 @@ def alias_hint(view: FormView) -> Line | None:
     return good("free") if not view.errors("alias") else None
 
 
-def _address_hint(flag: str, version: int) -> Callable[[FormView], Line | None]:
+def _address_field(flag: str, version: int) -> FieldSpec:
+    """Returns the field for the container's IPv4 or IPv6 address."""
+
     def hint(view: FormView) -> Line | None:
         network, text = network_of(view), view.text(flag)
         if not text:
@@ -153,31 +154,18 @@ def _address_hint(flag: str, version: int) -> Callable[[FormView], Line | None]:
             return None
         return good("free")
 
-    return hint
-
-
-def _address_list(version: int) -> Callable[[FormView, str], Sequence[Candidate]]:
     def suggest(view: FormView, typed: str) -> Sequence[Candidate]:
         network = network_of(view)
-        if network is None:
-            return ()
-        return tuple(
-            Candidate(c.address, c.description if c.free else f"in use: {c.description}")
-            for c in choices(network, view.snapshot, typed, version)
-        )
+        found = choices(network, view.snapshot, typed, version) if network is not None else ()
+        return tuple(Candidate(c.address, c.description if c.free else f"in use: {c.description}") for c in found)
 
-    return suggest
-
-
-def _address_offer(flag: str, version: int) -> Callable[[FormView], FieldOffer | None]:
     def offer(view: FormView) -> FieldOffer | None:
         network = network_of(view)
         if network is None or not any(f.severity is Severity.ERROR for f in view.errors(flag)):
             return None
-        free = free_addresses(network, view.snapshot, version, 1)
-        return FieldOffer(free[0], (free[0],)) if free else None
+        return FieldOffer.first_of(free_addresses(network, view.snapshot, version, 1))
 
-    return offer
+    return FieldSpec(f"IPv{version}", hint=hint, offer=offer, suggest=suggest)
 
 
 def priority_hint(view: FormView) -> Line | None:
@@ -262,18 +250,8 @@ SPEC = FormSpec(
                 about="A DNS name of the container on this network, besides its name and its short ID.",
                 hint=alias_hint,
             ),
-            "ip": FieldSpec(
-                "IPv4",
-                hint=_address_hint("ip", 4),
-                offer=_address_offer("ip", 4),
-                suggest=_address_list(4),
-            ),
-            "ip6": FieldSpec(
-                "IPv6",
-                hint=_address_hint("ip6", 6),
-                offer=_address_offer("ip6", 6),
-                suggest=_address_list(6),
-            ),
+            "ip": _address_field("ip", 4),
+            "ip6": _address_field("ip6", 6),
             "link-local-ip": FieldSpec("Link-local", "Additional addresses of the interface, 169.254.0.0/16."),
             "gw-priority": FieldSpec(
                 "Gateway priority",

@@ -14,9 +14,12 @@ from backends.change.network.driver_options import ENCRYPTED, MTU, PARENT
 from backends.change.network.requests import NetworkCreate
 from backends.change.verbs import verb_for
 from backends.model import Key
+from tui.forms.lines import free_hint
 from tui.forms.network import facts
 from tui.forms.spec import ExtraFields, FieldSpec, FormData, FormSpec, FormView, TargetEngine, Values
 
+#: The flags that select the kind of network; a form for one particular kind hides them.
+KIND_FLAGS = frozenset({"driver", "ingress", "attachable", "internal", "scope", "config-only", "config-from"})
 #: Extra fields that are written as ``--opt KEY=VALUE``.
 KEYS = MappingProxyType({"encrypted": ENCRYPTED, "mtu": MTU, "parent": PARENT})
 EXTRA = (
@@ -27,7 +30,7 @@ EXTRA = (
 )
 FIELDS = MappingProxyType(
     {
-        "NETWORK": FieldSpec("Name", hint=facts.name_hint, placeholder="network-not-typed-yet"),
+        "NETWORK": FieldSpec("Name", hint=free_hint("NETWORK"), placeholder="network-not-typed-yet"),
         "driver": FieldSpec(hint=facts.driver_hint, below=facts.driver_below, choices=facts.drivers),
         "subnet": FieldSpec(
             about="IPv4 and IPv6; each has its own gateway and range.",

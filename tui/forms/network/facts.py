@@ -13,12 +13,13 @@ from backends.change.network.driver_options import BUILT_IN, SINGLE, options_of
 from backends.change.network.requests import NetworkCreate
 from backends.change.network.subnets import Subnet, UsedSubnet
 from backends.model import LinkState, Snapshot
-from backends.routes import KnownRoutes
+from backends.routes import KnownRoutes, NodeRoutes
+from backends.routes_text import HostInterface
 from backends.state.drivers import purpose
 from backends.state.wording import listing, plural
 from tui.details.network.driver_facts import DRIVERS
 from tui.forms.lines import good, heading, quiet, wrapped
-from tui.forms.spec import FieldOffer, FormView
+from tui.forms.spec import FieldOffer, FormView, cached
 from tui.look.symbols import gauge, sym
 from tui.text.ago import number
 from tui.text.fit import cut_line, wrap_line
@@ -49,12 +50,19 @@ def known_routes(view: FormView) -> KnownRoutes:
     return extra if isinstance(extra, KnownRoutes) else KnownRoutes()
 
 
+@cached
 def used(view: FormView) -> tuple[UsedSubnet, ...]:
     """Returns all subnets known to be in use, by Docker networks or by the nodes' IP routes."""
-    taken: tuple[UsedSubnet, ...] = view.once(
-        "used", lambda: subnets.used_subnets(view.snapshot, view.completion.routes)
-    )
-    return taken
+    return subnets.used_subnets(view.snapshot, view.completion.routes)
+
+
+def _subnets(view: FormView) -> list[Subnet]:
+    return [subnet for subnet in map(subnets.read, view.list("subnet")) if subnet is not None]
+
+
+def parents(machine: NodeRoutes | None) -> list[HostInterface]:
+    """Returns the interfaces of a node that can be the parent of a macvlan or ipvlan: all but Docker's own."""
+    return [i for i in machine.interfaces if not i.name.startswith(("veth", "docker", "br-"))] if machine else []
 
 
 def free_subnets(view: FormView, near: subnets.Subnet | None = None) -> tuple[str, ...]:
@@ -136,11 +144,6 @@ def driver_below(view: FormView) -> Line | None:
     return ((purpose(name), "muted"),)
 
 
-def name_hint(view: FormView) -> Line | None:
-    """Returns the hint beside the name field: ``✓ free`` if the network name is available."""
-    return good("free") if view.is_valid("NETWORK") else None
-
-
 def size_of(text: str) -> str:
     """Formats the number of addresses that a subnet has for containers: ``253 addresses``."""
     subnet = subnets.read(text)
@@ -180,16 +183,17 @@ def subnet_offer(view: FormView) -> FieldOffer | None:
         return None
     last = texts[-1] if texts else ""
     subnet = subnets.read(last)
-    if subnet is not None and str(subnet) != last and subnet.version == 4 and not _overlapped(view, subnet):
+    if (
+        subnet is not None
+        and str(subnet) != last
+        and subnet.version == 4
+        and not subnets.overlapping(subnet, used(view))
+    ):
         return FieldOffer(str(subnet), (*texts[:-1], str(subnet)))
     if not texts and driver(view) not in ("bridge", "overlay"):
         return None
     free = free_subnets(view, subnet)
     return FieldOffer(f"{free[0]}, {size_of(free[0])}", (*texts[:-1], free[0])) if free else None
-
-
-def _overlapped(view: FormView, subnet: subnets.Subnet) -> bool:
-    return bool(subnets.overlapping(subnet, used(view)))
 
 
 def gateway_hint(view: FormView) -> Line | None:
@@ -204,11 +208,9 @@ def gateway_hint(view: FormView) -> Line | None:
 
 def gateway_offer(view: FormView) -> FieldOffer | None:
     """Suggests the subnet's first address as a replacement for an invalid gateway."""
-    parsed = [s for s in map(subnets.read, view.list("subnet")) if s is not None and s.num_addresses > 1]
-    if not parsed or not any(f.severity is Severity.ERROR for f in view.errors("gateway")):
+    if not any(f.severity is Severity.ERROR for f in view.errors("gateway")):
         return None
-    first = str(parsed[0][1])
-    return FieldOffer(first, (first,))
+    return FieldOffer.first_of(str(subnet[1]) for subnet in _subnets(view) if subnet.num_addresses > 1)
 
 
 def range_hint(view: FormView) -> Line | None:
@@ -297,12 +299,8 @@ def parent_hint(view: FormView) -> Line | None:
     return good(f"on {listing(have, 2)}") if have else None
 
 
-def checks(view: FormView) -> Sequence[Diagnostic]:
-    """Returns warnings about the new network, such as an MTU that is too large or a missing parent interface."""
-    return tuple(_checks(view))
-
-
-def _checks(view: FormView) -> Iterator[Diagnostic]:
+def checks(view: FormView) -> Iterator[Diagnostic]:
+    """Yields warnings about the new network, such as an MTU that is too large or a missing parent interface."""
     routes = known_routes(view)
     if view.list("subnet") and routes.missing and not routes.machines:
         first, why = routes.missing[0]
@@ -340,13 +338,12 @@ def _parents(view: FormView, request: NetworkCreate) -> Iterator[Diagnostic]:
         return
     interface = next((i for i in machine.interfaces if i.name == parent), None)
     if interface is None:
-        names = [i.name for i in machine.interfaces if not i.name.startswith(("veth", "docker", "br-"))]
+        names = [i.name for i in parents(machine)]
         yield warning(f"{machine.node} has no interface {parent}.", "parent", choose_from(listing(names, 4)))
         return
-    for text in view.list("subnet"):
-        subnet = subnets.read(text)
-        own = [a for a in interface.addresses if subnet is not None and (":" in a) == (subnet.version == 6)]
-        if subnet is not None and own and not any(ip_address(a.partition("/")[0]) in subnet for a in own):
+    for subnet in _subnets(view):
+        own = [a for a in interface.addresses if (":" in a) == (subnet.version == 6)]
+        if own and not any(ip_address(a.partition("/")[0]) in subnet for a in own):
             yield warning(
                 f"{parent} is on {listing(own, 2)}, not in {subnet}: the LAN's router would have no route to it.",
                 "subnet",
@@ -384,8 +381,8 @@ def _with_prefix(view: FormView, typed: str) -> Iterator[str]:
 def gateway_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Returns completions for the gateway field: the first and last usable address of each entered subnet."""
     options = []
-    for subnet in map(subnets.read, view.list("subnet")):
-        if subnet is None or subnet.num_addresses < 4:
+    for subnet in _subnets(view):
+        if subnet.num_addresses < 4:
             continue
         options.append(Candidate(str(subnet[1]), f"first address of {subnet}"))
         if subnet.version == 4:
@@ -395,12 +392,9 @@ def gateway_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 def parent_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Returns completions for the parent field of a macvlan or ipvlan: this node's network interfaces."""
-    machine = known_routes(view).machine(view.snapshot.node_id)
-    interfaces = machine.interfaces if machine is not None else ()
+    interfaces = parents(known_routes(view).machine(view.snapshot.node_id))
     return tuple(
-        Candidate(i.name, ", ".join(i.addresses) or ("up" if i.up else "down"))
-        for i in interfaces
-        if typed in i.name and not i.name.startswith(("veth", "docker", "br-"))
+        Candidate(i.name, ", ".join(i.addresses) or ("up" if i.up else "down")) for i in interfaces if typed in i.name
     )
 
 
@@ -440,7 +434,7 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
 
 def _overlaps(view: FormView, cells: int) -> list[Line]:
     """Lists the subnets in use on all nodes, and marks those that overlap the subnet entered in the form."""
-    chosen = next((s for s in map(subnets.read, reversed(view.list("subnet"))) if s is not None), None)
+    chosen = next(reversed(_subnets(view)), None)
     title = f"{chosen} vs. subnets in use" if chosen is not None else "Subnets in use"
     rows: list[Line] = [((title, "strong bold"),)]
     groups = _groups(used(view), view.snapshot)
@@ -527,7 +521,7 @@ def _pool(view: FormView, cells: int) -> list[Line]:
 
 def _capacity(view: FormView, cells: int) -> list[Line]:
     """Renders how many services or containers fit in the subnet of the network being created."""
-    subnet = next((s for s in map(subnets.read, view.list("subnet")) if isinstance(s, IPv4Network)), None)
+    subnet = next((s for s in _subnets(view) if isinstance(s, IPv4Network)), None)
     if subnet is None:
         free = free_subnets(view) if driver(view) in ("bridge", "overlay") else ()
         read = subnets.read(free[0]) if free else None

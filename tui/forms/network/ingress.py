@@ -18,9 +18,8 @@ from tui.forms.values import values_of
 
 #: Fixed values that make it an ingress network.
 _INGRESS_VALUES = {"driver": ("overlay",), "ingress": ("true",)}
-_HIDDEN = frozenset({"driver", "ingress", "attachable", "internal", "scope", "config-only", "config-from"})
 _EXTRA = tuple(flag for flag in create.EXTRA if flag.name in ("encrypted", "mtu"))
-_FIELDS = {*NetworkCreate.flags, "NETWORK", "encrypted", "mtu"} - _HIDDEN
+_FIELDS = {*NetworkCreate.flags, "NETWORK", "encrypted", "mtu"} - create.KIND_FLAGS
 
 
 def _to_flags(values: Values) -> Values:
@@ -57,7 +56,7 @@ SPEC = altered(
     title="new ingress network",
     button="Replace",
     essentials=("NETWORK", "subnet", "gateway", "mtu", "encrypted"),
-    hidden=_HIDDEN,
+    hidden=create.KIND_FLAGS,
     fields={name: field for name, field in create.FIELDS.items() if name in _FIELDS},
     first="subnet",
     extra=altered(create.SPEC.extra, flags=_EXTRA, to_flags=_to_flags),

@@ -28,7 +28,7 @@ from backends.routes import NodeRoutes
 from backends.state.wording import listing, plural
 from tui.forms.lines import caution, good, heading, quiet, wrapped
 from tui.forms.network import create, facts
-from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, FormView, TargetEngine, Values
+from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, FormView, TargetEngine, Values, cached
 from tui.text.span import BLANK, Line
 
 #: Prefix of the per-node field names, and the value that excludes a node.
@@ -78,9 +78,9 @@ def _pool(view: FormView) -> Subnet | None:
     return subnets.read(view.text("ip-range")) or (upper_half(subnet) if subnet is not None else None)
 
 
+@cached
 def _rows(view: FormView) -> tuple[_NodeRow, ...]:
-    rows: tuple[_NodeRow, ...] = view.once("shares", lambda: tuple(_validate_rows(view)))
-    return rows
+    return tuple(_validate_rows(view))
 
 
 def _validate_rows(view: FormView) -> Iterator[_NodeRow]:
@@ -129,7 +129,7 @@ def _part(view: FormView, field: str, subnet: Subnet, part: Subnet) -> tuple[Nod
 
 def _parent_problem(view: FormView, field: str, share: NodeAllocation, machine: NodeRoutes | None) -> Diagnostic | None:
     """Returns an error if a macvlan or ipvlan network's ``parent`` interface is missing or in use on a node."""
-    names = [i.name for i in machine.interfaces if not i.name.startswith(("veth", "docker", "br-"))] if machine else []
+    names = [i.name for i in facts.parents(machine)]
     if names and share.parent not in names and share.parent.partition(".")[0] not in names:
         return error(f"{share.node} has no interface {share.parent}.", field, choose_from(listing(names, 4)))
     networks = view.ctx.snapshot.networks.values()
@@ -200,13 +200,8 @@ def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
 
 def _to_flags(values: Values) -> Values:
     # Gateway and range are validated here, because their subnet may be the default rather than a typed one.
-    local_fields = {
-        "gateway",
-        "ip-range",
-        *(flag.name for flag in _EXTRA),
-        *(name for name in values if name.startswith(_NODE_PREFIX)),
-    }
-    return {**{name: texts for name, texts in values.items() if name not in local_fields}, "config-only": ("true",)}
+    flags = {name: texts for name, texts in values.items() if name not in ("gateway", "ip-range")}
+    return {**flags, "config-only": ("true",)}
 
 
 def _node_hint(field: str, view: FormView) -> Line | None:
@@ -291,10 +286,7 @@ SPEC = replace(
     title="macvlan for the swarm",
     essentials=("NETWORK", "kind", "vlan", "subnet", "gateway", "ip-range"),
     fields=_FIELDS,
-    hidden=frozenset(
-        {"driver", "ingress", "attachable", "internal", "scope", "config-only", "config-from"}
-        | {"ipv4", "ipv6", "ipam-driver", "ipam-opt"}
-    ),
+    hidden=create.KIND_FLAGS | {"ipv4", "ipv6", "ipam-driver", "ipam-opt"},
     extra=ExtraFields(_EXTRA, _to_flags),
     engine=TargetEngine(),
     side=_side,

@@ -8,6 +8,7 @@ from backends.change.cli.flags import Section
 from backends.change.service.compile import new_spec
 from backends.change.service.requests import ServiceCreate
 from backends.change.verbs import verb_for
+from tui.forms.lines import free_hint
 from tui.forms.service import facts
 from tui.forms.spec import FieldSpec, FormSpec
 
@@ -26,7 +27,7 @@ FIELDS = MappingProxyType(
             "Replaces the image's default command; quoted as in a shell.",
             section=Section.CONTAINER,
         ),
-        "name": FieldSpec(hint=facts.name_hint, offer=facts.name_offer),
+        "name": FieldSpec(hint=free_hint("name", "random if empty"), offer=facts.name_offer),
         "replicas": FieldSpec(hint=facts.replicas_hint),
         "network": FieldSpec("Networks", hint=facts.network_hint),
         "publish": FieldSpec(

@@ -28,11 +28,10 @@ from backends.model import Key, Service, Snapshot
 from backends.redaction import redacted_value
 from backends.state.wording import listing, plural
 from tui.details.spec_text import format_update_config
-from tui.forms.lines import heading, pair, quiet, wrapped
+from tui.forms.lines import alert, heading, pair, quiet, restarts, wrapped
 from tui.forms.service import create, facts
-from tui.forms.spec import EditCallbacks, ExtraFields, FieldSpec, FormData, FormView, Original
+from tui.forms.spec import EditCallbacks, ExtraFields, FieldSpec, FormData, FormView, Original, cached
 from tui.forms.values import values_of
-from tui.look.symbols import sym
 from tui.text.ago import cpu, duration, size
 from tui.text.fit import fit_image
 from tui.text.span import Line, line
@@ -126,15 +125,11 @@ def _applied(stored: StoredService, options: OptionSet, environment: CommandEnvi
     return spec
 
 
+@cached
 def changed(view: FormView) -> tuple[FieldChange, ...]:
     """Returns the service settings that the user has changed in the form, each with its effect on running tasks."""
-
-    def make() -> tuple[FieldChange, ...]:
-        pair_of_specs = specs(view, view.request) if view.request is not None else None
-        return changes(*pair_of_specs) if pair_of_specs is not None else ()
-
-    result: tuple[FieldChange, ...] = view.once("changes", make)
-    return result
+    pair_of_specs = specs(view, view.request) if view.request is not None else None
+    return changes(*pair_of_specs) if pair_of_specs is not None else ()
 
 
 def values_after(view: FormView, request: Request) -> dict[str, Any] | str:
@@ -301,10 +296,9 @@ def impact(view: FormView) -> Line | None:
         after = facts.service(view)
         config = after.update_config if after is not None else None
         order = "one at a time" if config is None or config.parallelism == 1 else "by its update policy"
-        text = f"{sym('look')} {plural(count, 'task')} restart{'s' if count == 1 else ''}"
-        return line((text, "warn"), (f", {order}" if count > 1 else "", "muted"))
+        return restarts(count, order if count > 1 else "")
     if strongest is Effect.MOVES:
-        return line((f"{sym('look')} tasks may move to other nodes", "warn"))
+        return alert("tasks may move to other nodes")
     send = view.ctx.keys.get("form.send", "^s")
     return line(("no task restarts", "muted"), (f"   {send}", "strong bold"), (" update", "muted"))
 

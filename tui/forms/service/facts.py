@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from backends.change.cli.flag_error import BadCommand, BadValue
 from backends.change.cli.image_reference import reference_error
 from backends.change.cli.numbers import parse_size
 from backends.change.diagnostic import Diagnostic, Severity, choose_from
-from backends.change.service.check import CheckedService, checked_service, next_free_port
+from backends.change.service.check import checked_service, next_free_port
 from backends.change.service.compile import new_spec
 from backends.change.service.ports import parse_ports, show_port
 from backends.change.service.references import CONFIG, SECRET
@@ -19,8 +19,8 @@ from backends.state.constraints import parse_constraint, satisfies
 from backends.state.placement import Placement, placement
 from backends.state.relations import relations
 from backends.state.wording import listing, plural
-from tui.forms.lines import good, heading, pair, quiet
-from tui.forms.spec import FieldOffer, FormView
+from tui.forms.lines import alert, good, heading, pair, quiet
+from tui.forms.spec import FieldOffer, FormView, cached
 from tui.look.symbols import sym
 from tui.text.ago import number, size
 from tui.text.span import Line, line
@@ -31,43 +31,28 @@ def edited_id(view: FormView) -> str:
     return str(getattr(view.original.base, "id", "")) if view.original is not None else ""
 
 
-def candidate(view: FormView) -> CheckedService | None:
-    """Builds the service that the form's current values describe; ``None`` if they are invalid."""
-
-    def make() -> CheckedService | None:
-        request = view.request
-        if not isinstance(request, ServiceCreate):
-            return None
-        try:
-            build = new_spec(request, view.environment)
-        except (BadCommand, BadValue):
-            return None
-        if build.networks:
-            build.task["Networks"] = build.networks
-        return checked_service(build.spec, edited_id(view))
-
-    checked: CheckedService | None = view.once("service", make)
-    return checked
+@cached
+def service(view: FormView) -> Service | None:
+    """Returns the ``Service`` that the form's values describe; ``None`` if they are invalid."""
+    if not isinstance(view.request, ServiceCreate):
+        return None
+    try:
+        build = new_spec(view.request, view.environment)
+    except (BadCommand, BadValue):
+        return None
+    if build.networks:
+        build.task["Networks"] = build.networks
+    return checked_service(build.spec, edited_id(view)).service
 
 
+@cached
 def placement_of(view: FormView) -> Placement | None:
     """Returns which nodes can run the service that the user is creating or editing.
 
     Returns ``None`` if the form's values are invalid or no nodes are known.
     """
-
-    def make() -> Placement | None:
-        checked = candidate(view)
-        return placement(checked.service, view.snapshot) if checked is not None and view.snapshot.nodes else None
-
-    result: Placement | None = view.once("places", make)
-    return result
-
-
-def service(view: FormView) -> Service | None:
-    """Returns the ``Service`` that the form's values describe; ``None`` if they are invalid."""
-    checked = candidate(view)
-    return checked.service if checked is not None else None
+    svc = service(view)
+    return placement(svc, view.snapshot) if svc is not None and view.snapshot.nodes else None
 
 
 def image_hint(view: FormView) -> Line | None:
@@ -97,6 +82,13 @@ def image_below(view: FormView) -> Line | None:
     return None
 
 
+def image_on(view: FormView, node_id: str) -> str:
+    """Returns ``has the image`` or ``pulls the image`` for a node and the form's image; empty if that is unknown."""
+    have, checked = nodes_with_image(view)
+    return "has the image" if node_id in have else "pulls the image" if node_id in checked else ""
+
+
+@cached
 def nodes_with_image(view: FormView) -> tuple[set[str], set[str]]:
     """Returns two sets of node IDs: the nodes that have the form's image, and all nodes whose images are known."""
     reference = _full(view.text("IMAGE"))
@@ -136,13 +128,6 @@ def image_offer(view: FormView) -> FieldOffer | None:
     return None
 
 
-def name_hint(view: FormView) -> Line | None:
-    """Returns the hint for the name field: ``✓ free`` if the service name is available."""
-    if not view.list("name"):
-        return quiet("random if empty")
-    return good("free") if view.is_valid("name") else None
-
-
 def name_offer(view: FormView) -> FieldOffer | None:
     """Suggests an unused service name, such as ``web2``, if the name entered is taken."""
     text = view.text("name")
@@ -151,8 +136,7 @@ def name_offer(view: FormView) -> FieldOffer | None:
         return None
     stem = text.rstrip("0123456789") or text
     start = int(text[len(stem) :][:6] or 1) + 1
-    free = next(f"{stem}{n}" for n in range(start, start + len(taken) + 1) if f"{stem}{n}" not in taken)
-    return FieldOffer(free, (free,))
+    return FieldOffer.first_of(f"{stem}{n}" for n in range(start, start + len(taken) + 1) if f"{stem}{n}" not in taken)
 
 
 def replicas_hint(view: FormView) -> Line | None:
@@ -164,10 +148,10 @@ def replicas_hint(view: FormView) -> Line | None:
     if svc.mode.is_global:
         return quiet(f"one on each of {plural(fitting, 'node')}")
     if not fitting:
-        return ((f"{sym('look')} no node can run it", "warn"),)
+        return alert("no node can run it")
     desired = svc.replicas if svc.replicas is not None else 1
     if svc.max_per_node and desired > fitting * svc.max_per_node:
-        return ((f"{sym('look')} at most {fitting * svc.max_per_node} can run", "warn"),)
+        return alert(f"at most {fitting * svc.max_per_node} can run")
     return quiet(f"on up to {plural(fitting, 'node')}" if view.text("replicas") else f"{desired} if empty")
 
 
@@ -189,7 +173,7 @@ def network_hint(view: FormView) -> Line | None:
 
 def publish_hint(view: FormView) -> Line | None:
     """Returns the hint for the published ports, such as ``✓ port 8080 free, ingress, tcp``."""
-    ports = [port for text in view.list("publish") for port in _ports(text)]
+    ports = [port for text in view.list("publish") for port in ports_in(text)]
     if not ports:
         return None
     modes = sorted({str(port.get("PublishMode", "ingress")) for port in ports})
@@ -204,7 +188,8 @@ def publish_hint(view: FormView) -> Line | None:
     return quiet(text)
 
 
-def _ports(text: str) -> list[dict[str, Any]]:
+def ports_in(text: str) -> list[dict[str, Any]]:
+    """Parses a ``--publish`` value; empty if it is invalid."""
     try:
         return parse_ports(text)
     except BadValue:
@@ -216,9 +201,9 @@ def publish_offer(view: FormView) -> FieldOffer | None:
     service_id = edited_id(view)
     others = [p for p in relations(view.snapshot).ports if not service_id or p.service_id != service_id]
     texts = list(view.list("publish"))
-    requested = {port.get("PublishedPort") for text in texts for port in _ports(text)}
+    requested = {port.get("PublishedPort") for text in texts for port in ports_in(text)}
     for at, text in enumerate(texts):
-        ports = _ports(text)
+        ports = ports_in(text)
         if len(ports) != 1 or not ports[0].get("PublishedPort"):
             continue
         port = ports[0]
@@ -261,7 +246,7 @@ def constraint_hint(view: FormView) -> Line | None:
     if not view.is_valid("constraint"):
         return None
     if not matching:
-        return ((f"{sym('look')} matches none of {total}", "warn"),)
+        return alert(f"matches none of {total}")
     return good(f"matches {len(matching)} of {total}")
 
 
@@ -295,30 +280,27 @@ def memory_hint(name: str) -> Callable[[FormView], Line | None]:
         fitting = sum(1 for node in nodes if node.memory >= amount)
         if not fitting:
             largest = max((node.memory for node in nodes), default=0)
-            return ((f"{sym('look')} largest node has {size(largest)}", "warn"),)
+            return alert(f"largest node has {size(largest)}")
         return good(f"fits on {fitting} of {plural(len(nodes), 'node')}")
 
     return hint
 
 
-def checks(view: FormView) -> Sequence[Diagnostic]:
-    """Returns an error for each secret or config that is named in the form but does not exist."""
-    return [*_references(view, "secret", Kind.SECRET), *_references(view, "config", Kind.CONFIG)]
-
-
-def _references(view: FormView, name: str, kind: Kind) -> Iterator[Diagnostic]:
-    if kind not in view.snapshot.listed:
-        return
-    objects = view.snapshot.secrets if kind is Kind.SECRET else view.snapshot.configs
-    names = sorted(thing.name for thing in objects.values())
-    for text in view.list(name):
-        try:
-            referenced = SECRET.parse(text)["SecretName"] if name == "secret" else CONFIG.parse(text)["ConfigName"]
-        except BadValue:
-            continue
-        if referenced and referenced not in names:
-            suggestion = choose_from(listing(names, 5)) or f"there are none; create one with docker {name} create"
-            yield Diagnostic(f"{name} {referenced} not found", name, Severity.ERROR, suggestion)
+def checks(view: FormView) -> Iterator[Diagnostic]:
+    """Yields an error for each secret or config that is named in the form but does not exist."""
+    for kind, objects, reference in (
+        (Kind.SECRET, view.snapshot.secrets, SECRET),
+        (Kind.CONFIG, view.snapshot.configs, CONFIG),
+    ):
+        name, names = kind.value, sorted(thing.name for thing in objects.values())
+        for text in view.list(name) if kind in view.snapshot.listed else ():
+            try:
+                referenced = reference.parse(text)[f"{name.capitalize()}Name"]
+            except BadValue:
+                continue
+            if referenced and referenced not in names:
+                suggestion = choose_from(listing(names, 5)) or f"there are none; create one with docker {name} create"
+                yield Diagnostic(f"{name} {referenced} not found", name, Severity.ERROR, suggestion)
 
 
 def side(view: FormView, cells: int) -> list[Line]:
@@ -327,8 +309,7 @@ def side(view: FormView, cells: int) -> list[Line]:
     where = placement_of(view)
     if where is not None:
         count = len(where.fitting)
-        none: Line = ((f"{sym('look')} 0 of {plural(len(where.nodes), 'node')}", "warn"),)
-        mark = good(f"{count} of {plural(len(where.nodes), 'node')}") if count else none
+        mark = (good if count else alert)(f"{count} of {plural(len(where.nodes), 'node')}")
         rows.append(heading("Where it can run", mark, cells))
         verdicts = sorted(where.nodes, key=lambda v: not v.fits)
         for verdict in verdicts[:10]:
@@ -361,10 +342,8 @@ def side(view: FormView, cells: int) -> list[Line]:
 
 def _runs(view: FormView, node_id: str) -> str:
     running = sum(1 for task in relations(view.snapshot).tasks_on(node_id) if task.state == "running")
-    have, checked = nodes_with_image(view)
-    image = "has the image" if node_id in have else "pulls the image" if node_id in checked else ""
     runs = f"{running} running" if Kind.TASK in view.snapshot.listed else ""
-    return "; ".join(filter(None, (runs, image))) or "fits"
+    return "; ".join(filter(None, (runs, image_on(view, node_id)))) or "fits"
 
 
 def _addresses(view: FormView, svc: Service, cells: int) -> list[Line]:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from types import MappingProxyType
 
-from backends.change.run.outcome import Outcome
 from backends.change.swarm.requests import SwarmCa
 from backends.change.verbs import verb_for
 from backends.state.wording import plural
@@ -47,10 +46,6 @@ def _rotate(values: Values) -> Values:
     return {**values, "rotate": ("true",)}
 
 
-def _done(view: FormView, outcome: Outcome) -> Location:
-    return Location("tokens")
-
-
 SPEC = FormSpec(
     id="swarm-ca",
     command=verb_for(SwarmCa),
@@ -72,5 +67,5 @@ SPEC = FormSpec(
         }
     ),
     side=side,
-    done=_done,
+    done=lambda *_: Location("tokens"),
 )

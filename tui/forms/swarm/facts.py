@@ -5,7 +5,7 @@ They are based on the network interfaces and ports of the host that will become 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from backends.change.candidates import Candidate
@@ -15,7 +15,7 @@ from backends.joining.interfaces import Address
 from backends.joining.machine import MODULES, Facts
 from backends.state.wording import listing
 from tui.forms.lines import bad, caution, good, heading, quiet, wrapped
-from tui.forms.spec import FieldOffer, FormView
+from tui.forms.spec import FieldOffer, FormView, cached
 from tui.look.symbols import sym
 from tui.text.ago import number
 from tui.text.fit import cut_line, fit
@@ -56,9 +56,15 @@ def _host(text: str) -> str:
     return text.partition(":")[0] if text.count(":") == 1 else text
 
 
-def _port(text: str) -> int:
+def _listen_port(view: FormView) -> int:
+    text = view.text("listen-addr")
     tail = text.rpartition(":")[2] if text.count(":") == 1 or "]:" in text else ""
     return int(tail) if tail.isdecimal() else 2377
+
+
+def _data_port(view: FormView) -> int:
+    text = view.text("data-path-port")
+    return int(text) if text.isdecimal() and text != "0" else 4789
 
 
 def address_list(view: FormView, typed: str) -> Sequence[Candidate]:
@@ -124,14 +130,14 @@ def advertise_offer(view: FormView) -> FieldOffer | None:
 
 def listen_hint(view: FormView) -> Line | None:
     """Returns the hint for the listen address: whether its port is available, such as ``✓ 2377 is free``."""
-    return _tcp(view, _port(view.text("listen-addr") or "0.0.0.0:2377"))
-
-
-def _tcp(view: FormView, port: int) -> Line | None:
     facts = machine(view).facts
-    if facts is None or facts.tcp is None:
+    return _port_state(_listen_port(view), facts.tcp if facts is not None else None)
+
+
+def _port_state(port: int, in_use: Container[int] | None) -> Line | None:
+    if in_use is None:
         return None
-    return bad(f"{port} is in use") if port in facts.tcp else good(f"{port} is free")
+    return bad(f"{port} is in use") if port in in_use else good(f"{port} is free")
 
 
 def data_hint(view: FormView) -> Line | None:
@@ -144,12 +150,9 @@ def data_hint(view: FormView) -> Line | None:
 
 def port_hint(view: FormView) -> Line | None:
     """Returns the hint beside the data path port field: whether that UDP port is free on the engine's host."""
-    text = view.text("data-path-port")
-    port = int(text) if text.isdecimal() and text != "0" else 4789
     facts = machine(view).facts
-    if facts is None or facts.udp is None:
-        return quiet("the default") if not text else None
-    return bad(f"{port} is in use") if port in facts.udp else good(f"{port} is free")
+    state = _port_state(_data_port(view), facts.udp if facts is not None else None)
+    return state or (None if view.text("data-path-port") else quiet("the default"))
 
 
 def pools(view: FormView) -> tuple[str, ...]:
@@ -159,13 +162,9 @@ def pools(view: FormView) -> tuple[str, ...]:
     )
 
 
+@cached
 def free_pools(view: FormView) -> tuple[str, ...]:
     """Suggests address pools for the swarm that overlap no subnet already in use on the machine."""
-    free: tuple[str, ...] = view.once("free-pools", lambda: _free(view))
-    return free
-
-
-def _free(view: FormView) -> tuple[str, ...]:
     used = subnets.used_subnets(view.snapshot, view.gathered.routes)
     return tuple(text for base, size in POOLS for text in subnets.free_subnets(used, ((base, size),), 1))
 
@@ -206,8 +205,7 @@ def pool_hint(view: FormView) -> Line | None:
 
 def pool_offer(view: FormView) -> FieldOffer | None:
     """Suggests a free ``--default-addr-pool`` if a pool in the ``swarm init`` form overlaps a subnet in use."""
-    free = free_pools(view)
-    return FieldOffer(free[0], (free[0],)) if overlapped(view) and free else None
+    return FieldOffer.first_of(free_pools(view)) if overlapped(view) else None
 
 
 def size_hint(view: FormView) -> Line | None:
@@ -230,21 +228,14 @@ def autolock_hint(view: FormView) -> Line | None:
     return quiet("no unlock key")
 
 
-def checks(view: FormView) -> list[Diagnostic]:
-    """Returns warnings for the ``swarm init`` form.
-
-    It warns about an address that other nodes cannot reach, and about a listen port that is already in use.
-    """
-    return list(_checks(view))
-
-
-def _checks(view: FormView) -> Iterator[Diagnostic]:
+def checks(view: FormView) -> Iterator[Diagnostic]:
+    """Yields warnings about an address that other nodes cannot reach, and about a listen port that is in use."""
     for name in ("advertise-addr", "data-path-addr"):
         address = address_at(view, name)
         if address is not None and address.local_only:
             yield warning(f"{address.interface} is internal to this machine: other nodes cannot reach it.", name)
     facts = machine(view).facts
-    port = _port(view.text("listen-addr") or "0.0.0.0:2377")
+    port = _listen_port(view)
     if facts is not None and facts.tcp is not None and port in facts.tcp:
         yield warning(f"Port {port} is in use: the manager could not listen on it.", "listen-addr", "use another port")
 
@@ -286,22 +277,15 @@ def _machine(view: FormView, cells: int) -> list[Line]:
         out.append(good(listing(MODULES, 3)))
     busy = [
         f"{port}/{kind}"
-        for kind, ports in (("tcp", facts.tcp), ("udp", facts.udp))
-        for port in _required_ports(view, kind)
+        for kind, ports, required in (("tcp", facts.tcp, (2377, 7946)), ("udp", facts.udp, (7946, _data_port(view))))
+        for port in required
         if ports is not None and port in ports
     ]
     if busy:
         out.append(bad(f"{listing(busy, 3)} in use"))
     elif facts.tcp is not None:
-        out.append(good(f"2377, 7946 and {_required_ports(view, 'udp')[-1]} are free"))
+        out.append(good(f"2377, 7946 and {_data_port(view)} are free"))
     return out
-
-
-def _required_ports(view: FormView, kind: str) -> tuple[int, ...]:
-    if kind == "tcp":
-        return (2377, 7946)
-    text = view.text("data-path-port")
-    return (7946, int(text) if text.isdecimal() and text != "0" else 4789)
 
 
 def _pool(view: FormView, cells: int) -> list[Line]:

@@ -21,6 +21,9 @@ from tui.forms.swarm import facts
 #: Fields that ``swarm update`` has too.
 SETTINGS = MappingProxyType(
     {
+        "autolock": FieldSpec(
+            about="A restarted manager stays locked until it gets the unlock key.", hint=facts.autolock_hint
+        ),
         "cert-expiry": FieldSpec("Certificate expiry", "Node certificates are renewed automatically."),
         "task-history-limit": FieldSpec("Task history", "Past tasks kept for each replica."),
         "dispatcher-heartbeat": FieldSpec("Heartbeat"),
@@ -70,9 +73,6 @@ FIELDS = MappingProxyType(
         "availability": FieldSpec(
             about="active accepts tasks, pause accepts no new ones, drain runs none.",
             hint=facts.availability_hint,
-        ),
-        "autolock": FieldSpec(
-            about="A restarted manager stays locked until it gets the unlock key.", hint=facts.autolock_hint
         ),
         "force-new-cluster": FieldSpec(
             about="Only after losing quorum: keeps the swarm's state and makes this node its only manager."

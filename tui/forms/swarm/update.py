@@ -15,14 +15,13 @@ from backends.change.cli.flag_error import BadValue, FlagError
 from backends.change.cli.flags import OptionSet, Section
 from backends.change.cli.numbers import show_duration
 from backends.change.request import Request
-from backends.change.run.outcome import Outcome
 from backends.change.spec import as_object, nested
 from backends.change.swarm.requests import SwarmUpdate
 from backends.change.verbs import verb_for
 from backends.model import Key
 from backends.state.wording import listing, plural
 from tui.forms.lines import caution, heading, quiet, wrapped
-from tui.forms.spec import EditCallbacks, FieldSpec, FormData, FormSpec, FormView, Original
+from tui.forms.spec import EditCallbacks, FormData, FormSpec, FormView, Original
 from tui.forms.swarm.init import SETTINGS
 from tui.locations import Location
 from tui.text.ago import duration
@@ -100,10 +99,6 @@ def _expiry(view: FormView) -> Line | None:
     return quiet(duration(value / _SECOND)) if value else None
 
 
-def _done(view: FormView, outcome: Outcome) -> Location:
-    return Location("tokens")
-
-
 def side(view: FormView, cells: int) -> Sequence[Line]:
     """Renders the side panel of the ``docker swarm update`` form.
 
@@ -136,15 +131,13 @@ SPEC = FormSpec(
     fields=MappingProxyType(
         {
             **SETTINGS,
-            "autolock": FieldSpec(
-                about="A restarted manager stays locked until it gets the unlock key.", hint=_autolock
-            ),
+            "autolock": replace(SETTINGS["autolock"], hint=_autolock),
             "cert-expiry": replace(SETTINGS["cert-expiry"], hint=_expiry),
         }
     ),
     sections=MappingProxyType({Section.SWARM: "Raft, tasks, CA"}),
     side=side,
     gather=gather,
-    done=_done,
+    done=lambda *_: Location("tokens"),
     edit=EditCallbacks(build=build),
 )

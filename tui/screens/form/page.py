@@ -38,6 +38,7 @@ from tui.forms.draw import (
 )
 from tui.forms.fields import all_fields
 from tui.forms.keys import HANDLERS, modes, type_key
+from tui.forms.lines import wrapped
 from tui.forms.model import Form, new_form
 from tui.forms.registry import BY_SUBCOMMAND, form, form_location, split_argument
 from tui.forms.spec import FormSpec, FormView
@@ -51,7 +52,6 @@ from tui.screens.own_keys import OwnKeysPage
 from tui.tables.registry import TABLES
 from tui.tables.spec import RenderContext
 from tui.text.ago import clock
-from tui.text.fit import wrap
 from tui.text.span import BLANK, Line, line
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule, VLine
@@ -702,8 +702,7 @@ def _foot(current: Form, cells: int) -> list[Line]:
         return []
     original = current.gathered.original
     note = current.gathered.note or (original.note if original is not None else "")
-    texts = [row for part in note.split("\n") if part for row in wrap(part, cells - 2)]
-    return [foot_row(current), *(line(" ", (row, "faint")) for row in texts)]
+    return [foot_row(current), *wrapped(note, cells - 1, "faint", indent=1)]
 
 
 def regions(width: int, height: int) -> dict[str, Region]:
