@@ -327,7 +327,7 @@ class SshSettingsPage(OwnKeysPage):
         self._drawn = field_rows(form, cells, roomy=self.fields.size.height >= _ROOMY_ROWS, focused=self._on_form)
         path, host = str(store.path) if store is not None else "", target.host if target else node.hostname
         self.fields.show(ssh.page_rows(form, self._drawn, path, host, cells, focused=self._on_form))
-        if self._on_form:
+        if self._on_form and self.fields.size.height:  # a hidden page has no size yet
             for row in reversed(self._drawn.focus_range) if form.field else (len(self._drawn.lines),):
                 self.fields.reveal(row)
         count = sum(map(form.changed, ssh.SPEC.essentials))
