@@ -21,6 +21,9 @@ from tui.forms.swarm import facts
 #: Fields that ``swarm update`` has too.
 SETTINGS = MappingProxyType(
     {
+        "autolock": FieldSpec(
+            about="A restarted manager stays locked until it gets the unlock key.", hint=facts.autolock_hint
+        ),
         "cert-expiry": FieldSpec("Certificate expiry", "Node certificates are renewed automatically."),
         "task-history-limit": FieldSpec("Task history", "Past tasks kept for each replica."),
         "dispatcher-heartbeat": FieldSpec("Heartbeat"),
@@ -71,9 +74,6 @@ FIELDS = MappingProxyType(
             about="active accepts tasks, pause accepts no new ones, drain runs none.",
             hint=facts.availability_hint,
         ),
-        "autolock": FieldSpec(
-            about="A restarted manager stays locked until it gets the unlock key.", hint=facts.autolock_hint
-        ),
         "force-new-cluster": FieldSpec(
             about="Only after losing quorum: keeps the swarm's state and makes this node its only manager."
         ),
@@ -117,7 +117,7 @@ async def _facts(cluster: Cluster) -> Facts | None:
 
 SPEC = FormSpec(
     id="swarm-init",
-    verb=verb_for(SwarmInit),
+    command=verb_for(SwarmInit),
     title="start a swarm",
     view="nodes",
     button="Start",
