@@ -20,7 +20,7 @@ from backends.model import Changes, Image, Key, Kind
 from tests.tui.stage import NoEngine, cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.unit.change.world import world
-from tui.app import DnetApp
+from tui.app.app import DnetApp
 from tui.forms.registry import form_location
 from tui.screens.form.page import FormPage
 
@@ -69,12 +69,12 @@ def staged(**session: Any) -> tuple[DnetApp, Sender]:
     app = make_app(live(world()), view="services", **session)
     cluster_of(app).engine = cast(Any, Engine(STORED))
     changes = Sender()
-    app.main._change_flow = cast(Any, changes)
+    app.workspace.change_flow = cast(Any, changes)
     return app, changes
 
 
 def page(app: DnetApp) -> FormPage:
-    return cast(FormPage, app.main.pages["form"])
+    return cast(FormPage, app.workspace.pages.by_id["form"])
 
 
 def paste(app: DnetApp, text: str) -> None:
@@ -99,8 +99,8 @@ async def test_service_is_created_with_few_keys(size: tuple[int, int]) -> None:
         outcome = Outcome(changes.requests[0], OutcomeState.DONE, "Done.", responses=({"ID": "s-db"},))
         changes.on.done(outcome)
         # THEN the list is there with it under the cursor
-        await until(pilot, lambda: app.main.location.view == "services")
-        await until(pilot, lambda: app.main.location.cursor == Key(Kind.SERVICE, "s-db"))
+        await until(pilot, lambda: app.workspace.location.view == "services")
+        await until(pilot, lambda: app.workspace.location.cursor == Key(Kind.SERVICE, "s-db"))
 
 
 async def test_escape_goes_from_the_checks_to_the_fields() -> None:
@@ -212,7 +212,7 @@ async def test_several_pasted_commands_leave_the_form_unchanged() -> None:
         paste(app, "$ docker service create --name a nginx\r$ docker service create --name b nginx\r")
         # THEN both are shown at the command line, where they are done one after the other
         await until(pilot, shows(app, "A form takes one command, not 2"))
-        assert app.main.command.text.split("\n") == [f"docker service create --name {name} nginx" for name in "ab"]
+        assert app.workspace.command.text.split("\n") == [f"docker service create --name {name} nginx" for name in "ab"]
         form = page(app).form
         assert form is not None
         assert form.values == {"IMAGE": ("redis",)}
@@ -236,7 +236,7 @@ async def test_leaving_keeps_a_draft() -> None:
         # WHEN it is reset THEN it is empty, with the cursor in the first field, and the reset can be undone
         await pilot.press("ctrl+n")
         await until(pilot, lambda: "create nginx" not in screen_text(app))
-        page = app.main.page
+        page = app.workspace.page
         assert isinstance(page, FormPage)
         assert page.form is not None
         assert page.form.at == 0
@@ -264,8 +264,8 @@ async def test_edit_starts_from_the_stored_spec_and_sends_the_diff() -> None:
         assert changes.read == STORED
         # WHEN the engine accepts it THEN the list is there with the service under the cursor
         changes.on.done(Outcome(changes.requests[0], OutcomeState.DONE, "Done."))
-        await until(pilot, lambda: app.main.location.view == "services")
-        assert app.main.location.cursor == Key(Kind.SERVICE, "s-web")
+        await until(pilot, lambda: app.workspace.location.view == "services")
+        assert app.workspace.location.cursor == Key(Kind.SERVICE, "s-web")
 
 
 async def test_an_edit_keeps_the_name_of_a_service_that_is_removed() -> None:
@@ -274,7 +274,7 @@ async def test_an_edit_keeps_the_name_of_a_service_that_is_removed() -> None:
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
         key = Key(Kind.SERVICE, "s-web")
-        app.main.go(form_location("service-edit", key))
+        app.workspace.go(form_location("service-edit", key))
         await until(pilot, shows(app, "web › edit"))
         # WHEN someone removes it
         cluster = cluster_of(app)
@@ -387,12 +387,12 @@ async def test_a_read_only_session_opens_no_form() -> None:
         # WHEN a new service is requested THEN it is refused, with the reason
         await pilot.press("n")
         await until(pilot, shows(app, "read-only"))
-        assert app.main.location.view == "services"
+        assert app.workspace.location.view == "services"
 
 
 async def _select_service(pilot: Any, app: DnetApp, id: str) -> None:
     """Moves the cursor to a service."""
-    at: Callable[[], bool] = lambda: app.main.page.targets == (Key(Kind.SERVICE, id),)  # noqa: E731
+    at: Callable[[], bool] = lambda: app.workspace.page.targets == (Key(Kind.SERVICE, id),)  # noqa: E731
     await pilot.press("g")
     for _ in range(10):
         if at():
@@ -424,7 +424,7 @@ async def test_missing_network_is_created_from_the_service_form() -> None:
         await pilot.press("escape")
         await until(pilot, shows(app, "docker service create --name cache --network back nginx"))
         await until(pilot, shows(app, "+ create “back”"))
-        assert app.main.create_and_return is None
+        assert app.workspace.create_and_return is None
         # WHEN it is taken again, and created under another name
         await pilot.press("tab")
         await until(pilot, shows(app, "docker network create --driver overlay back"))
@@ -437,14 +437,14 @@ async def test_missing_network_is_created_from_the_service_form() -> None:
         changes.on.done(Outcome(changes.requests[-1], OutcomeState.DONE, "Done.", responses=({"Id": "n-new"},)))
         # THEN the service form is back, with the new network filled in
         await until(pilot, shows(app, "docker service create --name cache --network backend nginx"))
-        assert app.main.location.argument == "service-create"
+        assert app.workspace.location.argument == "service-create"
         form = page(app).form
         assert form is not None
         assert form.field is not None
         assert form.field.name == "network"
         # AND esc returns to the list
         await pilot.press("escape")
-        await until(pilot, lambda: app.main.location.view == "services")
+        await until(pilot, lambda: app.workspace.location.view == "services")
 
 
 async def test_network_draft_survives_creating_another_network() -> None:
@@ -452,7 +452,7 @@ async def test_network_draft_survives_creating_another_network() -> None:
     app, changes = staged()
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        app.main.go(form_location("network-create"))
+        app.workspace.go(form_location("network-create"))
         await until(pilot, shows(app, "new network"))
         await pilot.press(*"older", "escape")
         await until(pilot, shows(app, "━━ Services ━"))
@@ -466,7 +466,7 @@ async def test_network_draft_survives_creating_another_network() -> None:
         changes.on.done(Outcome(changes.requests[-1], OutcomeState.DONE, "Done.", responses=({"Id": "n-new"},)))
         await until(pilot, shows(app, "docker service create --network back nginx"))
         # THEN the draft is as it was
-        app.main.go(form_location("network-create"))
+        app.workspace.go(form_location("network-create"))
         await until(pilot, shows(app, "docker network create --driver overlay older"))
 
 
@@ -475,24 +475,24 @@ async def test_missing_network_is_created_from_the_command_line() -> None:
     app, changes = staged()
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        app.main.edit_command("service create --network back")
+        app.workspace.edit_command("service create --network back")
         await until(pilot, shows(app, "+ create “back”"))
         # WHEN its entry is taken and the form is left THEN the line is there as it was
         await pilot.press("tab")
         await until(pilot, shows(app, "docker network create --driver overlay back"))
         await pilot.press("escape")
-        await until(pilot, lambda: app.main.command.text == "service create --network back")
-        assert app.main.location.view == "services"
+        await until(pilot, lambda: app.workspace.command.text == "service create --network back")
+        assert app.workspace.location.view == "services"
         # WHEN it is created THEN typing continues after its name
         await pilot.press("tab")
         await until(pilot, shows(app, "docker network create --driver overlay back"))
         await pilot.press("ctrl+s")
         await until(pilot, lambda: bool(changes.requests))
         changes.on.done(Outcome(changes.requests[-1], OutcomeState.DONE, "Done.", responses=({"Id": "n-new"},)))
-        await until(pilot, lambda: app.main.command.is_open)
+        await until(pilot, lambda: app.workspace.command.is_open)
         await pilot.press(*"nginx")
-        assert app.main.command.text == "service create --network back nginx"
-        assert app.main.location.view == "services"
+        assert app.workspace.command.text == "service create --network back nginx"
+        assert app.workspace.location.view == "services"
 
 
 async def half_fill(app: DnetApp, pilot: Any) -> None:
@@ -543,7 +543,7 @@ async def test_edit_draft_is_applied_on_top_of_the_current_spec(tmp_path: Path) 
     app, _ = staged(journal=tmp_path / "journal.jsonl")
     async with app.run_test(size=(120, 40)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        app.main.go(form_location("service-edit", Key(Kind.SERVICE, "s-web")))
+        app.workspace.go(form_location("service-edit", Key(Kind.SERVICE, "s-web")))
         await until(pilot, lambda: page(app).form is not None and page(app).form.gathered.original is not None)
         page(app).form.set("IMAGE", ("shop/web:2",))
         await pilot.press("end")
@@ -552,7 +552,7 @@ async def test_edit_draft_is_applied_on_top_of_the_current_spec(tmp_path: Path) 
     cluster_of(app).engine = cast(Any, Engine({**STORED, "Mode": {"Replicated": {"Replicas": 7}}}))
     async with app.run_test(size=(120, 40)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        app.main.go(form_location("service-edit", Key(Kind.SERVICE, "s-web")))
+        app.workspace.go(form_location("service-edit", Key(Kind.SERVICE, "s-web")))
         await until(pilot, lambda: page(app).form is not None and page(app).form.touched)
         # THEN the form has the draft's image and the current replica count
         values = page(app).form.values

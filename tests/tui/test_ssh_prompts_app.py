@@ -21,7 +21,7 @@ from backends.ssh.report import LinkPhase, NodeAccessStatus
 from backends.ssh.target import NodeMapping
 from tests.tui.stage import ManualClock, cluster_of, live, make_app, screen_text
 from tests.unit.ssh import reach_world as world
-from tui.app import DnetApp
+from tui.app.app import DnetApp
 from tui.config_nodes import NodeMappings
 from tui.frame import input_guard
 from tui.frame.questions import QuestionQueue
@@ -90,7 +90,7 @@ async def until(pilot: Pilot[Any], app: DnetApp, *texts: str) -> str:
 
 
 def dialog_has_focus(app: DnetApp) -> bool:
-    return app.main.dialog.has_keys
+    return app.workspace.dialog.has_keys
 
 
 async def notify_links_changed(pilot: Pilot[Any], app: DnetApp) -> None:
@@ -110,10 +110,10 @@ async def test_background_prompt_waits_until_it_is_opened() -> None:
         # THEN the header says so, and the keys still go to the list
         await until(pilot, app, "1 pending login (A)", "needs a passphrase")
         assert not dialog_has_focus(app)
-        before = app.main.page.targets
+        before = app.workspace.page.targets
         await pilot.press("j")
         await pilot.pause(0.1)
-        assert app.main.page.targets != before
+        assert app.workspace.page.targets != before
         # WHEN A is pressed THEN the dialog opens, and the masked input becomes the answer
         await pilot.press("A")
         await until(pilot, app, "Passphrase for", "worker-6")
@@ -153,7 +153,7 @@ async def test_prompt_caused_by_the_user_opens_immediately() -> None:
     app, nodes = stage()
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, app, "worker-6")
-        page = app.main.page
+        page = app.workspace.page
         page.table.move_to(Key(Kind.NODE, "n6"))  # type: ignore[attr-defined]
         await pilot.pause(0.1)
         # WHEN a node is tried by hand, and its key turns out to be unknown
@@ -186,15 +186,15 @@ async def test_changed_host_key_cannot_be_trusted() -> None:
     app, nodes = stage()
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, app, "host key changed")
-        app.main.page.table.move_to(Key(Kind.NODE, "n4"))  # type: ignore[attr-defined]
+        app.workspace.page.table.move_to(Key(Kind.NODE, "n4"))  # type: ignore[attr-defined]
         await pilot.pause(0.1)
         # WHEN K is pressed THEN both keys are there in full
         await pilot.press("K")
         text = await until(pilot, app, "has changed", world.OLD, world.NEW)
         assert "Trust" not in text
-        assert [button.act for button in app.main.dialog.content.buttons()] == ["cancel", "copy"]  # type: ignore[union-attr]
+        assert [button.act for button in app.workspace.dialog.content.buttons()] == ["cancel", "copy"]  # type: ignore[union-attr]
         await pilot.press("enter")
-        assert app.main.dialog.content is None
+        assert app.workspace.dialog.content is None
         assert nodes.tried == []
 
 
@@ -207,14 +207,14 @@ async def test_cancelled_question_closes_its_dialog() -> None:
         await until(pilot, app, "Passphrase for")
         answer.cancel()
         await pilot.pause(0.1)
-        assert app.main.dialog.content is None
+        assert app.workspace.dialog.content is None
 
 
 async def test_shell_into_a_service_prompts_for_the_replica() -> None:
     app, _ = stage("services")
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, app, "web")
-        app.main.page.table.move_to(Key(Kind.SERVICE, "svc-web"))  # type: ignore[attr-defined]
+        app.workspace.page.table.move_to(Key(Kind.SERVICE, "svc-web"))  # type: ignore[attr-defined]
         await pilot.pause(0.1)
         await pilot.press("x")
         await until(pilot, app, "Shell into web", "manager-1", "worker-1", "3 replicas run")
@@ -235,7 +235,7 @@ async def test_removed_replica_is_not_replaced_by_another() -> None:
     app, _ = stage("services")
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, app, "web")
-        app.main.page.table.move_to(Key(Kind.SERVICE, "svc-web"))  # type: ignore[attr-defined]
+        app.workspace.page.table.move_to(Key(Kind.SERVICE, "svc-web"))  # type: ignore[attr-defined]
         await pilot.pause(0.1)
         exec_targets: list[Key] = []
 
@@ -249,7 +249,7 @@ async def test_removed_replica_is_not_replaced_by_another() -> None:
         await until(pilot, app, "3 replicas run")
         # GIVEN the cursor on the second, which ends
         await pilot.press("down")
-        picker = app.main.dialog.content
+        picker = app.workspace.dialog.content
         chosen = picker._choice[picker._row]  # type: ignore[union-attr]
         snapshot = cluster.snapshot
         left = {id: item for id, item in snapshot.containers.items() if item.key != chosen.key}
@@ -269,19 +269,19 @@ async def test_keys_typed_for_a_shell_select_no_replica(monkeypatch: pytest.Monk
     app, _ = stage("services")
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, app, "web")
-        app.main.page.table.move_to(Key(Kind.SERVICE, "svc-web"))  # type: ignore[attr-defined]
+        app.workspace.page.table.move_to(Key(Kind.SERVICE, "svc-web"))  # type: ignore[attr-defined]
         await pilot.pause(0.1)
         # GIVEN a user who expects a shell but gets the replica picker
         await pilot.press("x", *"redis-cli", "enter")
         # THEN all that is typed is dropped, and that is reported
         await until(pilot, app, "Shell into web", "too soon")
-        assert not app.main.shell_active
+        assert not app.workspace.shell_active
         # WHEN keys come that are meant for it THEN it is opened
         clock.advance(1)
         cluster_of(app).exec = lambda *_: asyncio.Event().wait()  # type: ignore[method-assign,assignment,return-value]
         await pilot.press("enter")
         clock.advance(0.2)
-        assert app.main.shell_active
+        assert app.workspace.shell_active
 
 
 async def test_login_prompt_does_not_consume_keys_typed_for_the_shell(
@@ -293,7 +293,7 @@ async def test_login_prompt_does_not_consume_keys_typed_for_the_shell(
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, app, "worker-6")
         nodes.shell = lambda *_: asyncio.Event().wait()  # type: ignore[method-assign,assignment,return-value]
-        app.main.page.table.move_to(Key(Kind.NODE, "n6"))  # type: ignore[attr-defined]
+        app.workspace.page.table.move_to(Key(Kind.NODE, "n6"))  # type: ignore[attr-defined]
         await pilot.pause(0.1)
         # GIVEN a shell whose node wants a password while its first line is being typed
         await pilot.press("x", *"redis")
@@ -307,7 +307,7 @@ async def test_login_prompt_does_not_consume_keys_typed_for_the_shell(
         clock.advance(1)
         await pilot.press(*"secret", "enter")
         assert await answer == "secret"
-        assert await app.main.typed_ahead.drain(app.enqueue_key) == b"redis-cli\r"
+        assert await app.workspace.typed_ahead.drain(app.enqueue_key) == b"redis-cli\r"
 
 
 async def test_esc_cancels_a_shell_waiting_for_its_node() -> None:
@@ -325,7 +325,7 @@ async def test_esc_cancels_a_shell_waiting_for_its_node() -> None:
             raise AssertionError
 
         cluster_of(app).exec = exec_  # type: ignore[method-assign]
-        app.main.page.table.move_to(Key(Kind.TASK, "task-web-4"))  # type: ignore[attr-defined]
+        app.workspace.page.table.move_to(Key(Kind.TASK, "task-web-4"))  # type: ignore[attr-defined]
         await pilot.pause(0.1)
         await pilot.press("x")
         await until(pilot, app, "opening web.4 on worker-1")
@@ -340,7 +340,7 @@ async def test_ssh_settings_are_edited_tested_and_saved(tmp_path: Path) -> None:
     app, nodes = stage("nodes", path)
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, app, "worker-3")
-        app.main.page.table.move_to(Key(Kind.NODE, "n3"))  # type: ignore[attr-defined]
+        app.workspace.page.table.move_to(Key(Kind.NODE, "n3"))  # type: ignore[attr-defined]
         await pilot.pause(0.1)
         await pilot.press("M")
         await until(pilot, app, "SSH settings of worker-3", "Sources")
@@ -370,7 +370,7 @@ async def test_ssh_settings_keep_drafts_and_follow_a_saved_pattern(tmp_path: Pat
     app, nodes = stage("nodes", path)
 
     async def open_settings(node_id: str, *texts: str) -> None:
-        app.main.go(Location("reach", (Key(Kind.NODE, node_id),)))
+        app.workspace.go(Location("reach", (Key(Kind.NODE, node_id),)))
         await until(pilot, app, *texts)
 
     async with app.run_test(size=(80, 24)) as pilot:
@@ -378,7 +378,7 @@ async def test_ssh_settings_keep_drafts_and_follow_a_saved_pattern(tmp_path: Pat
         # GIVEN a node whose settings were looked at, and one with a pasted host
         await open_settings("n4", "SSH settings of worker-4", "unchanged")
         await open_settings("n6", "SSH settings of worker-6")
-        assert app.main.page.paste(" 10.9.9.9\n")
+        assert app.workspace.page.paste(" 10.9.9.9\n")
         # WHEN a user name is saved for a pattern with the button, after a typo in the host was reset
         await open_settings("n3", "SSH settings of worker-3")
         await pilot.press(

@@ -13,7 +13,6 @@ from rich.style import Style
 
 from tui.look.colors import ANSI, THEMED, rgb_of_index
 from tui.look.detection import DEPTHS, color_depth, is_dark
-from tui.look.detection import wants_ascii as wants_ascii
 from tui.text.span import ATTRIBUTES, TOKENS, Span
 
 

@@ -14,7 +14,8 @@ from backends.state.projects import is_standalone
 from tui.cli import StartOptions
 from tui.config import Settings, keymap_of, load_user_config
 from tui.locations import Location
-from tui.look.tokens import palette, prepare, wants_ascii
+from tui.look.detection import wants_ascii
+from tui.look.tokens import palette, prepare
 from tui.screens.registry import page_id
 from tui.start.first_paint import render_first_paint
 from tui.start.first_requests import FirstRequests, first_kinds

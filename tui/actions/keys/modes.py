@@ -67,7 +67,7 @@ MODES = MappingProxyType(
 #: Pages that consist only of text input.
 INPUT_ONLY_VIEWS = frozenset({"form", "unlock"})
 #: IDs of the actions whose non-printable keys work in every mode.
-GLOBAL_ACTIONS = frozenset({"quit", "palette", "help"})
+GLOBAL_ACTIONS = frozenset({"quit", "cluster.next", "palette", "help"})
 
 #: Editing keys, which cannot be bound in text input.
 EDITING = frozenset({"space", "backspace", "delete", "left", "right", "home", "end"})

@@ -62,7 +62,6 @@ class ConflictDialog(Dialog):
     def __init__(
         self, screen: ScreenUi, merge: EditMerge, engine_error: str, send: Callable[[Mapping[int, Side]], None]
     ) -> None:
-        super().__init__()
         self._screen, self._merge, self._engine_error, self._send = screen, merge, engine_error, send
         self._name, self._rows = merge.now.name, merge.rows
         self._choices: dict[int, Side] = {}

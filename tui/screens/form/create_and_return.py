@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
@@ -46,7 +47,7 @@ class CreateAndReturn:
             return
         self.screen.create_and_return = None
         if self.screen.nav.location == self.origin:
-            self.screen.call_later(self.cancelled)
+            asyncio.get_running_loop().call_soon(self.cancelled)
 
     def finished(self, outcome: Outcome) -> bool:
         """Takes the user back to where they were before creating the network. Returns whether it did."""

@@ -378,7 +378,7 @@ class FormPage(OwnKeysPage):
         text = current.view.text(field.name).encode("utf-8", "surrogateescape")
         name, secret = current.view.text(current.spec.essentials[0]), field.flag is not None and field.flag.secret
         try:
-            edited = await edit_text(self.ui.dnet, text, name, secret=secret)
+            edited = await edit_text(self.ui, text, name, secret=secret)
         except EditorError as error:
             self.ui.show_message(str(error), bad=True)
             return
@@ -422,7 +422,7 @@ class FormPage(OwnKeysPage):
         commands = separate_commands(text)
         if isinstance(commands, tuple) and len(commands) > 1:
             refused = f"A form takes one command, not {len(commands)}; use the command line to run several."
-            screen.command.open(text, refused=refused)
+            screen.edit_command(text, refused=refused)
         elif request is None:
             screen.show_message(format_diagnostic(pasted.errors[0]), bad=True)
         elif self._fill_edit(current, request):
@@ -610,7 +610,7 @@ class FormPage(OwnKeysPage):
             if self.wide:
                 self.sections.show(section_rows(current, _SECTIONS))
                 self._show_side(current, self.side)
-        self.ui.focus_moved()
+        self.ui.redraw_footer()
 
     def _key_of(self, name: str) -> str:
         return self.ui.keymap.mode_keys.shown(f"form.{name}")

@@ -305,7 +305,7 @@ class SshSettingsPage(OwnKeysPage):
         self._on_form = on_form
         self.focus_pane()
         self._show()
-        self.ui.focus_moved()
+        self.ui.redraw_footer()
 
     # Drawing
 
