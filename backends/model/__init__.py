@@ -28,7 +28,7 @@ from backends.model.service import (
     UpdateStatus,
     VirtualIP,
 )
-from backends.model.snapshot import EMPTY, Changes, Link, LinkState, NetworkCheckFault, Snapshot
+from backends.model.snapshot import EMPTY, Caches, Changes, Link, LinkState, NetworkCheckFault, Snapshot
 from backends.model.storage import Config, Image, Secret, Stack, Volume
 from backends.model.swarm import ClockOffset, EngineInfo, Swarm, SwarmMembership
 from backends.model.task import Task, TaskAttachment
@@ -38,6 +38,7 @@ __all__ = [
     "RUNNING",
     "STACK_LABEL",
     "Attachment",
+    "Caches",
     "Changes",
     "ClockOffset",
     "Config",

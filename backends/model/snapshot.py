@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 from types import MappingProxyType
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from backends.model.base import Key, Kind, Value
 from backends.model.container import Container
@@ -66,7 +66,19 @@ class NetworkCheckFault(Value, frozen=True, kw_only=True):
     since: float = 0.0
 
 
-@dataclass(frozen=True, slots=True, eq=False, kw_only=True)
+class Caches(dict[Callable[[], Any], Any]):
+    """The caches of one cluster, each stored under the function that creates it. ``caches[make]`` creates on first use.
+
+    A cache must check its inputs, because it serves every snapshot of the cluster, including those that plans derive.
+    It should not refer to a snapshot: that cycle would keep a closed cluster in memory until a full garbage collection.
+    """
+
+    def __missing__(self, make: Callable[[], Any]) -> Any:
+        cache = self[make] = make()
+        return cache
+
+
+@dataclass(frozen=True, slots=True, weakref_slot=True, eq=False, kw_only=True)
 class Snapshot:
     """The cluster's known state at one moment: all Docker objects, in one mapping by ID for each kind.
 
@@ -115,6 +127,8 @@ class Snapshot:
 
     Removed objects stay here until the next full listing, so that a response still in flight does not resurrect them.
     """
+    caches: Caches = field(default_factory=Caches, repr=False)
+    """Values computed from this cluster's snapshots. Not part of the state; ``replace`` passes it on."""
 
     @property
     def node_id(self) -> str:

@@ -17,7 +17,8 @@ def services_health(snapshot: Snapshot, now: float) -> Mapping[str, ServiceHealt
     The results are cached, so this is cheap enough to call on every redraw. A service is evaluated again only when its
     cached result expires, or when the service, its tasks or the nodes change.
     """
-    return _SERVICES.of(snapshot, now)
+    cache: _ServiceHealthCache = snapshot.caches[_ServiceHealthCache]
+    return cache.of(snapshot, now)
 
 
 def listed_tasks(service: Service, snapshot: Snapshot) -> tuple[Task, ...] | None:
@@ -82,6 +83,3 @@ class _ServiceHealthCache:
             self._all = {i: k[3] for i, k in entries.items()}
         self._inputs, self._until, self._entries = inputs, until, entries
         return self._all
-
-
-_SERVICES = _ServiceHealthCache()

@@ -65,6 +65,7 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
     s = snapshot
     # Containers change with every event, so findings that depend only on other kinds are cached separately.
     slow = _SLOW.get(
+        s,
         (health, s.services, s.engine, s.nodes, s.networks, s.swarm, s.tasks, s.killed),
         lambda: (
             *_swarm_findings(snapshot, now),
@@ -76,10 +77,11 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
         tick=int(now // 5),
     )
     ports = relations(snapshot).ports
-    quick = _QUICK.get((ports,), lambda: tuple(_port_findings(ports)))
-    troubled = _TROUBLE.of(s.containers, "trouble")
+    quick = _QUICK.get(s, (ports,), lambda: tuple(_port_findings(ports)))
+    troubled = _TROUBLE.of(s, "trouble")
     short = _resource_findings(snapshot)
     return _SORTED.get(
+        s,
         (slow, quick, troubled, short, s.network_faults),
         lambda: tuple(
             sorted(
@@ -107,11 +109,9 @@ def _resource_findings(s: Snapshot) -> tuple[Finding, ...]:
 
     Returns the same tuple object as long as the problems are unchanged, even though the metrics keep changing.
     """
-    current = _LOAD.get(
-        (s.load, s.containers, s.tasks, s.services, s.nodes, s.engine, s.killed), lambda: tuple(_load_findings(s))
+    return _LOAD.get(
+        s, (s.load, s.containers, s.tasks, s.services, s.nodes, s.engine, s.killed), lambda: tuple(_load_findings(s))
     )
-    _LAST[0] = _LAST[0] if _LAST[0] == current else current
-    return _LAST[0]
 
 
 def _load_findings(s: Snapshot) -> Iterator[Finding]:
@@ -335,9 +335,8 @@ def _container_problem(container: Container) -> tuple[str, ...]:
     return ("trouble",) if bad else ()
 
 
-_TROUBLE: Grouping[Container] = Grouping(_container_problem, lambda c: (c.name, c.id))
+_TROUBLE: Grouping[Container] = Grouping("containers", _container_problem, lambda c: (c.name, c.id))
 _SLOW: Memo[tuple[Finding, ...]] = Memo()
-_LAST: list[tuple[Finding, ...]] = [()]
-_LOAD: Memo[tuple[Finding, ...]] = Memo()
+_LOAD: Memo[tuple[Finding, ...]] = Memo(stable=True)
 _QUICK: Memo[tuple[Finding, ...]] = Memo()
 _SORTED: Memo[tuple[Finding, ...]] = Memo()

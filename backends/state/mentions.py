@@ -90,7 +90,7 @@ def resolve_host(host: str, caller: Service, snapshot: Snapshot) -> tuple[Servic
     ``caller`` is the service that uses this host name. Services on its networks are tried first, then those in its
     stack, then all services. Several can match, because services can share a network alias.
     """
-    names = _NAMES.get((snapshot.services,), lambda: _names(snapshot.services.values()))
+    names = _NAMES.get(snapshot, (snapshot.services,), lambda: _names(snapshot.services.values()))
     host = host.lower().removeprefix("tasks.")
     on_shared_network = [one for network in caller.networks for one in names.get((network.target, host), ())]
     services = on_shared_network or names.get((f"stack {caller.stack}", host)) or names.get(("", host), [])

@@ -59,7 +59,7 @@ def projects(snapshot: Snapshot) -> Mapping[str, Project]:
     """Returns the Compose projects of a standalone engine by name; empty in a swarm."""
     if not is_standalone(snapshot):
         return MappingProxyType({})
-    return _PROJECTS.get((snapshot.containers,), lambda: _grouped(snapshot.containers.values()))
+    return _PROJECTS.get(snapshot, (snapshot.containers,), lambda: _grouped(snapshot.containers.values()))
 
 
 def service_of(container: Container) -> str:

@@ -6,12 +6,11 @@ The indexes are cheap to update when the cluster state changes.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
-from functools import cached_property
+from collections.abc import Collection, Iterable, Mapping
 
 from msgspec import Struct
 
-from backends.model import EMPTY, Attachment, Container, Key, Kind, Network, Service, Snapshot, Task
+from backends.model import Attachment, Container, Key, Kind, Network, Node, Service, Snapshot, Task
 from backends.state.addresses import AddressUse, address_use, rough_size
 from backends.state.grouping import Grouping, Memo
 from backends.state.ports import PublishedAt, published
@@ -38,41 +37,38 @@ class Users(Struct, frozen=True):
         return bool(self.services or self.containers)
 
 
-class Relations:
+class Relations(Struct, frozen=True):
     """Looks up related objects in a snapshot, such as the tasks of a service.
 
     Use ``relations(snapshot)`` to get an instance. Results are cached: a service's tasks, for example, come back as the
     same tuple object until a task is added, changed or removed.
     """
 
-    def __init__(self, snapshot: Snapshot) -> None:
-        self.snapshot = snapshot
+    snapshot: Snapshot
 
-    @cached_property
+    @property
     def node_names(self) -> Mapping[str, str]:
         """Maps each node ID to a unique display name.
 
         Nodes can share a hostname, for example after a machine was cloned or has rejoined the swarm. Such nodes get
         their short ID appended. If exactly one of them is ready, that one keeps the plain name.
         """
-        nodes = self.snapshot.nodes.values()
-        count, ready = Counter(one.name for one in nodes), Counter(one.name for one in nodes if one.state == "ready")
-        plain = {one.id for one in nodes if count[one.name] == 1 or (one.state == "ready" and ready[one.name] == 1)}
-        return {one.id: one.name if one.id in plain else f"{one.name} ({one.id[:12]})" for one in nodes}
+        s = self.snapshot
+        return _NODE_NAMES.get(s, (s.nodes,), lambda: _unique_names(s.nodes.values()))
 
     # -- tasks ------------------------------------------------------------------------------------------
 
     def tasks_of(self, service_id: str) -> tuple[Task, ...]:
         """Returns a service's tasks, sorted by slot (by node for global services) and then newest first."""
-        return _TASKS_BY_SERVICE.of(self.snapshot.tasks, service_id)
+        return _TASKS_BY_SERVICE.of(self.snapshot, service_id)
 
     def tasks_on(self, node_id: str) -> tuple[Task, ...]:
         """Returns a node's tasks, including ended ones, sorted by service and slot."""
-        return _TASKS_BY_NODE.of(self.snapshot.tasks, node_id)
+        return _TASKS_BY_NODE.of(self.snapshot, node_id)
 
     def tasks_in(self, network_id: str) -> tuple[Task, ...]:
         """Returns the tasks attached to a network, including ended ones."""
-        return _TASKS_BY_NETWORK.of(self.snapshot.tasks, network_id)
+        return _TASKS_BY_NETWORK.of(self.snapshot, network_id)
 
     def task_of(self, container: Container) -> Task | None:
         """Returns the task that owns a container, if that task is in the snapshot."""
@@ -106,18 +102,17 @@ class Relations:
 
     def containers_of(self, service_id: str) -> tuple[Container, ...]:
         """Returns a service's containers, sorted by name. Only nodes that dnet-tui is connected to are covered."""
-        return _OF_SERVICE.of(self.snapshot.containers, service_id) if service_id else ()
+        return _OF_SERVICE.of(self.snapshot, service_id) if service_id else ()
 
     def containers_on(self, node_id: str) -> tuple[Container, ...]:
         """Returns a node's containers, sorted by name."""
-        return _ON_NODE.of(self.snapshot.containers, node_id)
+        return _ON_NODE.of(self.snapshot, node_id)
 
     def containers_in(self, network: Network) -> tuple[Container, ...]:
         """Returns the containers attached to a network, sorted by name."""
-        source = self.snapshot.containers
-        members = _IN_NETWORK.of(source, network.id)
+        members = _IN_NETWORK.of(self.snapshot, network.id)
         # A container that never started has the names of its networks only.
-        named = _IN_NETWORK.of(source, f"name:{network.name}")
+        named = _IN_NETWORK.of(self.snapshot, f"name:{network.name}")
         if named:
             at = network.node_id
             members += tuple(c for c in named if (not at or c.node_id == at) and c not in members)
@@ -125,13 +120,13 @@ class Relations:
 
     def containers_of_stack(self, stack: str) -> tuple[Container, ...]:
         """Returns the containers with a stack's label, sorted by name."""
-        return _OF_STACK.of(self.snapshot.containers, stack) if stack else ()
+        return _OF_STACK.of(self.snapshot, stack) if stack else ()
 
     def container_of(self, task: Task) -> Container | None:
         """Returns a task's container; ``None`` if it is unknown, for example because its node is not connected."""
         if task.container_id in self.snapshot.containers:
             return self.snapshot.containers[task.container_id]
-        containers = _OF_TASK.of(self.snapshot.containers, task.id)
+        containers = _OF_TASK.of(self.snapshot, task.id)
         return containers[0] if containers else None
 
     # -- networks ---------------------------------------------------------------------------------------
@@ -144,7 +139,7 @@ class Relations:
         networks = self.snapshot.networks
         if target in networks:
             return networks[target]
-        named = _NETWORKS_BY_NAME.of(networks, target)
+        named = _NETWORKS_BY_NAME.of(self.snapshot, target)
         return next((n for n in named if n.is_swarm), named[0] if named else None)
 
     def networks_of(self, service: Service) -> tuple[Network, ...]:
@@ -158,9 +153,8 @@ class Relations:
 
     def services_on(self, network: Network) -> tuple[Service, ...]:
         """Returns the services attached to a network, sorted by name."""
-        source = self.snapshot.services
-        members = _SERVICES.of(source, f"network:{network.id}")
-        named = _SERVICES.of(source, f"network:{network.name}")
+        members = _SERVICES.of(self.snapshot, f"network:{network.id}")
+        named = _SERVICES.of(self.snapshot, f"network:{network.name}")
         if named and self.network(network.name) is network:
             return tuple(sorted({s.id: s for s in members + named}.values(), key=_by_name))
         return members
@@ -196,12 +190,11 @@ class Relations:
             tasks = None
         nodes = self.snapshot.nodes
         containers = self.containers_in(network)
-        memo = _ADDRESSES.setdefault(network.id, Memo())
-        if len(_ADDRESSES) > 2 * len(self.snapshot.networks) + 64:
-            _ADDRESSES.clear()
-        return memo.get(
+        return _ADDRESSES.get(
+            self.snapshot,
             (network, services, tasks, containers, nodes),
             lambda: address_use(network, services, tasks, containers, nodes),
+            id=network.id,
         )
 
     @property
@@ -214,13 +207,13 @@ class Relations:
 
         def build() -> dict[str, float]:
             sizes = _SIZES.get(
-                (s.networks,), lambda: {n.id: size for n in s.networks.values() if (size := rough_size(n))}
+                s, (s.networks,), lambda: {n.id: size for n in s.networks.values() if (size := rough_size(n))}
             )
             held = dict.fromkeys(sizes, 0)
             for service in s.services.values():
                 for id in [v.network_id for v in service.virtual_ips] or [n.id for n in self.networks_of(service)]:
                     held[id] = held.get(id, 0) + 1 + service.running
-            for id, count in _LIVE_TASKS.sizes(s.tasks).items():
+            for id, count in _LIVE_TASKS.sizes(s).items():
                 if count > held.get(id, count):
                     held[id] = count
             for id, count in standalone.items():
@@ -231,8 +224,8 @@ class Relations:
                 for id, size in sizes.items()
             }
 
-        standalone = _STANDALONE.sizes(s.containers)
-        return _FULLNESS.get((s.networks, s.services, s.tasks, s.nodes), build, hash(frozenset(standalone.items())))
+        standalone = _STANDALONE.sizes(s)
+        return _FULLNESS.get(s, (s.networks, s.services, s.tasks, s.nodes), build, hash(frozenset(standalone.items())))
 
     # -- ports, users, stacks ---------------------------------------------------------------------------
 
@@ -243,14 +236,14 @@ class Relations:
         If two of them clash over a port, the entry's ``conflict`` field describes the clash.
         """
         s = self.snapshot
-        standalone = _PUBLISHING.of(s.containers, "")
+        standalone = _PUBLISHING.of(s, "")
 
         def build() -> tuple[PublishedAt, ...]:
             services = [i for i in s.services.values() if i.ports]
             hosting = {i.id: self.tasks_of(i.id) for i in services if any(p.mode == "host" for p in i.ports)}
             return published(services, hosting, standalone, s.nodes)
 
-        return _PORTS.get((s.services, s.tasks, standalone, s.nodes), build)
+        return _PORTS.get(s, (s.services, s.tasks, standalone, s.nodes), build)
 
     def ports_of(self, key: Key) -> tuple[PublishedAt, ...]:
         """Returns the published ports of one service or container."""
@@ -266,32 +259,34 @@ class Relations:
             network = s.networks[key.id]
             return Users(self.services_on(network), self.containers_in(network))
         if key.kind in (Kind.CONFIG, Kind.SECRET):
-            return Users(_SERVICES.of(s.services, f"{key.kind.value}:{key.id}"))
+            return Users(_SERVICES.of(s, f"{key.kind.value}:{key.id}"))
         if key.kind is Kind.VOLUME and key.id in s.volumes:
             volume = s.volumes[key.id]
-            held = _HOLDING.of(s.containers, f"volume:{volume.id}")
-            return Users(_SERVICES.of(s.services, f"volume:{volume.name}"), held)
+            held = _HOLDING.of(s, f"volume:{volume.id}")
+            return Users(_SERVICES.of(s, f"volume:{volume.name}"), held)
         if key.kind is Kind.IMAGE and key.id in s.images:
             image = s.images[key.id]
             services: dict[str, Service] = {}
             for reference in (*image.tags, *image.digests):
-                services |= {i.id: i for i in _SERVICES.of(s.services, f"image:{reference}")}
-            held = _HOLDING.of(s.containers, f"image:{image.id}")
+                services |= {i.id: i for i in _SERVICES.of(s, f"image:{reference}")}
+            held = _HOLDING.of(s, f"image:{image.id}")
             return Users(tuple(sorted(services.values(), key=_by_name)), held)
         return Users()
 
     def services_of_stack(self, stack: str) -> tuple[Service, ...]:
         """Returns a stack's services, sorted by name."""
-        return _SERVICES.of(self.snapshot.services, f"stack:{stack}") if stack else ()
+        return _SERVICES.of(self.snapshot, f"stack:{stack}") if stack else ()
 
 
 def relations(snapshot: Snapshot) -> Relations:
-    """Returns the indexed lookups for a snapshot, such as tasks by service. Cheap enough for every frame."""
-    # Called once per row: nothing slower than this identity test.
-    cached = _RELATIONS[0]
-    if cached.snapshot is not snapshot:
-        cached = _RELATIONS[0] = Relations(snapshot)
-    return cached
+    """Returns the indexed lookups for a snapshot, such as tasks by service. Cheap enough for every row."""
+    return Relations(snapshot)
+
+
+def _unique_names(nodes: Collection[Node]) -> dict[str, str]:
+    count, ready = Counter(one.name for one in nodes), Counter(one.name for one in nodes if one.state == "ready")
+    plain = {one.id for one in nodes if count[one.name] == 1 or (one.state == "ready" and ready[one.name] == 1)}
+    return {one.id: one.name if one.id in plain else f"{one.name} ({one.id[:12]})" for one in nodes}
 
 
 def _by_name(thing: Service | Container | Network) -> tuple[str, str]:
@@ -332,26 +327,27 @@ def _held_by(container: Container) -> Iterable[str]:
     return (*volumes, f"image:{container.node_id}/{container.image_id}")
 
 
-# Shared by the process and used from one thread; the indices follow whichever snapshot is asked about.
-_TASKS_BY_SERVICE: Grouping[Task] = Grouping(lambda t: (t.service_id,), _by_slot)
+_TASKS_BY_SERVICE: Grouping[Task] = Grouping("tasks", lambda t: (t.service_id,), _by_slot)
 _TASKS_BY_NODE: Grouping[Task] = Grouping(
-    lambda t: (t.node_id,) if t.node_id else (), lambda t: (t.service_id, *_by_slot(t))
+    "tasks", lambda t: (t.node_id,) if t.node_id else (), lambda t: (t.service_id, *_by_slot(t))
 )
-_TASKS_BY_NETWORK: Grouping[Task] = Grouping(lambda t: {a.network_id for a in t.networks}, _by_slot)
-_LIVE_TASKS: Grouping[Task] = Grouping(lambda t: () if t.is_over else [a.network_id for a in t.networks], _by_slot)
+_TASKS_BY_NETWORK: Grouping[Task] = Grouping("tasks", lambda t: {a.network_id for a in t.networks}, _by_slot)
+_LIVE_TASKS: Grouping[Task] = Grouping(
+    "tasks", lambda t: () if t.is_over else [a.network_id for a in t.networks], _by_slot
+)
 # One index per query, so that a screen pays only for those it uses.
-_ON_NODE: Grouping[Container] = Grouping(lambda c: (c.node_id,), _by_name)
-_OF_SERVICE: Grouping[Container] = Grouping(lambda c: (c.service_id,), _by_name)
-_OF_TASK: Grouping[Container] = Grouping(lambda c: (c.task_id,), _by_name)
-_OF_STACK: Grouping[Container] = Grouping(lambda c: (c.stack,), _by_name)
-_IN_NETWORK: Grouping[Container] = Grouping(_networks_of, _by_name)
-_STANDALONE: Grouping[Container] = Grouping(lambda c: () if c.task_id else _networks_of(c), _by_name)
-_PUBLISHING: Grouping[Container] = Grouping(_publishes, _by_name)
-_HOLDING: Grouping[Container] = Grouping(_held_by, _by_name)
-_SERVICES: Grouping[Service] = Grouping(_groups_of_service, _by_name)
-_NETWORKS_BY_NAME: Grouping[Network] = Grouping(lambda n: (n.name,), _by_name)
+_ON_NODE: Grouping[Container] = Grouping("containers", lambda c: (c.node_id,), _by_name)
+_OF_SERVICE: Grouping[Container] = Grouping("containers", lambda c: (c.service_id,), _by_name)
+_OF_TASK: Grouping[Container] = Grouping("containers", lambda c: (c.task_id,), _by_name)
+_OF_STACK: Grouping[Container] = Grouping("containers", lambda c: (c.stack,), _by_name)
+_IN_NETWORK: Grouping[Container] = Grouping("containers", _networks_of, _by_name)
+_STANDALONE: Grouping[Container] = Grouping("containers", lambda c: () if c.task_id else _networks_of(c), _by_name)
+_PUBLISHING: Grouping[Container] = Grouping("containers", _publishes, _by_name)
+_HOLDING: Grouping[Container] = Grouping("containers", _held_by, _by_name)
+_SERVICES: Grouping[Service] = Grouping("services", _groups_of_service, _by_name)
+_NETWORKS_BY_NAME: Grouping[Network] = Grouping("networks", lambda n: (n.name,), _by_name)
 _PORTS: Memo[tuple[PublishedAt, ...]] = Memo()
 _SIZES: Memo[dict[str, int]] = Memo()
 _FULLNESS: Memo[dict[str, float]] = Memo()
-_ADDRESSES: dict[str, Memo[AddressUse]] = {}
-_RELATIONS: list[Relations] = [Relations(EMPTY)]
+_ADDRESSES: Memo[AddressUse] = Memo(per="networks")
+_NODE_NAMES: Memo[dict[str, str]] = Memo()

@@ -11,7 +11,7 @@ from itertools import islice
 from operator import attrgetter
 from types import MappingProxyType
 
-from backends.model import EMPTY, Changes, Event, Snapshot
+from backends.model import EMPTY, Caches, Changes, Event, Snapshot
 from backends.model.load import NodeLoad
 from backends.state.fold.fold import FoldResult, fold
 from backends.state.fold.inputs import EngineEvents, Input
@@ -117,12 +117,12 @@ _log = logging.getLogger(__name__)
 class Store:
     """Holds the cluster's current snapshot, applies updates from the engines to it and notifies listeners.
 
-    Not thread-safe.
+    Each store has its own caches, which all its snapshots share. Not thread-safe.
     """
 
     def __init__(self, snapshot: Snapshot = EMPTY, *, capacity: int = 5000) -> None:
         """``capacity`` is the number of events that are kept."""
-        self.snapshot = snapshot
+        self.snapshot = replace(snapshot, caches=Caches())
         self.events = EventRing(capacity)
         self._listeners: list[Callable[[Changes], None]] = []
 

@@ -134,7 +134,7 @@ class ConnectionTable:
         s = snapshot
         inputs = (s.tasks, s.containers, s.services, s.networks, s.nodes, s.links, s.engine)
         revision = self._revision + (self.names.resolved_count if self.names else 0)
-        return self._cache[tasks].get(inputs, lambda: self._compute(s, now, tasks), revision)
+        return self._cache[tasks].get(s, inputs, lambda: self._compute(s, now, tasks), revision)
 
     def _compute(self, snapshot: Snapshot, now: float, tasks: bool) -> Traffic:
         owners = Owners(snapshot, tasks=tasks, name_of=self.names.of if self.names else str)

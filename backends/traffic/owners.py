@@ -86,7 +86,7 @@ class Owners:
     def __init__(self, snapshot: Snapshot, *, tasks: bool = False, name_of: Callable[[str], str] = str) -> None:
         self._snapshot, self._tasks, self._relations = snapshot, tasks, relations(snapshot)
         self._name_of = name_of
-        self._subnets = _SUBNETS.get((snapshot.networks,), lambda: _subnets(snapshot.networks.values()))
+        self._subnets = _SUBNETS.get(snapshot, (snapshot.networks,), lambda: _subnets(snapshot.networks.values()))
         self._nodes = {node.address: node.id for node in snapshot.nodes.values() if node.address}
         self._ingress = next((n.name for n in snapshot.networks.values() if n.ingress), "ingress")
         self._ports: dict[tuple[int, str], list[PublishedAt]] = defaultdict(list)
@@ -124,8 +124,8 @@ class Owners:
         )
 
     def _container(self, node_id: str, id: str) -> Member | None:
-        container = next(iter(_CONTAINERS.of(self._snapshot.containers, id)), None)
-        task = next(iter(_TASKS.of(self._snapshot.tasks, id)), None)
+        container = next(iter(_CONTAINERS.of(self._snapshot, id)), None)
+        task = next(iter(_TASKS.of(self._snapshot, id)), None)
         if container:
             key, name, service_id = container.key, container.name or id, container.service_id
             if container.network_mode.startswith("container:"):
@@ -161,12 +161,12 @@ class Owners:
             return Owner()
         is_own = not network.is_swarm and network.driver not in UNDERLAY_DRIVERS
         if network.is_swarm:
-            for service in _SERVICES.of(self._snapshot.services, address):
+            for service in _SERVICES.of(self._snapshot, address):
                 return Owner(None, service, network)
         holders: list[Container | Task] = [
-            c for c in _CONTAINERS.of(self._snapshot.containers, address) if c.node_id == node_id or not is_own
+            c for c in _CONTAINERS.of(self._snapshot, address) if c.node_id == node_id or not is_own
         ]
-        holders += _TASKS.of(self._snapshot.tasks, address) if network.is_swarm else ()
+        holders += _TASKS.of(self._snapshot, address) if network.is_swarm else ()
         for holder in sorted(holders, key=_has_ended):
             if member := self._member_of(holder):
                 return Owner(member, None, network)
@@ -259,10 +259,11 @@ def _names_of_task(task: Task) -> Iterable[str]:
     return {task.container_id[:ID_LENGTH], *(a.partition("/")[0] for n in task.networks for a in n.addresses)}
 
 
-# As in ``backends.state.relations``: indexes that follow whichever snapshot is queried.
-_CONTAINERS: Grouping[Container] = Grouping(_names_of_container, lambda c: (_has_ended(c), -(c.created or 0.0)))
-_TASKS: Grouping[Task] = Grouping(_names_of_task, lambda t: (t.is_over, -(t.created or 0.0)))
+_CONTAINERS: Grouping[Container] = Grouping(
+    "containers", _names_of_container, lambda c: (_has_ended(c), -(c.created or 0.0))
+)
+_TASKS: Grouping[Task] = Grouping("tasks", _names_of_task, lambda t: (t.is_over, -(t.created or 0.0)))
 _SERVICES: Grouping[Service] = Grouping(
-    lambda s: {v.address.partition("/")[0] for v in s.virtual_ips}, lambda s: s.name
+    "services", lambda s: {v.address.partition("/")[0] for v in s.virtual_ips}, lambda s: s.name
 )
 _SUBNETS: Memo[_Subnets] = Memo()

@@ -62,6 +62,7 @@ def unused(traffic: Traffic, snapshot: Snapshot) -> Unused:
         return Unused()
     inputs = (traffic, snapshot.services, snapshot.networks)
     return _UNUSED.get(
+        snapshot,
         inputs,
         lambda: Unused(
             dependencies=_unused_dependencies(traffic, snapshot),
@@ -80,7 +81,7 @@ def _unused_dependencies(traffic: Traffic, snapshot: Snapshot) -> tuple[UnusedDe
     connected = {(flow.caller.key, flow.called.key) for flow in traffic.flows}
     index, unread = relations(snapshot), _unread(traffic, snapshot)
     dependencies = []
-    for caller, called, variable in _REFERENCES.get((snapshot.services,), lambda: _references(snapshot)):
+    for caller, called, variable in _REFERENCES.get(snapshot, (snapshot.services,), lambda: _references(snapshot)):
         if {caller.id, called.id} <= unread:
             continue  # reading either end would be enough
         if (caller.key, called.key) not in connected and is_up(caller) and is_up(called):

@@ -7,7 +7,7 @@ import os
 import subprocess
 import sys
 
-from tests.bench import beside, folder, keys, measure, metrics, nodes, profile, soak
+from tests.bench import beside, clusters, folder, keys, measure, metrics, nodes, profile, soak
 from tests.bench.flood import flood
 
 
@@ -48,6 +48,8 @@ def main() -> None:
         print(f"a folder of {files:,} files: listed after {shown:.0f} ms, key p50 {p50:.1f}, p90 {p90:.1f} ms")
     print()
     nodes.table([1, 30] if options.quick else [1, 30, 300])
+    print()
+    clusters.table()
     print()
     metrics.table(*((10, 1000) if options.quick else (100, 10_000)))
     if not options.quick:

@@ -28,7 +28,7 @@ PARTS = {
     "events: history": "backends.state.store:Store.apply",
     "listings: plan": "backends.state.feed.schedule:QuerySchedule.next",
     "listings: fold": "backends.state.fold.fold:fold_listing",
-    "indices": "backends.state.grouping:Grouping._advance",
+    "indices": "backends.state.grouping:_Index.advance",
     "health of services": "backends.state.evaluation:_ServiceHealthCache.of",
     "findings, alarms": "tui.screens.alarms:AlarmWatcher.check",
     "metrics": "backends.watcher.watchers:Watchers._publish",

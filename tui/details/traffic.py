@@ -244,7 +244,7 @@ def _connections_per_task(flow: Flow, ctx: RenderContext) -> tuple[Counter[str],
     """Counts the open connections of ``flow`` per task, as (counts by client task, counts by server task)."""
     traffic, counters = ctx.traffic(True), (Counter[str](), Counter[str]())
     if traffic is not None and Kind.SERVICE in {side.kind for side in (flow.caller.key, flow.called.key) if side}:
-        pairs = _BY_SERVICE.get((traffic,), lambda: _by_service(traffic, ctx.snapshot))
+        pairs = _BY_SERVICE.get(ctx.snapshot, (traffic,), lambda: _by_service(traffic, ctx.snapshot))
         for task_flow in pairs.get(_PeerPair(flow.caller.key, flow.called.key, flow.port, flow.network, flow.via), ()):
             for counts, flow_endpoint in zip(counters, (task_flow.caller, task_flow.called), strict=True):
                 counts[_name(flow_endpoint)] += task_flow.now

@@ -41,14 +41,17 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[K
 _VERSIONS: Memo[Mapping[str, int]] = Memo()
 
 
-def most_common_version(nodes: Mapping[str, Node]) -> str:
+def most_common_version(snapshot: Snapshot) -> str:
     """Returns the most common engine version, or an empty string if none is known."""
-    counts = _VERSIONS.get((nodes,), lambda: Counter(n.engine_version for n in nodes.values() if n.engine_version))
+    nodes = snapshot.nodes
+    counts = _VERSIONS.get(
+        snapshot, (nodes,), lambda: Counter(n.engine_version for n in nodes.values() if n.engine_version)
+    )
     return max(counts, key=lambda v: (counts[v], v), default="")
 
 
 def _engine(node: Node, ctx: RenderContext) -> Line:
-    differs = node.engine_version != most_common_version(ctx.snapshot.nodes)
+    differs = node.engine_version != most_common_version(ctx.snapshot)
     return ((node.engine_version, "warn" if differs else ""),)
 
 

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
+from weakref import ref
 
 from backends.model import Key, Kind, Service, Snapshot
 from backends.rollouts.recent import is_recent, recent
+from backends.state.grouping import Memo
 from backends.state.wording import count_of
 from tui.locations import Location
 from tui.look.symbols import gauge
@@ -23,20 +25,15 @@ _ORDER = ("updating", "rolling back", "paused", "rollback paused", "failed", "st
 _BAR = 12
 
 
-_CACHE: dict[str, tuple[Service, Snapshot, int, Rollout]] = {}
+_ROLLOUTS: Memo[Rollout] = Memo(per="services")
 
 
 def current_rollout(service: Service, ctx: RenderContext) -> Rollout:
     """Returns the state of a service's rolling update. Cached, since every cell of the service's row needs it."""
     from backends.rollouts.rollout import rollout
 
-    cached = _CACHE.get(service.id)
-    second = int(ctx.now)
-    if cached is None or cached[0] is not service or cached[1] is not ctx.snapshot or cached[2] != second:
-        if len(_CACHE) > 256:
-            _CACHE.clear()
-        cached = _CACHE[service.id] = (service, ctx.snapshot, second, rollout(service, ctx.snapshot, ctx.now))
-    return cached[3]
+    s = ctx.snapshot
+    return _ROLLOUTS.get(s, (service, ref(s)), lambda: rollout(service, s, ctx.now), int(ctx.now), id=service.id)
 
 
 def _row(snapshot: Snapshot, location: Location, key: Key) -> Service | None:

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from msgspec.structs import replace
 
 from backends.model import Changes, Key, Kind, Snapshot, Task, Value
+from backends.state.grouping import Memo
 from backends.state.relations import relations
 from backends.state.wording import short_image
 from tui.details.errors import error_text, fingerprint, state_time
@@ -49,17 +50,16 @@ class TaskRow(Value, frozen=True, kw_only=True):
 
 #: By task ID: whether it is a past task, its error, and the row that already shows that error.
 _TaskStatuses = dict[str, tuple[bool, str, str]]
-_CACHE: dict[str, tuple[Sequence[Task], _TaskStatuses]] = {}
+_STATUSES: Memo[_TaskStatuses] = Memo(per="services")
 
 
 def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
     """Returns ``TaskRow``'s ``(past, error, same_error_as)`` for each of a service's tasks, by task ID."""
     tasks = relations(snapshot).tasks_of(service_id)
-    cached = _CACHE.get(service_id)
-    if cached is not None and cached[0] is tasks:
-        return cached[1]
-    if len(_CACHE) > 2 * len(snapshot.services) + 64:
-        _CACHE.clear()
+    return _STATUSES.get(snapshot, (tasks,), lambda: _statuses(tasks), id=service_id)
+
+
+def _statuses(tasks: Sequence[Task]) -> _TaskStatuses:
     slots: dict[tuple[int, str], list[Task]] = {}
     for task in tasks:
         slots.setdefault((task.slot, "" if task.slot else task.node_id), []).append(task)
@@ -85,7 +85,6 @@ def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
         statuses[task.id] = (task.id not in current, text, first_shown.get(error_key, "") if text else "")
         if text:
             first_shown.setdefault(error_key, f"slot {task.slot}" if task.slot else "the task above")
-    _CACHE[service_id] = (tasks, statuses)
     return statuses
 
 

@@ -69,14 +69,15 @@ def _roots(snapshot: Snapshot, location: Location) -> list[Key]:
 
 
 def _rows(snapshot: Snapshot, location: Location) -> Iterator[TreeRow]:
-    def branch(keys: Iterable[Key], above: tuple[int, ...], path: str) -> Iterator[TreeRow]:
-        existing = [key for key in keys if get(snapshot, key) is not None]
-        for number, key in enumerate(existing if above else sorted(existing, key=lambda key: name_of(snapshot, key))):
-            row_path = f"{path}/{key.kind}:{key.id}"
-            yield TreeRow(key=Key(Kind.ENGINE, row_path), object_key=key, position=(*above, number))
-            yield from branch(_children(key, snapshot), (*above, number), row_path)
+    return _branch(snapshot, _roots(snapshot, location), (), "tree")
 
-    return branch(_roots(snapshot, location), (), "tree")
+
+def _branch(snapshot: Snapshot, keys: Iterable[Key], above: tuple[int, ...], path: str) -> Iterator[TreeRow]:
+    existing = [key for key in keys if get(snapshot, key) is not None]
+    for number, key in enumerate(existing if above else sorted(existing, key=lambda key: name_of(snapshot, key))):
+        row_path = f"{path}/{key.kind}:{key.id}"
+        yield TreeRow(key=Key(Kind.ENGINE, row_path), object_key=key, position=(*above, number))
+        yield from _branch(snapshot, _children(key, snapshot), (*above, number), row_path)
 
 
 def _state(row: TreeRow, ctx: RenderContext) -> Line | str:

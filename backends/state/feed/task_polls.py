@@ -68,7 +68,7 @@ class TaskPolls:
         # With hundreds of services, poll a few at a time: large responses block keyboard input.
         in_turns = flooded or len(self._dirty) > MAX_HOT
         hot = on_screen & self._hot.keys() if in_turns else self._hot.keys()
-        all_short = _SHORT.ids(services, "")
+        all_short = _SHORT.ids(snapshot, "")
         short = set(all_short) - seen - hot
         when: dict[str, float] = {}
         for rate, members in ((TASKS_HOT, hot), (TASKS_VISIBLE, seen), (TASKS_SHORT, short)):
@@ -167,4 +167,5 @@ def _is_short_of_replicas(service: Service) -> bool:
     return service.has_counts and service.running < desired
 
 
-_SHORT: Grouping[Service] = Grouping(lambda one: ("",) if _is_short_of_replicas(one) else (), id)  # in any order
+#: The builtin ``id`` gives an arbitrary order.
+_SHORT: Grouping[Service] = Grouping("services", lambda one: ("",) if _is_short_of_replicas(one) else (), id)

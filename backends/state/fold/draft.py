@@ -13,6 +13,8 @@ from types import MappingProxyType
 from typing import Any, TypeVar, cast
 
 from backends.model import (
+    EMPTY,
+    Caches,
     Changes,
     ClockOffset,
     Config,
@@ -84,7 +86,9 @@ TOMBSTONE_TTL = 600.0
 #: ``Snapshot.as_of`` is swept for such objects each time it has grown by this many entries.
 _SWEEP = 1024
 #: The builtin ``id`` gives an arbitrary order.
-_BY_NODE: dict[Kind, Grouping[Any]] = {kind: Grouping(lambda one: (one.node_id,), id) for kind in LOCAL_KINDS}
+_BY_NODE: dict[Kind, Grouping[Any]] = {
+    kind: Grouping(FIELDS[kind], lambda one: (one.node_id,), id) for kind in LOCAL_KINDS
+}
 
 
 class _Fields(dict[str, Any]):
@@ -140,7 +144,7 @@ class SnapshotDraft:
 
     def candidate_ids_on(self, kind: Kind, node_id: str) -> Iterable[str]:
         """Returns the IDs of a node's objects. May include extra IDs, which the caller must filter out."""
-        return self._written[kind].union(_BY_NODE[kind].ids(getattr(self.base, FIELDS[kind]), node_id))
+        return self._written[kind].union(_BY_NODE[kind].ids(self.base, node_id))
 
     @property
     def containers(self) -> Mapping[str, Container]:
@@ -275,7 +279,9 @@ class SnapshotDraft:
             return self.base
         for kind, ids in self._written.items():
             if ids:
-                replaced(getattr(self.base, FIELDS[kind]), fields[FIELDS[kind]], ids)
+                replaced(self.base, getattr(self.base, FIELDS[kind]), fields[FIELDS[kind]], ids)
+        if self.base is EMPTY:
+            fields["caches"] = Caches()  # a new cluster: ``EMPTY`` belongs to none, and is never freed
         return replace(self.base, **fields)
 
     def changes(self) -> Changes:

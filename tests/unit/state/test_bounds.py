@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from backends.model import EMPTY, Container, Event, Ipam, IpamConfig, Kind, Network, Service, Task
+from backends.model import EMPTY, Container, Event, Ipam, IpamConfig, Kind, Network, Service, Snapshot, Task
 from backends.model.service import VirtualIP
 from backends.state import grouping
 from backends.state.findings import findings
@@ -37,15 +37,16 @@ def test_tasks_of_a_removed_service_expire() -> None:
 
 
 def test_index_keeps_no_empty_or_unused_groups() -> None:
-    index: Grouping[str] = Grouping(lambda one: (one,), str)
-    source = {"0": "x"}
-    assert index.of(source, "none") == ()
-    assert not index._resolved
+    groups: Grouping[float] = Grouping("killed", lambda one: (f"{one:.0f}",), float)
+    snapshot = Snapshot(killed={"0": 1.0})
+    assert groups.of(snapshot, "none") == ()
+    (index,) = snapshot.caches.values()
+    assert not index.resolved
     for n in range(100):
-        old, source = source, {f"{n + 1}": "y"}
-        grouping.replaced(old, source, {*old, *source})
+        old, snapshot = snapshot.killed, Snapshot(killed={f"{n + 1}": 2.0}, caches=snapshot.caches)
+        grouping.replaced(snapshot, old, snapshot.killed, {*old, *snapshot.killed})
     assert not index._written
-    assert (index.of(source, "x"), index.of(source, "y")) == ((), ("y",))
+    assert (groups.of(snapshot, "1"), groups.of(snapshot, "2")) == ((), (2.0,))
 
 
 def test_node_listing_does_not_scan_other_nodes(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -278,7 +278,8 @@ def test_stacks_have_members() -> None:
 
 def test_the_same_snapshot_has_the_same_relations() -> None:
     s = snapshot(service("a"))
-    assert relations(s) is relations(s)
+    assert relations(s) == relations(s)
+    assert relations(s).node_names is relations(s).node_names
 
 
 def test_unchanged_groups_keep_their_identity() -> None:
@@ -295,17 +296,19 @@ maps = st.dictionaries(st.sampled_from("abcdefgh"), st.tuples(st.sampled_from("x
 
 @given(st.lists(maps, max_size=6))
 def test_groupings_follow_any_map(sources: list[dict[str, tuple[str, int]]]) -> None:
-    grouping: Grouping[tuple[str, int]] = Grouping(lambda v: (v[0],), lambda v: v)
+    grouping: Grouping[tuple[str, int]] = Grouping("tasks", lambda v: (v[0],), lambda v: v)
+    base = Snapshot()
     for source in [s for one in sources for s in (one, {**one, "a": ("x", 9)})]:
+        s = snapshot_with(base, tasks=source)
         for name in "xyz":
-            assert grouping.of(source, name) == tuple(sorted(v for v in source.values() if v[0] == name))
-            assert len(grouping.ids(source, name)) == sum(1 for v in source.values() if v[0] == name)
+            assert grouping.of(s, name) == tuple(sorted(v for v in source.values() if v[0] == name))
+            assert len(grouping.ids(s, name)) == sum(1 for v in source.values() if v[0] == name)
 
 
 def test_a_memo_is_built_again_when_an_input_or_the_tick_changes() -> None:
     memo: Memo[int] = Memo()
     built: list[int] = []
-    one, two = object(), object()
+    s, one, two = Snapshot(), object(), object()
     for inputs, tick in (((one,), 0), ((one,), 0), ((two,), 0), ((two,), 1), ((two,), 1)):
-        memo.get(inputs, lambda: built.append(1) or 0, tick)  # type: ignore[func-returns-value]
+        memo.get(s, inputs, lambda: built.append(1) or 0, tick)  # type: ignore[func-returns-value]
     assert len(built) == 3

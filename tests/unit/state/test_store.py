@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from backends.api import EventLog
-from backends.model import EMPTY, Changes, Container, Event, EventSource, Key, Kind
+from backends.model import Changes, Container, Event, EventSource, Key, Kind
 from backends.state.fold.inputs import EngineEvents, Listing
 from backends.state.store import EventRing, Store
 
@@ -98,7 +98,8 @@ def test_failing_listener_does_not_affect_others(caplog: pytest.LogCaptureFixtur
 
 def test_marks_go_into_the_log_untouched() -> None:
     store = Store()
+    before = store.snapshot
     mark = Event(time=1.0, source=EventSource.GAP, text="unreadable")
     store.apply([EngineEvents([mark])])
     assert list(store.events.tail(1)) == [mark]
-    assert store.snapshot is EMPTY
+    assert store.snapshot is before

@@ -107,7 +107,7 @@ _MAP: Memo[_CallGraph] = Memo()
 
 
 def _call_graph(traffic: Traffic, snapshot: Snapshot) -> _CallGraph:
-    return _MAP.get((traffic, snapshot.services), lambda: _CallGraph(traffic, snapshot))
+    return _MAP.get(snapshot, (traffic, snapshot.services), lambda: _CallGraph(traffic, snapshot))
 
 
 def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: int) -> tuple[Line, ...]:

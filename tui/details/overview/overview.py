@@ -43,7 +43,9 @@ def overview(ctx: RenderContext, width: int, height: int) -> tuple[Line, ...]:
         lines = _wide(ctx, width, height)
     else:
         lines = _narrow(ctx, width, height)
-    return _CUT.get((lines,), lambda: tuple(cut_line(row, width) for row in lines[:height]), hash((width, height)))
+    return _CUT.get(
+        ctx.snapshot, (lines,), lambda: tuple(cut_line(row, width) for row in lines[:height]), hash((width, height))
+    )
 
 
 #: Seconds that network usage may be stale: containers change with every event, addresses rarely do.
@@ -72,6 +74,7 @@ _LAYOUT: Memo[list[Line]] = Memo()
 def _swarm(ctx: RenderContext, cells: int) -> Block:
     s = ctx.snapshot
     return _SWARM.get(
+        s,
         (s.engine, s.swarm, s.nodes, s.tasks, s.listed, services_health(s, ctx.now)),
         lambda: swarm_block(ctx, cells),
         hash((cells, ctx.now // 60)),
@@ -81,6 +84,7 @@ def _swarm(ctx: RenderContext, cells: int) -> Block:
 def _nodes(ctx: RenderContext, cells: int, height: int, *, summary: bool = True) -> Block:
     s = ctx.snapshot
     return _NODES.get(
+        s,
         (s.nodes, s.tasks, s.listed, s.load),
         lambda: nodes_block(ctx, cells, height, summary=summary),
         hash((cells, height, summary, ctx.now // 10)),
@@ -90,7 +94,7 @@ def _nodes(ctx: RenderContext, cells: int, height: int, *, summary: bool = True)
 def _services(ctx: RenderContext, cells: int, height: int) -> Block:
     s = ctx.snapshot
     health = services_health(s, ctx.now)
-    return _SERVICES.get((s.services, health), lambda: services_block(ctx, cells, height), hash((cells, height)))
+    return _SERVICES.get(s, (s.services, health), lambda: services_block(ctx, cells, height), hash((cells, height)))
 
 
 def _busiest(ctx: RenderContext, width: int, height: int) -> list[Block]:
@@ -99,13 +103,16 @@ def _busiest(ctx: RenderContext, width: int, height: int) -> list[Block]:
     if height < _MIN_HEIGHT or not 0 < sum(len(node.containers) for node in load.values()) <= _MAX_RANKED:
         return []
     count = min(height - 2, _MAX_BUSIEST)
-    block = _BUSIEST.get((load,), lambda: busiest_block(ctx, text_cells(width), count), hash((width, count)))
+    block = _BUSIEST.get(
+        ctx.snapshot, (load,), lambda: busiest_block(ctx, text_cells(width), count), hash((width, count))
+    )
     return [block] if block.rows else []
 
 
 def _networks(ctx: RenderContext, cells: int, height: int) -> Block:
     s = ctx.snapshot
     return _NETWORKS.get(
+        s,
         (s.engine, s.networks, s.services, s.tasks, s.nodes),
         lambda: networks_block(ctx, cells, height),
         hash((cells, height, ctx.now // _LAG)),
@@ -120,18 +127,18 @@ def _networks_short(ctx: RenderContext, cells: int, height: int) -> Block:
         return Block("Networks", compact_networks(ctx, cells, height), number(count))
 
     return _SHORT.get(
-        (s.engine, s.networks, s.services, s.tasks, s.nodes), build, hash((cells, height, ctx.now // _LAG))
+        s, (s.engine, s.networks, s.services, s.tasks, s.nodes), build, hash((cells, height, ctx.now // _LAG))
     )
 
 
 def _ports(ctx: RenderContext, cells: int) -> Block:
-    return _PORTS.get((relations(ctx.snapshot).ports,), lambda: ports_block(ctx, cells), cells)
+    return _PORTS.get(ctx.snapshot, (relations(ctx.snapshot).ports,), lambda: ports_block(ctx, cells), cells)
 
 
 def _stacks(ctx: RenderContext, cells: int) -> Block:
     s = ctx.snapshot
     health = services_health(s, ctx.now)
-    return _STACKS.get((s.stacks, s.services, health), lambda: stacks_block(ctx, cells), cells)
+    return _STACKS.get(s, (s.stacks, s.services, health), lambda: stacks_block(ctx, cells), cells)
 
 
 def _wide(ctx: RenderContext, width: int, height: int) -> list[Line]:
@@ -161,7 +168,7 @@ def _wide(ctx: RenderContext, width: int, height: int) -> list[Line]:
             lines += side_by_side((block,), (width,), len(block.rows) + 1, above)
         return lines
 
-    return _LAYOUT.get((*blocks, networks, ports, stacks, *busiest), build, hash((width, height)))
+    return _LAYOUT.get(s, (*blocks, networks, ports, stacks, *busiest), build, hash((width, height)))
 
 
 def _column(upper: Block, lower: Block, height: int) -> Block:
@@ -191,6 +198,7 @@ def _narrow(ctx: RenderContext, width: int, height: int) -> list[Line]:
     cells = text_cells(width)
     health = services_health(s, ctx.now)
     short = _SWARM.get(
+        s,
         (s.engine, s.nodes, s.services, s.tasks, s.listed, health),
         lambda: Block("Swarm", compact_summary(ctx, cells)),
         cells,
@@ -213,6 +221,7 @@ def _narrow(ctx: RenderContext, width: int, height: int) -> list[Line]:
         room -= parts[-1][1]
     parts += [(block, len(block.rows) + 1) for block in _busiest(ctx, width, room)]
     return _LAYOUT.get(
+        s,
         tuple(block for block, _ in parts),
         lambda: [row for block, rows in parts for row in side_by_side((block,), (width,), rows)],
         hash((width, height)),
