@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from functools import lru_cache
 from typing import Any, TypeVar
 
 from backends.model import Key
@@ -15,6 +16,8 @@ R = TypeVar("R")
 Rank = tuple[Any, ...]
 #: A number that ends a word. Digits inside a word, as in a hexadecimal ID, sort as text.
 _NUMBER = re.compile(r"[0-9]++(?![A-Za-z])")
+#: Width to which numbers are padded.
+_DIGITS = 10
 
 
 class Descending:
@@ -36,16 +39,27 @@ class Descending:
 
 
 def _padded(number: re.Match[str]) -> str:
-    return number[0].zfill(10)
+    return number[0].zfill(_DIGITS)
 
 
 def _natural(value: Any) -> Any:
     """Returns a natural sort key, so that ``web.2`` sorts before ``web.10``."""
-    return _NUMBER.sub(_padded, value) if isinstance(value, str) else value
+    if not isinstance(value, str):
+        return value
+    prefix, dot, last = value.rpartition(".")
+    if dot and last.isdigit() and last.isascii():
+        return f"{_natural_prefix(prefix)}.{last.zfill(_DIGITS)}"
+    return _NUMBER.sub(_padded, value)
+
+
+@lru_cache(maxsize=4096)
+def _natural_prefix(text: str) -> str:
+    """Cached, because all replicas of a service share the text before their slot number."""
+    return _NUMBER.sub(_padded, text)
 
 
 def _descending(value: Any) -> Any:
-    return -value if isinstance(value, (int, float)) else Descending(value)
+    return -value if isinstance(value, (int, float)) else Descending(_natural(value))
 
 
 def ranker(spec: TableSpec[R], sort: str, reverse: bool) -> Callable[[Key, R, RenderContext], Rank]:
@@ -59,15 +73,13 @@ def ranker(spec: TableSpec[R], sort: str, reverse: bool) -> Callable[[Key, R, Re
         column = by_id.get(name)
         if column is not None and column.sort is not None:
             parts.append((column, column.descending ^ (reverse and not parts)))
-    steps = [(column.sort, down) for column, down in parts if column.sort is not None]
+    steps = [(column.sort, _descending if down else _natural) for column, down in parts if column.sort is not None]
     group = spec.group
 
-    if group is None and len(steps) == 1 and not steps[0][1]:
-        only = steps[0][0]
-        return lambda key, row, ctx: ("", _natural(only(row, ctx)), key)
-
     def rank(key: Key, row: R, ctx: RenderContext) -> Rank:
-        values = [_descending(_natural(sort(row, ctx))) if down else _natural(sort(row, ctx)) for sort, down in steps]
-        return ("" if group is None else group(row, ctx), *values, key)
+        values: list[Any] = ["" if group is None else group(row, ctx)]
+        for value, sort_key in steps:
+            values.append(sort_key(value(row, ctx)))
+        return (*values, key)
 
     return rank

@@ -354,3 +354,11 @@ class Lists(RuleBasedStateMachine):
 
 TestLists = Lists.TestCase
 TestLists.settings = settings(deadline=None, max_examples=60)
+
+
+def test_numbers_that_end_a_word_sort_by_value() -> None:
+    names = ["a.2", "a.2.x", "a.10", "a.10b", "a.9b", "a.٣", "web2.1", "web2.3", "web10.2", "web10.11"]
+    model = model_of(World(*(Thing(f"{-index}", name) for index, name in enumerate(names))))
+    for reverse in (False, True):
+        model.sort_by("name", reverse)
+        assert [model.rows[key].name for key in model.order] == names[:: -1 if reverse else 1]
