@@ -4,6 +4,7 @@ A change on an idle screen is shown immediately. Further redraws are limited, to
 
 - By default, there are at most ten per second, or two per second over a slow connection.
 - While changes keep arriving faster than they are drawn, there are half as many.
+- Above ``STEADY_RATE`` Docker events per second, there are at most three per second.
 - Above ``STORM_RATE`` Docker events per second, there is one every two seconds.
 
 This module does not depend on widgets.
@@ -30,6 +31,8 @@ BURST = 3
 #: ``FLOOD`` consecutive frames with several changes or ``FLOOD_EVENTS`` events each count as a flood; frames are then
 #: ``FLOOD_SLOWDOWN`` intervals apart.
 FLOOD, FLOOD_EVENTS, FLOOD_SLOWDOWN = 10, 10, 2
+#: In a flood of more than ``STEADY_RATE`` events a second, frames are at least ``STEADY_INTERVAL`` seconds apart.
+STEADY_RATE, STEADY_INTERVAL = 50, 1 / 3
 #: Above ``STORM_RATE`` events a second, further changes of the same kinds are shown every ``STORM_INTERVAL`` seconds,
 #: and ages use the slowest tick.
 STORM_RATE, STORM_INTERVAL = 600, 2.0
@@ -144,7 +147,9 @@ class Bridge:
         burst_credit = (BURST - 1) * self._interval
         storm = self._rate > STORM_RATE
         self._storm_kinds = self._storm_kinds | changes.kinds if storm and changes is not None else frozenset()
-        step = self._interval * (FLOOD_SLOWDOWN if self._busy_frames >= FLOOD else 1)
+        step = self._interval
+        if self._busy_frames >= FLOOD:
+            step = max(step * FLOOD_SLOWDOWN, STEADY_INTERVAL if self._rate > STEADY_RATE else 0.0)
         self._next_allowed = max(self._next_allowed, now - burst_credit) + step
         self.frames += 1
         if not storm:

@@ -127,19 +127,20 @@ def test_many_changes_are_limited_to_ten_frames_per_second(harness: Harness) -> 
     assert len(harness.frames) <= 0.6 / INTERVAL + BURST
 
 
-def test_a_flood_gets_half_the_frames_until_it_is_over(harness: Harness) -> None:
+@pytest.mark.parametrize(("events", "per_second"), [(0, 5), (1, 3), (5, 3)])
+def test_a_flood_gets_fewer_frames_until_it_is_over(harness: Harness, events: int, per_second: int) -> None:
     # GIVEN a flood that has gone on for a while
     for _ in range(400):
-        harness.change(events=5)
+        harness.change(events=events)
         harness.loop.advance(0.01)
     # WHEN it goes on for ten seconds
     harness.frames.clear()
     for _ in range(1000):
-        harness.change(events=5)
+        harness.change(events=events)
         harness.loop.advance(0.01)
-    # THEN it is shown five times a second, with nothing left out
-    assert 49 <= len(harness.frames) <= 51
-    assert sum(frame.changes.events for _, frame in harness.frames if frame.changes) >= 4900
+    # THEN it is shown five times a second, or three times if it consists of events, with nothing left out
+    assert abs(len(harness.frames) - 10 * per_second) <= 1
+    assert sum(frame.changes.events for _, frame in harness.frames if frame.changes) >= 965 * events
     # AND when it is over and quiet again, a change is shown at once
     for _ in range(FLOOD):
         harness.loop.advance(1.0)

@@ -25,6 +25,9 @@ BATCH, LARGE_BATCH, MANY = 0.05, 0.1, 20
 #: After ``FLOOD_FOLDS`` large batches in a row, events are collected for ``FLOOD_BATCH`` seconds. At most
 #: ``MAX_PER_FOLD`` are applied at once, since applying them blocks keyboard input.
 FLOOD_FOLDS, FLOOD_BATCH, MAX_PER_FOLD = 10, 0.5, 800
+#: Once ``STEADY_RATE`` events a second have been exceeded for ``STEADY_AFTER`` seconds, events are collected for
+#: ``STEADY_BATCH`` seconds: waking up for a small batch costs more than applying it.
+STEADY_RATE, STEADY_AFTER, STEADY_BATCH = 50, 2.0, 0.3
 #: Seconds for which small batches do not end a flood: a throttled stream is read in bursts, each with a small tail.
 LULL = 0.3
 #: Seconds of history in the first replay: the last hour is worth showing, as far as the engine still has it.
@@ -66,6 +69,8 @@ class EventListener:
         self._pending: list[Event] = []
         self._large_folds, self._large_fold_at = 0, 0.0
         """Number of consecutive large event batches, and the time of the last one."""
+        self._busy_for = self._batch_at = 0.0
+        """Seconds for which events have exceeded ``STEADY_RATE``, less the lulls; and the time of the last batch."""
         self._timer = WakeableTimer(clock)
         self._newest = self._newest_of_swarm = 0.0
         """Timestamps of the newest local event and the newest swarm event, each by the clock that produced it."""
@@ -136,11 +141,28 @@ class EventListener:
                     self._status.mark_alive()
                     self._pending += batch
                     self._timer.wake()
-                    if self._large_folds > FLOOD_FOLDS and MANY <= len(batch) < 2 * MAX_PER_FOLD:
-                        await self._clock.sleep(FLOOD_BATCH)
+                    self._measure_rate(len(batch))
+                    if len(batch) >= 2 * MAX_PER_FOLD:
+                        continue  # more events may be waiting
+                    if self._large_folds > FLOOD_FOLDS:
+                        if len(batch) >= MANY:
+                            await self._clock.sleep(FLOOD_BATCH)
+                    elif self._is_steady:
+                        await self._clock.sleep(STEADY_BATCH)
             finally:
                 self._last_session_end = self._status.engine_time()
         raise Disconnected("The engine ended the event stream.")
+
+    def _measure_rate(self, events: int) -> None:
+        """Records a batch of ``events``. However large it is, a single batch does not make a steady stream."""
+        now = self._clock.monotonic()
+        elapsed, self._batch_at = now - self._batch_at, now
+        gain = min(events / STEADY_RATE - elapsed, elapsed, STEADY_BATCH)
+        self._busy_for = max(0.0, min(self._busy_for + gain, STEADY_AFTER + STEADY_BATCH))
+
+    @property
+    def _is_steady(self) -> bool:
+        return self._busy_for > STEADY_AFTER
 
     async def deliver(self) -> None:
         """Applies incoming Docker events to the cached cluster state, at most once every ``BATCH`` seconds."""
@@ -150,8 +172,9 @@ class EventListener:
             else:
                 await self._timer.wait(None)
             # The threshold is a rate, so it scales with the collection time.
-            many = MANY * (FLOOD_BATCH / LARGE_BATCH if self._large_folds > FLOOD_FOLDS else 1)
-            if len(self._pending) >= many:
+            flood = self._large_folds > FLOOD_FOLDS
+            collected = FLOOD_BATCH if flood else STEADY_BATCH if self._is_steady else LARGE_BATCH
+            if len(self._pending) >= MANY * collected / LARGE_BATCH:
                 self._large_folds, self._large_fold_at = self._large_folds + 1, self._clock.monotonic()
             elif self._clock.monotonic() > self._large_fold_at + LULL:
                 self._large_folds = 0
