@@ -5,6 +5,7 @@ from __future__ import annotations
 from backends.model import Attachment, Container, ContainerDetail, Snapshot
 from backends.quoting import command_line, join
 from backends.redaction import redacted_arguments, redacted_text, redacted_value
+from backends.state.grouping import Memo
 from backends.state.health import container_health
 from backends.state.relations import relations
 from backends.state.wording import EXIT_MEANINGS, listing, short_image
@@ -60,6 +61,29 @@ def container_state_line(container: Container, ctx: RenderContext) -> Line:
     elif container.state == "created":
         text = "created"
     return health_state(status, text)
+
+
+_PANE: Memo[Detail] = Memo()
+
+
+def container_pane(container: Container, ctx: RenderContext, cells: int) -> Detail:
+    """Returns ``container_detail`` for a list's detail pane.
+
+    The list asks again whenever any container changes. The result is kept for up to a second, unless something that it
+    shows has changed.
+    """
+    s, node_id = ctx.snapshot, container.node_id
+    if ctx.traffic(True) is not None:
+        return container_detail(container, ctx, cells)  # the peers can be any objects
+    node = s.nodes.get(node_id)
+    owners = (s.tasks.get(container.task_id), s.services.get(container.service_id), s.nodes, s.engine)
+    access = access_line(node, ctx) if node is not None and node_id in s.links else None
+    return _PANE.get(
+        s,
+        (container, *owners, s.load.get(node_id)),
+        lambda: container_detail(container, ctx, cells),
+        hash((cells, int(ctx.now), access, ctx.commands.get(container.key), *ctx.keys.items())),
+    )
 
 
 def container_detail(

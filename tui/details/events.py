@@ -9,6 +9,7 @@ from backends.model import Event, EventSource, Key, Kind, Snapshot
 from tui.look.symbols import sym
 from tui.tables.spec import RenderContext
 from tui.text.ago import clock, duration
+from tui.text.clean import clean
 from tui.text.fit import cut_line, fit, line_width
 from tui.text.span import Line, line
 
@@ -66,7 +67,7 @@ def event_action(event: Event) -> Line:
         return ((f"{sym('look')} gap", "warn"),)
     tone = event.severity if event.severity in _SYMBOLS else ""
     if tone:
-        return line((sym(_SYMBOLS[tone]), tone), " ", (action, tone))
+        return ((f"{sym(_SYMBOLS[tone])} {action}", tone),)
     symbol = sym("ended") if action in _ENDS else " "
     return ((f"{symbol} {action}", "muted"),)
 
@@ -129,20 +130,16 @@ def event_line(event: Event, ctx: RenderContext, width: int) -> Line:
     """Formats an event within ``width`` cells. The node and type are included only if they fit."""
     if event.source in (EventSource.GAP, EventSource.STREAM):
         return mark_line(event, ctx, width)
-    sizes = _WIDE if width >= 130 else _MIDDLE if width >= 90 else _NARROW
-    cells: tuple[Line, ...] = (
-        event_time(event, ctx),
-        ((event_node(event, ctx.snapshot), "muted"),),
-        ((event.type, "muted"),),
-        line(event_object(event)),
-        event_action(event),
+    time, node, kind, name, action = _WIDE if width >= 130 else _MIDDLE if width >= 90 else _NARROW
+    # Few spans, since each costs time all the way to the terminal, and every event moves all lines of a panel.
+    origin = ((clock(event.at, ctx.now), time), (event_node(event, ctx.snapshot), node), (event.type, kind))
+    row = (
+        ("".join([f"{fit(text, size)}  " for text, size in origin if size]), "muted"),
+        (f"{fit(event_object(event), name, truncate='m')}  ", ""),
+        *fit(event_action(event), action),
+        (f"  {clean(event.text)}", ""),
     )
-    parts: list[Line] = [
-        (*fit(cell, size, truncate="m" if index == 3 else "r"), ("  ", ""))
-        for index, (cell, size) in enumerate(zip(cells, sizes, strict=True))
-        if size
-    ]
-    return cut_line(line(*parts, event.text), width)
+    return cut_line(row, width)
 
 
 def mark_line(event: Event, ctx: RenderContext, width: int) -> Line:

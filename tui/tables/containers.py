@@ -9,7 +9,7 @@ from backends.redaction import redacted_text
 from backends.state.projects import projects
 from backends.state.relations import relations
 from backends.state.severity import severity
-from tui.details.container import container_detail, container_name, container_state_line, container_status, is_past
+from tui.details.container import container_name, container_pane, container_state_line, container_status, is_past
 from tui.locations import Location
 from tui.look.symbols import sym
 from tui.tables.cells import (
@@ -244,7 +244,7 @@ CONTAINERS: TableSpec[ContainerRow] = TableSpec(
     fault=_fault,
     record=_record,
     cli_columns="id name node state health since image addresses ports exit+ service+ stack+ command+",
-    detail=lambda r, ctx, cells: container_detail(r.container, ctx, cells),
+    detail=lambda r, ctx, cells: container_pane(r.container, ctx, cells),
     note=coverage_note,
     footer=lambda ctx, p, cells: unconnected_rows(ctx, p, Kind.CONTAINER, cells),
     empty=("No containers on the connected nodes.", "Press n to run one from an image, like docker run."),

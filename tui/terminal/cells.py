@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -15,7 +16,6 @@ _STYLE = re.compile(r"\x1b\[([0-9;]*)m")
 _SIMPLE = re.compile(
     r"[\x20-\x7e\xa1-\xac\xae-\xff\u2010-\u2027\u2039\u203a\u2190-\u22ff\u2423\u2500-\u25ff\u2605\u2713-\u2718\ufffd]*"
 )
-_WORDS = re.compile(r" +|[^ ]+")
 #: Size of the parsed-text cache; a screen needs a few hundred entries.
 _CACHE_SIZE = 256
 #: Up to this many unchanged cells between two changes are resent, since a cursor move is no shorter.
@@ -53,6 +53,7 @@ class Styles:
         self.of: dict[str, str] = {}
         """Maps each mark (one-character style ID) to its style."""
         self._marks: dict[str, str] = {}
+        self._tables: dict[str, dict[int, str]] = {}
         self._texts: dict[str, Cells | None] = {}
 
     def mark(self, style: str) -> str:
@@ -68,6 +69,12 @@ class Styles:
         Attributes that are invisible on a space, such as the foreground colour, are dropped.
         """
         return self.mark(blank_style(self.of[mark]))
+
+    def _table(self, style: str) -> dict[int, str]:
+        """Creates the ``str.translate`` table that turns text in ``style`` into its marks."""
+        ink = self.mark(style)
+        table = self._tables[style] = defaultdict(lambda: ink, {ord(" "): self.blank(ink)})
+        return table
 
     def cells(self, text: str) -> Cells | None:
         """Splits text with ANSI style codes into terminal cells, each with a character and a style.
@@ -88,8 +95,7 @@ class Styles:
             for codes, piece in zip(pieces[1::2], pieces[2::2], strict=True):
                 style = "" if codes in ("", "0") else f"{style};{codes}" if style else codes
                 if piece:
-                    ink, blank = self.mark(style), self.mark(blank_style(style))
-                    marks += [(blank if run[0] == " " else ink) * len(run) for run in _WORDS.findall(piece)]
+                    marks.append(piece.translate(self._tables.get(style) or self._table(style)))
             parsed = Cells(plain, "".join(marks))
         self._texts[text] = parsed
         return parsed
@@ -108,9 +114,10 @@ def differing(old: Cells, new: Cells) -> Iterator[tuple[int, Cells]]:
     if old == new:
         return
     for known in _KNOWN.finditer(new.text):
-        cells = new.part(*known.span())
-        for start, end in _changed_words(old.part(*known.span()), cells):
-            yield known.start() + start, cells.part(start, end)
+        first, last = known.span()
+        text, marks = cells = new.part(first, last)
+        for start, end in _changed_words(old.part(first, last), cells):
+            yield first + start, Cells(text[start:end], marks[start:end])
 
 
 def _changed_words(old: Cells, new: Cells) -> Iterator[tuple[int, int]]:

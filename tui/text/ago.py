@@ -74,7 +74,7 @@ def clock(when: float | None, now: float, zone: tzinfo | None = None) -> str:
         return ""
     then, present = _to_datetime(when, zone), _to_datetime(now, zone)
     if then.date() == present.date():
-        return f"{then:%H:%M:%S}"
+        return then.time().isoformat("seconds")
     if then.year == present.year:
         return f"{_MONTHS[then.month - 1]} {then.day:>2} {then:%H:%M}"
     return f"{then.year} {_MONTHS[then.month - 1]} {then.day:>2}"

@@ -6,6 +6,7 @@ differ only in invisible characters still look different. ``clean`` is idempoten
 
 from __future__ import annotations
 
+import re
 import unicodedata
 from functools import lru_cache
 
@@ -34,6 +35,15 @@ _UNSTABLE_WIDTH = (
     (0x1F3FB, 0x1F3FF),
     (0xE0000, 0xE0FFF),
 )
+
+
+#: ASCII and the UI's own symbols: punctuation, arrows, lines, blocks, shapes and check marks.
+_SIMPLE = re.compile(r"[ -~\u2010-\u2027\u2190-\u21ff\u2500-\u25fc\u2605\u2713-\u2718]*")
+
+
+def is_simple(text: str) -> bool:
+    """Returns whether ``text`` is known to need no sanitizing, and to take one cell per character."""
+    return text.isprintable() if text.isascii() else _SIMPLE.fullmatch(text) is not None
 
 
 def _glyph(code: int) -> str:

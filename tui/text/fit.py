@@ -11,7 +11,7 @@ from typing import overload
 
 from rich.cells import cell_len, chop_cells, get_character_cell_size
 
-from tui.text.clean import clean, clean_lines
+from tui.text.clean import clean, clean_lines, is_simple
 from tui.text.span import Align, Line, Span, Truncation
 
 ELLIPSIS = "…"
@@ -24,7 +24,8 @@ def width(text: str) -> int:
 
 def line_width(row: Iterable[Span]) -> int:
     """Returns the width of a styled line in terminal cells."""
-    return sum([width(clean(text)) for text, _ in row])
+    texts = [text for text, _ in row]
+    return len(whole) if is_simple(whole := "".join(texts)) else sum([width(clean(text)) for text in texts])
 
 
 def head(text: str, cells: int) -> str:
@@ -136,13 +137,16 @@ def fit(row: Line, cells: int, align: Align = "l", truncate: Truncation = "r") -
 def fit(row: str | Line, cells: int, align: Align = "l", truncate: Truncation = "r") -> str | Line:
     """Returns ``row`` sanitized, and truncated or padded with spaces to exactly ``cells`` terminal cells."""
     if isinstance(row, str):
-        if len(row) <= cells and row.isascii() and row.isprintable():
+        if len(row) <= cells and is_simple(row):
             return row.rjust(cells) if align == "r" else row.ljust(cells)
         text = cut_text(clean(row), cells, truncate)
         pad = " " * (cells - width(text))
         return pad + text if align == "r" else text + pad
-    spans = cut_line(row, cells, truncate)
-    missing = cells - sum([width(text) for text, _ in spans])
+    spans, size = _cleaned(row)
+    if size > cells:
+        spans = _cut(spans, cells, truncate)
+        size = sum([width(text) for text, _ in spans])
+    missing = cells - size
     if missing <= 0:
         return spans
     pad_span = (" " * missing, "")
@@ -151,9 +155,20 @@ def fit(row: str | Line, cells: int, align: Align = "l", truncate: Truncation = 
 
 def cut_line(row: Line, cells: int, truncate: Truncation = "r") -> Line:
     """Returns ``row`` sanitized and truncated to at most ``cells``; ``…`` takes the style of the text it replaces."""
+    spans, size = _cleaned(row)
+    return spans if size <= cells else _cut(spans, cells, truncate)
+
+
+def _cleaned(row: Line) -> tuple[Line, int]:
+    """Returns ``row`` sanitized, and its width. Every line on screen passes through here, often several times."""
+    whole = "".join([text for text, _ in row])
+    if is_simple(whole):
+        return tuple(row), len(whole)
     spans = tuple([(clean(text), style) for text, style in row])
-    if sum([width(text) for text, _ in spans]) <= cells:
-        return spans
+    return spans, sum([width(text) for text, _ in spans])
+
+
+def _cut(spans: Line, cells: int, truncate: Truncation) -> Line:
     if len(spans) == 1:
         return ((cut_text(spans[0][0], cells, truncate), spans[0][1]),)
     whole = "".join([text for text, _ in spans])
@@ -209,6 +224,8 @@ def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
     The first row is at most ``first`` cells wide, and the others at most ``cells``. ``text`` must contain no control
     characters.
     """
+    if text and width(text) <= first:
+        return [(0, len(text.rstrip(" ")))]
     out: list[tuple[int, int]] = []
     start, room = 0, max(first, 1)
     length = len(text)
@@ -256,7 +273,7 @@ def wrap(text: str, cells: int, *, limit: int = 0) -> list[str]:
 
 def wrap_line(row: Line, cells: int, *, indent: int = 0) -> list[Line]:
     """Wraps a styled line, indenting continuation rows by ``indent`` cells. Returns at least one row."""
-    spans = [(clean(text), style) for text, style in row]
+    spans, _ = _cleaned(row)
     whole = "".join([text for text, _ in spans])
     pad: Line = ((" " * indent, ""),) if indent else ()
     out: list[Line] = []

@@ -44,8 +44,8 @@ class CachedWidget(Widget):
 
         ``bars`` holds the old and new rows of the scroll bar's handle, counted from row ``top``.
         """
-        width, height = self.size.width, max(len(old), len(new))
-        if not width or not self.size.height:
+        (width, room), height = self.size, max(len(old), len(new))
+        if not width or not room:
             self.refresh()  # no size yet: nothing cached will be valid once it has one
             return
         dirty = {y for y in range(height) if y >= len(old) or y >= len(new) or old[y] != new[y]}

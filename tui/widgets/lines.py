@@ -86,6 +86,8 @@ class LinesView(Scrolled, can_focus=True):
         ``keep`` preserves the scroll position; pass ``False`` when showing a different object. ``stale`` draws
         everything in the ``muted`` style.
         """
+        if keep and stale == self._stale and lines == self._lines and self._fits == self.size:
+            return
         self._lines = tuple(lines)
         self._stale = stale
         if not keep:
@@ -197,7 +199,7 @@ class LinesView(Scrolled, can_focus=True):
     def _fit(self) -> None:
         """Lays out all rows for the current size."""
         self._fits = self.size
-        self._scroll.height = self.size.height
+        self._scroll.height = self._fits.height
         self._scroll.clamp(len(self._lines))
         new = self._compose_screen()
         if self._left:
@@ -212,7 +214,7 @@ class LinesView(Scrolled, can_focus=True):
         return super().render_lines(crop)
 
     def render_line(self, y: int) -> Strip:
-        painter, width = painter_of(self), self.size.width
+        painter, width = painter_of(self), self._fits.width
         line: Line = ((" " * self._margin, ""), *self._screen[y]) if y < len(self._screen) else ()
         edge = ("▕" if y in self._thumb else " ", "line") if self._thumb else None
         return painter.strip(line, width, edge=edge)

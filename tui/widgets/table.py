@@ -500,14 +500,14 @@ class ResourceTable(Scrolled, can_focus=True):
         return super().render_lines(crop)
 
     def render_line(self, y: int) -> Strip:
-        painter, width = painter_of(self), self.size.width
+        painter, width = painter_of(self), self._fits[0]
         if y >= len(self._screen):
             return painter.blank(width)
         line, base = self._screen[y]
         return painter.strip(line, width, base, ("▕", "line") if y - 1 in self._thumb else None)
 
     def _measure(self) -> tuple[int, int, bool]:
-        return self.size.width, self.size.height, self.wide
+        return *self.size, self.wide
 
     def _fit(self) -> None:
         """Lays out the table's columns and rows for the widget's current size."""

@@ -6,6 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from tui.text.clean import clean, is_simple
 from tui.text.fit import cut_line, fit, fit_image, line_width, width, without_head, wrap, wrap_line
 from tui.text.span import Line
 
@@ -103,3 +104,13 @@ def test_wrapped_lines_keep_styles_and_hanging_indent() -> None:
 @given(LINES, st.integers(0, 60))
 def test_without_head_removes_exactly_that_many_cells(row: Line, cells: int) -> None:
     assert line_width(without_head(row, cells)) == max(0, line_width(row) - cells)
+
+
+def test_simple_text_needs_no_sanitizing_and_has_one_cell_per_character() -> None:
+    # GIVEN every character that takes the fast path, each next to a letter that it could combine with
+    simple = "".join(filter(is_simple, map(chr, range(0x20000))))
+    assert set("a…●○▌━✗→") <= set(simple)
+    # THEN the slow path agrees
+    for text in (simple, "a".join(simple)):
+        assert (clean(text), width(text)) == (text, len(text))
+    assert not any(map(is_simple, ("●\x1b", "●\n", "\x7f", "●\u202e", "e\u0301", "漢")))
