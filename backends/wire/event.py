@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
 from sys import intern
 
 from backends.model import Event
@@ -24,6 +25,15 @@ class _EventWire(Wire):
 
 
 _EVENT = ObjectDecoder(_EventWire)
+#: Redacting costs many times more than decoding an event, and health checks repeat the same few commands.
+_redacted_short = lru_cache(maxsize=1024)(redacted_text)
+
+
+def _action(action: str) -> str:
+    """Redacts the command line that the action of an exec event contains."""
+    if not action.startswith("exec_"):
+        return action
+    return _redacted_short(action) if len(action) <= 1024 else redacted_text(action)
 
 
 def _event(e: _EventWire, node_id: str) -> Event:
@@ -34,8 +44,7 @@ def _event(e: _EventWire, node_id: str) -> Event:
         time_nano=e.timeNano or e.time * 1_000_000_000,
         scope=intern(e.scope),
         type=intern(e.Type),
-        # An exec's action contains its command line, also for health checks.
-        action=redacted_text(e.Action) if e.Action.startswith("exec_") else e.Action,
+        action=_action(e.Action),
         id=actor.ID,
         name=attributes.get("name", ""),
         node_id=node_id,
