@@ -20,7 +20,6 @@ _MUTATORS = {"add", "append", "appendleft", "clear", "extend", "insert", "pop", 
 #: Process-wide on purpose, with the reason.
 _ALLOWED = {
     "_running": "keeps background tasks alive until they end",
-    "_HAYSTACKS": "the search texts of the last two filtered lists",
 }
 
 _Function = ast.FunctionDef | ast.AsyncFunctionDef

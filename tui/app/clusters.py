@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
@@ -157,9 +158,14 @@ class OpenClusters:
     def _close(self, workspace: Workspace) -> None:
         self.all.remove(workspace)
         self._unsubscribe.pop(workspace)()
-        self._closing[workspace] = task = self.current.start_task(workspace.aclose(), "close")
-        task.add_done_callback(lambda _: self._closing.pop(workspace))
+        # Not a task of another workspace, which may itself be closed next.
+        self._closing[workspace] = task = asyncio.create_task(workspace.aclose(), name="close")
+        task.add_done_callback(lambda _: self._closed(workspace))
         self._app.main.chrome.update()
+
+    def _closed(self, workspace: Workspace) -> None:
+        del self._closing[workspace]
+        gc.unfreeze()  # the first clusters were frozen with the other objects of start-up
 
     def quit(self) -> None:
         """Quits, asking first if any cluster has a change in progress or a form that is partly filled in."""

@@ -19,6 +19,7 @@ from typing import Any, cast
 from msgspec import Struct
 
 from backends.model import Kind, Snapshot
+from backends.state.grouping import Memo
 from tui.actions.line.spelling import nearest
 from tui.tables.spec import Column, RenderContext, TableSpec
 from tui.text.span import plain
@@ -99,10 +100,8 @@ def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False) -> 
     words: list[str] = []
     only_words = True
     metrics: set[str] = set()
-    haystack = _haystack(spec)
+    haystack = _Haystack(spec)
     terms = split(text)
-    if not terms:
-        _HAYSTACKS.pop(spec.id, None)
     for at, term in enumerate(terms):
         negative = term.startswith("!") and len(term) > 1
         body = term[1:] if negative else term
@@ -369,7 +368,6 @@ class _Haystack:
     def __init__(self, spec: TableSpec[Any]) -> None:
         self._spec = spec
         self._texts: dict[int, tuple[Any, str, str]] = {}
-        self._maps: tuple[object, ...] = ()
         self._ctx: RenderContext | None = None
 
     def of(self, row: Any, ctx: RenderContext) -> tuple[str, str]:
@@ -391,12 +389,7 @@ class _Haystack:
         """Clears the cache if it may be stale. For example, task rows show node names, so a node change clears it."""
         depends = self._spec.depends
         maps = (snapshot.links, *(getattr(snapshot, f"{kind.value}s", None) for kind in depends)) if depends else ()
-        if len(maps) != len(self._maps) or any(new is not old for new, old in zip(maps, self._maps, strict=True)):
-            self._texts.clear()
-        self._maps = maps
-
-    def is_for(self, spec: TableSpec[Any]) -> bool:
-        return self._spec is spec
+        self._texts = _TEXTS.get(snapshot, (self._spec, *maps), dict)
 
     def test(self, matcher: Callable[[str, str], bool]) -> Test:
         of = self.of
@@ -408,17 +401,6 @@ class _Haystack:
         return "\n".join(_text(column, row, ctx) for column in self._spec.columns if column.id not in _TIMED)
 
 
-#: Cached per list: every keystroke compiles a new filter, which should not reread all rows.
-_HAYSTACKS: dict[str, _Haystack] = {}
-#: Maximum number of lists with cached texts.
-_LISTS = 2
-
-
-def _haystack(spec: TableSpec[Any]) -> _Haystack:
-    haystack = _HAYSTACKS.pop(spec.id, None)
-    if haystack is None or not haystack.is_for(spec):
-        haystack = _Haystack(spec)
-    _HAYSTACKS[spec.id] = haystack
-    while len(_HAYSTACKS) > _LISTS:
-        del _HAYSTACKS[next(iter(_HAYSTACKS))]
-    return haystack
+#: The texts of the list that was filtered last: every keystroke compiles a new filter, which should not reread all
+#: rows.
+_TEXTS: Memo[dict[int, tuple[Any, str, str]]] = Memo()
