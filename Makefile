@@ -4,13 +4,20 @@ VENV   := .venv
 BIN    := $(VENV)/bin
 STAMP  := $(VENV)/.installed
 DEV    := $(VENV)/.installed-dev
+# With bytecode, pytest's workers and the programs that tests start do not compile the same files again.
+PYTEST := PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest --maxfail=20
+LABS   ?= 4
+QUICK  := $(addprefix tests/unit/,actions alarms capture details forms names state tables text trace traffic)
+LAB_SUITES := tests/differential tests/walk tests/contract tests/lab
+SUITES := tests/hygiene tests/unit tests/tui $(LAB_SUITES)
 # Rebuild the virtual environment if its Python was removed or replaced by another version.
 $(shell $(BIN)/python -c 'import msgspec' 2>/dev/null || rm -f $(STAMP) $(DEV))
 
-.PHONY: run demo test newest lock check lint types bench lab dist image test-dist screenshots clean help
+.NOTPARALLEL:
+.PHONY: run demo quick test test-simulated test-lab newest lock check lint types bench lab dist image test-dist screenshots clean help
 
 help: ## list these targets
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
+	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
 
 run: $(STAMP) ## start dnet-tui (on the demo cluster if no engine responds); pass options with ARGS="--view services"
 	@$(BIN)/dnet-tui --demo-if-none $(ARGS)
@@ -18,9 +25,17 @@ run: $(STAMP) ## start dnet-tui (on the demo cluster if no engine responds); pas
 demo: $(STAMP) ## start dnet-tui on the built-in demo cluster
 	@$(BIN)/dnet-tui --demo $(ARGS)
 
-test: check ## run the linters, type checks and tests; DNET_LAB=require fails instead of skipping tests that need a real Swarm
-	$(BIN)/python -m pytest -n 2 --maxfail=20 tests/hygiene tests/unit tests/tui
-	$(BIN)/python -m pytest -n 2 --maxfail=20 --dist loadfile tests/lab tests/differential tests/contract tests/walk
+quick: check ## run the linters, type checks and the unit tests that need no engine or terminal
+	$(PYTEST) -n 2 $(QUICK)
+
+test: test-simulated test-lab ## run all checks and tests; DNET_LAB=require fails instead of skipping tests that need a real Swarm
+
+# Tests spend part of their time waiting, so there are more workers than cores.
+test-simulated: check ## run the linters, type checks and all tests that need no real Swarm
+	$(PYTEST) -n 3 --dist worksteal -m "not lab" $(SUITES) $(ARGS)
+
+test-lab: $(DEV) ## run the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order
+	$(PYTEST) -n $(LABS) --dist loadfile --no-loadscope-reorder -m lab $(LAB_SUITES) $(ARGS)
 
 newest: ## run the tests with the newest dependency versions that pyproject.toml allows, instead of the locked ones
 	@$(PYTHON) -m venv --clear .venv-newest

@@ -58,7 +58,7 @@ class Takeover:
         """
         startup, driver, screen, cluster = self._startup, self._terminal, app.main, app.workspace.cluster
         # Shells and editors get the terminal as it was found, not as the skeleton set it.
-        driver.attrs_before = startup.skeleton.attributes
+        driver.set_original_modes(startup.skeleton.attributes)
         await _until(lambda: not is_busy(app.screen))
         first_paint_valid = self.snapshot is not None and screen.size == startup.size
         if not first_paint_valid:

@@ -105,6 +105,10 @@ class HandoverDriver(LinuxDriver):
         if not self._handed_over:
             super().write(data)
 
+    def set_original_modes(self, attributes: list[Any] | None) -> None:
+        """Sets the ``termios`` attributes that are restored when the terminal is released."""
+        self.attrs_before = attributes
+
     def flush(self) -> None:
         """Does nothing: Textual's writer thread flushes the output itself."""
 
