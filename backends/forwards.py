@@ -11,13 +11,11 @@ import asyncio
 import contextlib
 import itertools
 import os
-import re
 import shlex
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from errno import EADDRNOTAVAIL
 from ipaddress import ip_address
-from socket import AF_INET, AF_INET6, inet_ntop
 
 from backends import own_container, peers
 from backends.api import Cluster, ExecRequest, ExecSession, Json
@@ -25,6 +23,8 @@ from backends.change.spec import as_object, nested
 from backends.engine.exec import HijackedExec
 from backends.errors import BackendError, NotFound, TimedOut, Unreachable
 from backends.model import Container, Key, Kind, Snapshot
+from backends.on_node.procfs import socket_rows
+from backends.on_node.tables import parse_endpoint
 from backends.state.wording import listing
 from backends.transport.pipe import PlainPipe, TcpPipe, relay
 
@@ -47,12 +47,11 @@ _FIRST_UNPRIVILEGED_PORT = 1024
 def listeners(table: str) -> Mapping[int, tuple[str, ...]]:
     """Parses ``/proc/net/tcp`` and ``tcp6``; returns the bound addresses of each listening TCP port."""
     by_port: dict[int, tuple[str, ...]] = {}
-    for text, port in re.findall(r"^ *\d+: ([0-9A-F]{8}|[0-9A-F]{32}):([0-9A-F]{4}) \S+ 0A ", table, re.MULTILINE):
-        # The kernel prints 32-bit words in host byte order.
-        raw = b"".join(bytes.fromhex(text[at : at + 8])[::-1] for at in range(0, len(text), 8))
-        address = inet_ntop(AF_INET if len(raw) == 4 else AF_INET6, raw)
+    for address, port in (
+        parse_endpoint(local, "little") for local, _, state, _ in socket_rows(table) if state == "0A"
+    ):
         if address != _DNS:
-            by_port[int(port, 16)] = (*by_port.get(int(port, 16), ()), address)
+            by_port[port] = (*by_port.get(port, ()), address)
     return by_port
 
 

@@ -10,6 +10,9 @@ import struct
 import sys
 from ipaddress import ip_address
 
+from backends.on_node.procfs import socket_rows
+from backends.on_node.tables import parse_address, parse_endpoint
+
 SUPPORTED = sys.platform == "linux"
 
 #: Host and port, and whatever else ``getpeername`` returns.
@@ -74,17 +77,11 @@ def _from_netlink(peer: Address, local: Address) -> tuple[int, int] | None:
 
 def _from_proc(peer: Address, local: Address) -> tuple[int, int] | None:
     """Finds a socket's UID and inode by scanning the socket tables in ``/proc``."""
+    wanted = [(parse_address(ip_address(end[0]).packed.hex(), "big"), end[1]) for end in (peer, local)]
+    port = f":{peer[1]:04X}"
     for table in ("tcp", "tcp6"):
-        endpoints = [_in_table(address, ipv6=table == "tcp6") for address in (peer, local)]
         with contextlib.suppress(OSError), open(f"/proc/self/net/{table}", encoding="ascii") as file:
-            for fields in map(str.split, file):
-                if fields[1:3] == endpoints:
-                    return int(fields[7]), int(fields[9])
+            for source, target, _, rest in socket_rows(file.read()):
+                if source.endswith(port) and [parse_endpoint(source), parse_endpoint(target)] == wanted:
+                    return int(rest.split()[3]), int(rest.split()[5])
     return None
-
-
-def _in_table(address: Address, *, ipv6: bool) -> str:
-    packed = ip_address(address[0]).packed
-    if ipv6 and len(packed) == 4:
-        packed = bytes(10) + b"\xff\xff" + packed
-    return "".join(f"{word:08X}" for (word,) in struct.iter_unpack("=I", packed)) + f":{address[1]:04X}"

@@ -5,7 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address
+from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address
+
+from backends.on_node.tables import REJECT, ipv4_routes
 
 #: Files below ``/proc/net`` that are read; they name the sections of :data:`COMMAND`.
 FILES = ("route", "ipv6_route", "fib_trie", "if_inet6")
@@ -16,8 +18,8 @@ COMMAND = (
 )
 _LOCAL = re.compile(r"\|-- (\d+\.\d+\.\d+\.\d+)\n\s+/32 host LOCAL")
 _NET = re.compile(r"/sys/class/net/([^/\n]+)/(mtu|operstate):(\S+)")
-#: Flags of routes that lead nowhere, or to the machine itself: RTF_REJECT, RTF_LOCAL (``linux/ipv6_route.h``).
-_REJECT, _LOCAL_FLAG = 0x0200, 0x80000000
+#: Flag of a route to the machine itself (RTF_LOCAL in ``linux/ipv6_route.h``).
+_LOCAL_FLAG = 0x80000000
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,22 +81,15 @@ def parse_routes(files: Mapping[str, str]) -> RouteTable:
 
 
 def _routes4(text: str) -> tuple[list[RouteLine], str]:
-    rows = [row.split() for row in text.splitlines()[1:]]
-    rows = [row for row in rows if len(row) > 7]
-    order = _byte_order(row[7] for row in rows)
+    order = _byte_order(mask for row in text.splitlines()[1:] for mask in row.split()[7:8])
     routes, default_interface = [], ""
-    for row in rows:
-        try:
-            network = IPv4Network((_parse_ipv4(row[1], order), str(_parse_ipv4(row[7], order))))
-            flags, direct = int(row[3], 16), int(row[2], 16) == 0
-        except ValueError:
-            continue
-        if flags & _REJECT or network.is_loopback or row[0] == "lo":
+    for network, interface, gateway in ipv4_routes(text, order):
+        if network.is_loopback or interface == "lo":
             continue
         if not network.prefixlen:
-            default_interface = default_interface or row[0]
+            default_interface = default_interface or interface
         else:
-            routes.append(RouteLine(str(network), row[0], direct))
+            routes.append(RouteLine(str(network), interface, not gateway))
     return routes, default_interface
 
 
@@ -115,10 +110,6 @@ def _byte_order(masks: Iterable[str]) -> str:
     return "little"
 
 
-def _parse_ipv4(text: str, order: str) -> IPv4Address:
-    return IPv4Address(int.from_bytes(bytes.fromhex(text), "big" if order == "big" else "little"))
-
-
 def _routes6(text: str) -> list[RouteLine]:
     routes = []
     for row in (line.split() for line in text.splitlines()):
@@ -130,7 +121,7 @@ def _routes6(text: str) -> list[RouteLine]:
         except ValueError:
             continue
         local = network.is_link_local or network.is_multicast or network.prefixlen in (0, 128)
-        if not local and row[9] != "lo" and not flags & (_REJECT | _LOCAL_FLAG):
+        if not local and row[9] != "lo" and not flags & (REJECT | _LOCAL_FLAG):
             routes.append(RouteLine(str(network), row[9], direct))
     return routes
 

@@ -22,8 +22,8 @@ from backends.capture.pcap import PcapFile
 from backends.errors import BackendError, Unsupported
 from backends.model import RUNNING, Container, Key, Kind, Snapshot, Task
 from backends.model.load import ID_LENGTH
-from backends.probe.client import NodeProgram
-from backends.probe.on_node.capturing import RECORD
+from backends.node_program import NodeProgram
+from backends.on_node.capturing import RECORD
 from backends.probe.probes import NeedsHelper
 from backends.probe.responses import CaptureChunk as Part
 from backends.state.relations import relations

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from backends.doctor.measure import ESP, SMALL, Measurements, balancer_address
-from backends.faults import peers
+from backends.doctor.measure import SMALL, Measurements, balancer_address
+from backends.faults import between, peers
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
-from backends.faults.node import allow_command
 from backends.faults.view import NetworkState
-from backends.joining.ports import GOSSIP_PORT
 from backends.model import Network
 from backends.quoting import command_line
 from backends.state.wording import listing
+from backends.swarm_ports import ESP, GOSSIP_TCP, GOSSIP_UDP
 
 #: Source node and target node.
 Pair = tuple[str, str]
@@ -39,9 +38,9 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
     for port in dict.fromkeys(port for ports in lost.values() for port in ports):
         closed = {pair for pair, ports in lost.items() if port in ports and pair not in cut}
         for source, target, within in grouped(closed, pairs):
-            if port != f"{GOSSIP_PORT} udp" or not all(f"{GOSSIP_PORT} tcp" in lost[pair] for pair in within):
+            if port != GOSSIP_UDP or not all(GOSSIP_TCP in lost[pair] for pair in within):
                 yield _blocked_port_fault(view, port, source, target, [lost[pair] for pair in within])
-    yield from _overlay_faults(view, measured, {frozenset(pair) for pair in lost}, lost)
+    yield from _overlay_faults(view, measured, {frozenset(pair) for pair in lost})
 
 
 def grouped(bad: set[Pair], pairs: Iterable[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
@@ -114,15 +113,14 @@ def _blocked_port_fault(
     """Returns the network fault to report for a port that is blocked between two nodes."""
     a, b = _names(view, source, target)
     number, _, protocol = port.partition(" ")
-    ports = {port: lost[0][port]}
-    cause, effect = FaultCause.FIREWALL, f"{a} cannot receive tasks from {b}"
-    if number == str(GOSSIP_PORT):
-        cause, effect = FaultCause.GOSSIP_BLOCKED, "service discovery there is delayed or fails"
-        ports = {name: result for name, result in lost[0].items() if name.startswith(number)}
-    elif protocol == "udp":
-        cause, effect = FaultCause.VXLAN_BLOCKED, "containers cannot reach each other across these nodes"
-    elif not protocol:
-        cause, effect = FaultCause.ENCRYPTION, "encrypted networks do not work there"
+    cause = between.blocked_cause(port)
+    effect = {
+        FaultCause.FIREWALL: f"{a} cannot receive tasks from {b}",
+        FaultCause.GOSSIP_BLOCKED: "service discovery there is delayed or fails",
+        FaultCause.VXLAN_BLOCKED: "containers cannot reach each other across these nodes",
+        FaultCause.ENCRYPTION: "encrypted networks do not work there",
+    }[cause]
+    ports = {name: result for name, result in lost[0].items() if between.blocked_cause(name) is cause}
     kinds = sorted(name.partition(" ")[2].upper() for name in ports)
     name = f"{listing(kinds)} {number}" if protocol else "ESP (IP protocol 50)"
     arrived = "filtered" in ports.values()
@@ -130,23 +128,14 @@ def _blocked_port_fault(
         cause,
         f"{name} from {a} {'does not reach' if protocol or len(kinds) < 2 else 'do not reach'} {b}: {effect}.",
         _where(view, source, target),
-        _fix_command(view, source, target, ports, arrived=arrived),
+        between.open_ports(view, source, target, *ports, arrived=arrived),
         b if target else "each of them",
         tuple(f"{name}: {_RESULT_LABELS.get(result, result)}" for name, result in ports.items()),
     )
 
 
-def _fix_command(view: NetworkState, source: str, target: str, ports: Iterable[str], *, arrived: bool) -> str:
-    """Returns iptables commands that open ``ports`` on node ``target``; ``""`` if its firewall seems fine.
-
-    Pass ``arrived=True`` if test packets from ``source`` reached ``target`` but were dropped there.
-    """
-    node, address = view.nodes.get(target), view.address(source) if source else ""
-    return allow_command(node.rules if node is not None else (), address, *ports, arrived=arrived)
-
-
 def _overlay_faults(
-    view: NetworkState, measured: Measurements, reported: set[frozenset[str]], lost: dict[Pair, dict[str, str]]
+    view: NetworkState, measured: Measurements, reported: set[frozenset[str]]
 ) -> Iterator[NetworkFault]:
     """Yields a problem if overlay network pings fail between two nodes whose swarm ports are open."""
     small: dict[FaultCause, set[Pair]] = {FaultCause.VXLAN_BLOCKED: set(), FaultCause.ENCRYPTION: set()}
@@ -196,25 +185,15 @@ def _stale_entry_faults(view: NetworkState, network: Network, a: str, b: str) ->
 
 def _no_traffic_fault(view: NetworkState, cause: FaultCause, source: str, target: str) -> NetworkFault:
     a, b = _names(view, source, target)
-    lacking = sorted(view.name(id) for id, node in view.nodes.items() if "esp4" in node.missing)
-    if cause is FaultCause.ENCRYPTION and lacking:
-        return NetworkFault(
-            FaultCause.KERNEL_MODULE,
-            f"The kernel on {listing(lacking)} lacks esp4: encrypted networks do not work there.",
-            FaultLocation(lacking[0] if len(lacking) == 1 else ""),
-            "modprobe esp4",
-            lacking[0] if len(lacking) == 1 else "each of them",
-            (f"no traffic passes between {a} and {b}",),
-        )
     if cause is FaultCause.ENCRYPTION:
-        return NetworkFault(
+        fault = NetworkFault(
             cause,
             f"Encrypted networks pass no traffic between {a} and {b}.",
             _where(view, source, target),
-            "systemctl restart docker",
-            b if target else a if source else "each of them",
-            ("packets between them arrive, but are not decrypted: one of them lacks the other's keys",),
+            fix_on=b if target else a if source else "each of them",
+            evidence=("packets between them arrive, but are not decrypted: one of them lacks the other's keys",),
         )
+        return between.undecrypted(view, view.nodes, fault, f"no traffic passes between {a} and {b}")
     return NetworkFault(
         cause,
         f"Overlay networks pass no traffic between {a} and {b}, although the ports are open.",
@@ -238,36 +217,16 @@ def _mtu_fault(
         for path, pings in measured.pings.items()
         if path[:2] in within and any(one.result != "ok" for one in pings)
     ]
-    passed = min(max((one.size for one in pings if one.result == "ok"), default=0) for pings in bad)
+    passed = min(map(between.largest_passing, bad))
     full = max(one.size for pings in bad for one in pings)
-    interfaces = {
-        id: interface for id in {node for pair in within for node in pair} if (interface := _swarm_interface(view, id))
-    }
-    least = min(interfaces, key=lambda id: interfaces[id][1], default="")
-    small = least and interfaces[least][1] < max(mtu for _, mtu in interfaces.values())
-    overlay_names = sorted(
-        one.name for one in view.snapshot.networks.values() if one.driver == "overlay" and not one.ingress
-    )
-    smaller = f"com.docker.network.driver.mtu={passed}", f"{overlay_names[0] if overlay_names else 'NETWORK'}-{passed}"
+    overlays = (one.name for one in view.snapshot.networks.values() if one.driver == "overlay" and not one.ingress)
+    nodes = sorted({node for pair in within for node in pair})
+    fix, node = between.mtu_fix(view, nodes, min(overlays, default="NETWORK"), full, passed)
     return NetworkFault(
         FaultCause.MTU,
         f"Full-size packets are lost between {a} and {b}: connections open, then hang.",
         _where(view, source, target),
-        command_line("ip link set", interfaces[least][0], "mtu", max(mtu for _, mtu in interfaces.values()))
-        if small
-        else command_line("docker network create -d overlay --opt", *smaller),
-        view.name(least) if small else "",
-        (
-            f"packets of {full} bytes are lost, {passed} bytes pass",
-            *((f"{interfaces[least][0]} on {view.name(least)} has an MTU of {interfaces[least][1]}",) if small else ()),
-        ),
+        fix,
+        view.name(node) if node else "",
+        (f"packets of {full} bytes are lost, {passed} bytes pass", *between.mtu_evidence(view, [node] if node else [])),
     )
-
-
-def _swarm_interface(view: NetworkState, node_id: str) -> tuple[str, int] | None:
-    """Returns the name and MTU of the interface that has a node's swarm address."""
-    address, node = view.address(node_id), view.nodes.get(node_id)
-    for link in node.interfaces if node is not None else ():
-        if any(text.partition("/")[0] == address for text in link.addresses):
-            return link.name, link.mtu
-    return None

@@ -13,12 +13,13 @@ from dataclasses import dataclass, field
 
 from backends.api import Cluster
 from backends.doctor import connectivity, names
-from backends.doctor.measure import ESP, Measurements, PortCheck, measure
+from backends.doctor.measure import Measurements, measure
 from backends.faults import rules
 from backends.faults.fault import FaultCause, NetworkFault
 from backends.faults.view import NetworkState, read
 from backends.model import NetworkCheckFault
 from backends.probe.probes import NodeAccess
+from backends.swarm_ports import ESP, PortCheck
 
 #: Causes that affect only some traffic.
 _MINOR = frozenset(

@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from backends.doctor.measure import Measurements, is_in, networks_of, resolvable_services, service_of
+from backends.doctor.measure import Measurements, networks_of, resolvable_services
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.faults.names import unexpected_address
 from backends.faults.view import NetworkState
 from backends.probe import responses
 from backends.quoting import command_line
@@ -74,13 +75,9 @@ def _check_answer(view: NetworkState, task_id: str, answer: responses.LookupResu
         return FaultCause.NAME_NOT_FOUND, ""
     own = {ip.address.partition("/")[0] for ip in service.virtual_ips} | view.task_addresses(service.id)
     for address in answer.addresses if answer.result == "ok" else ():
-        if address in own:
-            continue
-        at = next((network for network in networks if is_in(address, network)), None)
-        if at is None:
-            return FaultCause.FOREIGN_NAME, address
-        other = service_of(view, address, at)
-        return (FaultCause.AMBIGUOUS_NAME, other.name) if other is not None else (FaultCause.STALE_ENDPOINT, address)
+        if address not in own:
+            cause, other = unexpected_address(view, address, networks)
+            return cause, address if other is None else other.name
     return None, ""
 
 

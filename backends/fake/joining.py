@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import asyncio
-import json
+import contextlib
 import re
 from collections.abc import Callable
-from typing import Any
 
 from backends.api import Cluster, Completed, Engine, Transport
 from backends.contexts import EndpointSpec
 from backends.errors import NotFound, Unreachable
+from backends.fake.engine_json import Obj
+from backends.fake.program import FakeProgram
 from backends.joining.connector import JoinTarget
 from backends.joining.machine import Machine
 from backends.model import Snapshot
@@ -26,8 +27,8 @@ class FakeNet:
 
     def __init__(self) -> None:
         self.blocked: set[Rule] = set()
-        self.agents: dict[str, list[FakeAgent]] = {}
-        """Running port-test agents by IP address. Concurrent join checks can start several on one machine."""
+        self.receivers: dict[str, list[asyncio.Queue[str]]] = {}
+        """Queues for test packets, by IP address. Concurrent join checks can have several on one machine."""
 
     def passes(self, source: str, target: str, protocol: str, port: int) -> bool:
         """Returns whether traffic from ``source`` can reach a port on ``target``."""
@@ -44,7 +45,6 @@ class FakeMachine:
     """
 
     sudo = False
-    python = ""
 
     def __init__(
         self, name: str, address: str, net: FakeNet, clock: Callable[[], float], *, tools: str = "python3 bash",
@@ -58,81 +58,51 @@ class FakeMachine:
             return Completed(0, f"{self._clock() + self._ahead:.6f}\n".encode(), b"")
         if not command.startswith("sh -c"):
             return Completed(0, b"", b"")
-        lines = ["uid=0"]
-        lines += [f"{tool.removesuffix('3')}=/usr/bin/{tool}" for tool in self._tools]
+        lines = ["bash=/usr/bin/bash"] if "bash" in self._tools else []
         lines += [f"missing={name}" for name in self._missing.split()]
         lines.append(f"uplink={self.address}")
         return Completed(0, ("\n".join(lines) + "\n").encode(), b"")
 
-    async def start(self, command: str) -> FakeAgent:
-        return FakeAgent(self)
+    async def start(self, command: str) -> FakePortTest:
+        return FakePortTest(self, "python" if "python3" in self._tools else "")
 
 
-class FakeAgent:
-    """Simulates ``backends.joining.agent``, the script that tests a host's swarm ports before it joins."""
+class FakePortTest(FakeProgram):
+    """Simulates ``backends.on_node.ports``, which tests a host's swarm ports before it joins."""
 
-    command = ("agent",)
+    def __init__(self, machine: FakeMachine, by: str) -> None:
+        super().__init__(by)
+        self._address, self._net = machine.address, machine.net
 
-    def __init__(self, machine: FakeMachine) -> None:
-        self._machine, self._net = machine, machine.net
-        self._out: asyncio.Queue[bytes] = asyncio.Queue()
-        self.tcp: set[int] = set()
-        self.nonce = ""
-        self.received: set[tuple[int, str]] = set()
-        self._net.agents.setdefault(machine.address, []).append(self)
+    async def respond(self, request: Obj) -> Obj:
+        if request["do"] == "connect":
+            results = {True: "open", False: "timed out"}
+            connected = [
+                {"host": host, "port": port, "result": results[self._net.passes(self._address, host, "tcp", port)]}
+                for host, port in request["to"]
+            ]
+            return {"connected": connected}
+        if request["do"] == "mark":
+            for host, port, text in request["to"]:
+                if self._net.passes(self._address, host, "udp", port):
+                    for queue in self._net.receivers.get(host, ()):
+                        queue.put_nowait(text)
+            return {"problems": [""] * len(request["to"])}
+        return await self._receive(request) if request["do"] == "sniff" else {}
 
-    async def write(self, data: bytes) -> None:
-        for row in data.splitlines():
-            request = json.loads(row)
-            response = getattr(self, f"_{request['do']}")(request)
-            self._out.put_nowait(json.dumps({"id": request["id"], **response}).encode() + b"\n")
-
-    async def read(self) -> bytes:
-        return await self._out.get()
-
-    async def write_eof(self) -> None:
-        """Does nothing; the fake agent ignores the end of its input."""
-
-    async def resize(self, columns: int, rows: int) -> None:
-        """Does nothing; the session has no terminal."""
-
-    async def wait(self) -> int:
-        return 0
-
-    async def close(self) -> None:
-        agents = self._net.agents.get(self._machine.address, [])
-        if self in agents:
-            agents.remove(self)
-        self._out.put_nowait(b"")
-
-    def _listen(self, request: dict[str, Any]) -> dict[str, Any]:
-        self.nonce, self.tcp = str(request["nonce"]), set(request["tcp"])
-        return {kind: {str(port): "ok" for port in request[kind]} for kind in ("tcp", "udp")}
-
-    def _connect(self, request: dict[str, Any]) -> dict[str, Any]:
-        def try_port(host: str, port: int) -> str:
-            if not self._net.passes(self._machine.address, host, "tcp", port):
-                return "timed out"
-            # Nodes of the swarm listen on these ports themselves.
-            return "ours" if any(port in agent.tcp for agent in self._net.agents.get(host, ())) else "open"
-
-        return {"results": [[host, port, try_port(host, port)] for host, port in request["to"]]}
-
-    def _send(self, request: dict[str, Any]) -> dict[str, Any]:
-        for host, port in request["to"]:
-            if not self._net.passes(self._machine.address, host, "udp", port):
-                continue
-            for agent in self._net.agents.get(host, ()):
-                if agent.nonce and str(request["text"]).startswith(agent.nonce):
-                    agent.received.add((port, str(request["text"])))
-        return {"results": []}
-
-    def _stop(self, request: dict[str, Any]) -> dict[str, Any]:
-        self.tcp = set()
-        return {}
-
-    def _received(self, request: dict[str, Any]) -> dict[str, Any]:
-        return {"datagrams": sorted(self.received)}
+    async def _receive(self, request: Obj) -> Obj:
+        queue, texts = asyncio.Queue[str](), set[str]()
+        self._net.receivers.setdefault(self._address, []).append(queue)
+        self.send({"id": request["id"], "more": True})
+        try:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(request["limit"]):
+                    while len(texts) < request["marks"]:
+                        if (text := await queue.get()).startswith(request["marker"]):
+                            texts.add(text)
+        finally:
+            self._net.receivers[self._address].remove(queue)
+        return {"packets": [["passed", "", "", text, 1] for text in texts]}
 
 
 class FakeJoinCandidate:

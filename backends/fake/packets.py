@@ -11,7 +11,7 @@ from ipaddress import ip_address
 from backends.fake.engine_json import Obj
 from backends.fake.sockets import connections
 from backends.fake.world import World
-from backends.probe.on_node.capturing import RECORD
+from backends.on_node.capturing import RECORD
 
 FIN, SYN, RST, ACK = 1, 2, 4, 16
 #: Seconds between two exchanges on a connection, and between two packets.

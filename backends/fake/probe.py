@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import logging
 import time
 from collections import Counter
@@ -13,7 +12,7 @@ from ipaddress import ip_interface
 from typing import TYPE_CHECKING, TypeVar
 
 from backends.fake.endpoints import FakeEndpoint, endpoint_index
-from backends.fake.engine_json import Obj, encode, mac
+from backends.fake.engine_json import Obj, mac
 from backends.fake.kernel import (
     LOOPBACK,
     MESH,
@@ -29,6 +28,7 @@ from backends.fake.kernel import (
 )
 from backends.fake.network_faults import DELIVERED, apply_faults, arrives, delivery_stages, overlay_stages
 from backends.fake.packets import encode_capture
+from backends.fake.program import FakeProgram
 from backends.fake.sockets import OUTSIDE, OUTSIDE_NAME, connections
 from backends.fake.world import FakeHost, World
 from backends.wire import rfc3339
@@ -59,41 +59,15 @@ class Sniffer:
     """Time of the last packet to or from the node; 0 if there was none."""
 
 
-class FakeInside:
-    """Simulates the helper program that dnet-tui runs on a node to inspect and test its networking.
-
-    Like the real program, it exchanges JSON lines through the ``backends.api.ExecSession`` interface.
-    """
-
-    command = ("simulated",)
+class FakeInside(FakeProgram):
+    """Simulates the network probe, the program that dnet-tui runs on a node to inspect and test its networking."""
 
     def __init__(self, server: ThreadedFakeServer, node_id: str) -> None:
+        super().__init__()
         self._server, self._node_id = server, node_id
-        self._responses: asyncio.Queue[bytes] = asyncio.Queue()
-        self._responses.put_nowait(b'{"hello":0,"python":"3.11","sudo":false}\n')
-        self._work: set[asyncio.Task[None]] = set()
         self._held: dict[str, float] = {}
 
-    async def read(self) -> bytes:
-        return await self._responses.get()
-
-    async def write(self, data: bytes) -> None:
-        """Takes JSON requests, one per line, and answers them in the background. ``read`` returns the answers."""
-        for line in data.split(b"\n"):
-            if line.startswith(b"{"):
-                task = asyncio.create_task(self._respond(json.loads(line)))
-                self._work.add(task)
-                task.add_done_callback(self._work.discard)
-
-    async def _respond(self, request: Obj) -> None:
-        try:
-            response = await self._dispatch(request)
-        except RuntimeError:
-            self._responses.put_nowait(b"")  # the demo has ended
-        else:
-            self._responses.put_nowait(encode({**response, "id": request["id"]}) + b"\n")
-
-    async def _dispatch(self, request: Obj) -> Obj:
+    async def respond(self, request: Obj) -> Obj:
         if request["do"] == "sniff":
             return await self._sniff(request)
         if request["do"] == "capture":
@@ -113,7 +87,7 @@ class FakeInside:
 
         sniffer, deadline = Sniffer(request.get("marks", 0)), time.monotonic() + request["limit"]
         await self._call_server(lambda server: sniffers(server).append(sniffer))
-        self._responses.put_nowait(encode({"id": request["id"], "more": True}) + b"\n")
+        self.send({"id": request["id"], "more": True})
         while time.monotonic() < deadline:
             await asyncio.sleep(0.05)
             quiet = (
@@ -138,31 +112,17 @@ class FakeInside:
     async def _send_packets(self, request: Obj, since: float) -> float:
         now = time.time()
         packets = await self._call_server(lambda server: encode_capture(server.world, request, since, now))
-        self._responses.put_nowait(encode({"id": request["id"], "more": True, "now": now, "packets": packets}) + b"\n")
+        self.send({"id": request["id"], "more": True, "now": now, "packets": packets})
         return now
 
     async def _call_server(self, function: Callable[[FakeServer], _T]) -> _T:
         return await asyncio.to_thread(self._server.call, function)
 
-    async def write_eof(self) -> None:
-        """Does nothing. The simulated session ignores the end of its input, and runs until ``close`` is called."""
-
-    async def resize(self, columns: int, rows: int) -> None:
-        """Does nothing; the session has no terminal."""
-
-    async def wait(self) -> int:
-        return 0
-
-    async def close(self) -> None:
-        """Cancels pending requests."""
-        for task in self._work:
-            task.cancel()
-
 
 def handle_request(world: World, node_id: str, request: Obj) -> Obj:
     """Simulates one response of the probe, the script that inspects a node's networking.
 
-    The real probe is ``backends/probe/on_node/main.py``. The response's ``takes`` field is the simulated duration in
+    The real probe is ``backends/on_node/probe.py``. The response's ``takes`` field is the simulated duration in
     seconds.
     """
     host = _host(world, node_id)
@@ -200,7 +160,7 @@ class _Namespace:
         """Returns the simulated network namespace named by ``at``.
 
         ``at`` is a container ID, a Docker namespace such as ``ingress_sbox``, or empty for the node's own. If there is
-        no such namespace, raises the same ``OSError`` as the real script in ``backends.probe.on_node``.
+        no such namespace, raises the same ``OSError`` as the real script in ``backends.on_node``.
         """
         if not at:
             return cls(world, host, None, None, interfaces_of(world, host, None))

@@ -13,7 +13,8 @@ from backends.fake.engine_json import Obj
 from backends.fake.make.container import pid_of
 from backends.fake.network_faults import DELIVERED, overlay_stages
 from backends.fake.world import World
-from backends.watcher.reports import ID_LENGTH, SocketChanges
+from backends.model.load import ID_LENGTH
+from backends.model.node_reports import SocketChanges
 
 #: Listening ports by image; negative ones are bound to loopback only.
 _LISTENS = {

@@ -9,15 +9,15 @@ from typing import TypeVar
 
 import msgspec
 
+from backends.fake.engine_json import Obj
+from backends.fake.program import FakeProgram
 from backends.fake.server import FakeServer
 from backends.fake.sockets import sockets
 from backends.fake.stats import sample
 from backends.fake.threaded import ThreadedFakeServer
 from backends.model.load import ID_LENGTH
-from backends.watcher.by_docker import counters
-from backends.watcher.reports import (
+from backends.model.node_reports import (
     ContainerCounters,
-    Hello,
     LoadReport,
     NodeCounters,
     SocketChanges,
@@ -25,25 +25,20 @@ from backends.watcher.reports import (
     WatcherMessage,
     WatchRequest,
 )
+from backends.watcher.by_docker import counters
 
-_read_wanted = msgspec.json.Decoder(WatchRequest).decode
 _GIB = 1 << 30
 _T = TypeVar("_T")
 
 
-class FakeWatcher:
-    """Simulates the metrics collector on one node, which reports resource usage and network connections.
-
-    Implements ``backends.api.ExecSession``.
-    """
-
-    command = ("simulated",)
+class FakeWatcher(FakeProgram):
+    """Simulates the metrics collector on one node, which reports resource usage and network connections."""
 
     def __init__(self, server: ThreadedFakeServer, node_id: str) -> None:
+        super().__init__()
         self._server, self._node_id = server, node_id
         self._request = WatchRequest()
         self._request_changed = asyncio.Event()
-        self._greeted = False
         self._cpu_times: dict[str, int] = {}
         """Cumulative CPU time of each container."""
         self._busy = 0
@@ -51,9 +46,8 @@ class FakeWatcher:
         self._round = 0
 
     async def read(self) -> bytes:
-        if not self._greeted:
-            self._greeted = True
-            return _line(WatcherMessage(hello=Hello("python")))
+        if not self._output.empty():
+            return await super().read()
         if self._round > 1:
             await asyncio.sleep(self._request.load or self._request.traffic or 1.0)
         while not (self._request.load or self._request.traffic):
@@ -111,27 +105,9 @@ class FakeWatcher:
         gone, self._sockets = tuple(self._sockets.keys() - current.keys()), current
         return TrafficReport(time.monotonic(), self._request.traffic, 1.1, changed, gone)
 
-    async def write(self, data: bytes) -> None:
-        """Receives dnet-tui's instructions on which metrics to collect.
-
-        Each instruction is a line of JSON in ``data``. All other lines are ignored.
-        """
-        for row in data.split(b"\n"):
-            if row.startswith(b"{"):
-                self._request = _read_wanted(row)
-                self._request_changed.set()
-
-    async def write_eof(self) -> None:
-        """Does nothing; only ``close`` ends the session."""
-
-    async def resize(self, columns: int, rows: int) -> None:
-        """Does nothing; the session has no terminal."""
-
-    async def wait(self) -> int:
-        return 0
-
-    async def close(self) -> None:
-        """Does nothing, because the simulated metrics collector has no process to stop."""
+    def on_request(self, request: Obj) -> None:
+        self._request = msgspec.convert(request, WatchRequest)
+        self._request_changed.set()
 
 
 def _counters(values: ContainerCounters, container: dict[str, object]) -> ContainerCounters:

@@ -44,7 +44,9 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
             name,
             (why,),
         )
-    yield from _modules(view)
+    for module, effect in _REQUIRED_MODULES.items():
+        evidence = "it is neither loaded nor available for the running kernel"
+        yield from filter(None, [missing_module(view, view.nodes, module, effect, evidence)])
     for node_id, node in view.nodes.items():
         name = view.name(node_id)
         if not node.forwards:
@@ -96,18 +98,21 @@ def _bridge(node: responses.NodeNetState, detached: responses.NetInterface) -> t
     return "", ""
 
 
-def _modules(view: NetworkState) -> Iterator[NetworkFault]:
-    for module, needed_by in _REQUIRED_MODULES.items():
-        lacking = [view.name(id) for id, node in view.nodes.items() if module in node.missing]
-        if lacking:
-            yield NetworkFault(
-                FaultCause.KERNEL_MODULE,
-                f"The kernel on {listing(sorted(lacking))} lacks {module}: {needed_by}.",
-                FaultLocation(lacking[0] if len(lacking) == 1 else ""),
-                command_line("modprobe", module),
-                lacking[0] if len(lacking) == 1 else "each of them",
-                ("it is neither loaded nor available for the running kernel",),
-            )
+def missing_module(
+    view: NetworkState, nodes: Iterable[str], module: str, effect: str, evidence: str
+) -> NetworkFault | None:
+    """Returns a fault if any of ``nodes`` is known to lack a kernel module."""
+    lacking = sorted(view.name(id) for id in nodes if id in view.nodes and module in view.nodes[id].missing)
+    if not lacking:
+        return None
+    only, message = (
+        lacking[0] if len(lacking) == 1 else "",
+        f"The kernel on {listing(lacking)} lacks {module}: {effect}.",
+    )
+    fix = command_line("modprobe", module)
+    return NetworkFault(
+        FaultCause.KERNEL_MODULE, message, FaultLocation(only), fix, only or "each of them", (evidence,)
+    )
 
 
 def rules(texts: Iterable[str]) -> Iterator[tuple[str, int, str, str]]:
@@ -240,8 +245,7 @@ def _taken_ports(view: NetworkState, node_id: str, node: responses.NodeNetState)
 
     The ports checked are the overlay data port (UDP 4789 by default) and the services' published ports.
     """
-    name, swarm = view.name(node_id), view.snapshot.swarm
-    data = swarm.data_path_port if swarm is not None else 4789
+    name, data = view.name(node_id), view.data_port
     published = {(port.port, port.protocol): port.name for port in relations(view.snapshot).ports if port.service_id}
     for listener in node.sockets:
         if not listener.process or listener.process in _DOCKER_PROCESSES or listener.local.startswith("127."):

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from backends import quoting
+from backends.faults.between import open_ports
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
-from backends.faults.node import allow_command
 from backends.faults.view import NetworkState
 from backends.model import Network
 from backends.probe import responses
 from backends.quoting import command_line
+from backends.swarm_ports import GOSSIP_TCP, GOSSIP_UDP
 
 #: Interface kinds of an overlay, and the effect when each is down.
 _PARTS = {
@@ -88,14 +89,12 @@ def gossip_lost(view: NetworkState, node_id: str, other_id: str, network: Networ
 
     The symptom is that the node ``node_id`` does not list ``other_id`` as a peer on ``network``.
     """
-    name, other, other_node = view.name(node_id), view.name(other_id), view.nodes.get(other_id)
+    name, other = view.name(node_id), view.name(other_id)
     return NetworkFault(
         FaultCause.GOSSIP_BLOCKED,
         f"{name} and {other} have lost gossip contact: service discovery between them does not work.",
         FaultLocation("", name, other),
-        allow_command(
-            other_node.rules if other_node is not None else (), view.address(node_id), "7946 tcp", "7946 udp"
-        ),
+        open_ports(view, node_id, other_id, GOSSIP_TCP, GOSSIP_UDP),
         other,
         (
             f"{other} is missing from the peers of {network.name} on {name}",

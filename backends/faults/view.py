@@ -14,6 +14,7 @@ from backends.model import LinkState, Network, Snapshot, Task, Value
 from backends.probe import responses
 from backends.probe.probes import NodeAccess
 from backends.state.relations import relations
+from backends.swarm_ports import data_path_port
 
 _Response = TypeVar("_Response")
 #: Seconds an engine on a responsive node has to inspect a network before it counts as hung.
@@ -66,6 +67,11 @@ class NetworkState:
         )
         return next((address for address in own if address in peer_addresses), advertised)
 
+    def uplink(self, node_id: str) -> responses.NetInterface | None:
+        """Returns the interface that has a node's address for overlay traffic."""
+        links, address = self.nodes[node_id].interfaces if node_id in self.nodes else (), self.address(node_id)
+        return next((link for link in links if link.has_address(address)), None)
+
     def seen_at(self, node_id: str) -> str:
         """Returns the IP address that the managers see for a node, if it differs from the advertised address.
 
@@ -89,7 +95,7 @@ class NetworkState:
     @property
     def data_port(self) -> int:
         """The UDP port for the swarm's VXLAN traffic; 4789 by default."""
-        return (self.snapshot.swarm.data_path_port if self.snapshot.swarm is not None else 0) or 4789
+        return data_path_port(self.snapshot)
 
     def task_addresses(self, service_id: str, network_id: str = "") -> set[str]:
         """Returns the addresses of a service's tasks, including recently stopped ones.

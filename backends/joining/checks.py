@@ -8,10 +8,11 @@ from enum import StrEnum
 
 from backends.errors import BackendError
 from backends.joining.machine import Facts
-from backends.joining.ports import GOSSIP_PORT, MANAGER_PORT, PortResults, Probe, Reachability, manager_port
+from backends.joining.ports import PortResults, Probe, Reachability
 from backends.model import EngineInfo, Snapshot
 from backends.quoting import command_line
 from backends.state.wording import listing, plural
+from backends.swarm_ports import GOSSIP_PORT, MANAGER_PORT, data_path_port, manager_port
 
 #: Clock skew in seconds that causes a warning, and the skew at which a new node certificate may not be valid yet
 #: (swarmkit backdates certificates by an hour).
@@ -70,9 +71,8 @@ class PreflightResults:
 
 def ports_of(snapshot: Snapshot) -> tuple[tuple[int, str], ...]:
     """Returns (port, protocol) for the swarm's manager, gossip and VXLAN ports, which are tested before a join."""
-    data_port = snapshot.swarm.data_path_port if snapshot.swarm is not None else 4789
     managers = manager_port(snapshot.nodes.get(snapshot.node_id))
-    return ((managers, "tcp"), (GOSSIP_PORT, "tcp"), (GOSSIP_PORT, "udp"), (data_port, "udp"))
+    return ((managers, "tcp"), (GOSSIP_PORT, "tcp"), (GOSSIP_PORT, "udp"), (data_path_port(snapshot), "udp"))
 
 
 def evaluate(

@@ -28,10 +28,6 @@ class Machine(Protocol):
     def sudo(self) -> bool:
         """True if dnet-tui may use ``sudo -n`` on the machine for commands that need root."""
 
-    @property
-    def python(self) -> str:
-        """Path of Python 3 on the machine; empty if unknown."""
-
     async def run(self, command: str, *, limit: float = 30.0) -> Completed:
         """Runs a shell command and waits for it to exit. Raises ``BackendError``."""
 
@@ -43,10 +39,8 @@ class Machine(Protocol):
 class Facts:
     """System information about a machine that is to join the swarm; unavailable fields are empty."""
 
-    root: bool = False
-    python: str = ""
-    """Path of python3."""
     bash: str = ""
+    """Path of bash."""
     ahead: float | None = None
     """Seconds by which the machine's clock is ahead of the local clock."""
     uncertainty: float = 0.0
@@ -63,8 +57,6 @@ class Facts:
 _SCRIPT = """
 cd /
 say() { printf '%s=%s\\n' "$1" "$2"; }
-say uid "$(id -u)"
-say python "$(command -v python3)"
 say bash "$(command -v bash)"
 for m in MODULES; do
   if [ -d /sys/module/$m ] || grep -qs "/$m.ko" "/lib/modules/$(uname -r)/modules.builtin" ||
@@ -102,8 +94,6 @@ def read_facts(text: str) -> Facts:
     values = dict(lines)
     tcp = _ports(values.get("tcp"))
     return Facts(
-        root=values.get("uid") == "0",
-        python=values.get("python", ""),
         bash=values.get("bash", ""),
         missing=tuple(value for name, value in lines if name == "missing"),
         uplink=values.get("uplink", ""),

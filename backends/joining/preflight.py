@@ -11,9 +11,10 @@ from backends.errors import BackendError
 from backends.joining.checks import PreflightResults
 from backends.joining.connector import HostConnector, JoinTarget
 from backends.joining.machine import Facts, Machine, fetch_facts
-from backends.joining.ports import PortEnd, check_ports, manager_port
+from backends.joining.ports import PortEnd, check_ports
 from backends.model import Node, Snapshot
 from backends.ssh.names import reachable_address
+from backends.swarm_ports import data_path_port, manager_port
 
 #: Maximum number of nodes whose ports are tested, managers first: a whole large swarm would take minutes.
 MAX_NODES = 12
@@ -72,8 +73,7 @@ async def run_preflight(
     address = (facts.uplink if facts is not None else "") or reachable_address(_host(target.login))
     candidate = PortEnd(target.login, address, machine, facts)
     ends = await asyncio.gather(*(_end(node, connector, manager_facts, snapshot) for node in nodes_to_try(snapshot)))
-    data_port = snapshot.swarm.data_path_port if snapshot.swarm is not None else 4789
-    update(ports=await check_ports(candidate, ends, data_port=data_port))
+    update(ports=await check_ports(candidate, ends, data_port=data_path_port(snapshot)))
     return results
 
 

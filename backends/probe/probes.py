@@ -7,26 +7,21 @@ container.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, TypeVar
 
-import msgspec
-
-from backends.errors import BackendError, Disconnected, PermissionRefused, TimedOut, Unsupported
+from backends.errors import BackendError, PermissionRefused, TimedOut, Unsupported
 from backends.model import LinkState
+from backends.model.node_reports import Hello
+from backends.node_program import PROBE, SHELL_LINE, NodeProgram
 from backends.probe import helper, responses
-from backends.probe.client import NodeProgram
-from backends.probe.program import LINE, command, launcher_line, source
 
 if TYPE_CHECKING:
     from backends.api import Cluster, ExecSession
 
 _Response = TypeVar("_Response")
-#: Seconds that a probe may take to start.
-_START_TIMEOUT = 12.0
 #: Seconds that a running probe has to respond before its node counts as disconnected.
 _PING_TIMEOUT = 4.0
 #: Seconds that sniffing may take.
@@ -91,15 +86,18 @@ class NodeProbePool:
         """
         return (await self._get_or_connect(node_id))[0]
 
-    async def request(self, node_id: str, kind: type[_Response], do: str, **values: Any) -> _Response | None:
+    async def request(
+        self, node_id: str, kind: type[_Response], do: str, *, timeout: float | None = None, **values: Any
+    ) -> _Response | None:
         """Sends a request to dnet-tui's network diagnostic script on a node.
 
         ``do`` names the operation, such as ``resolve``, and ``values`` are its arguments. Returns the response as an
-        instance of ``kind``, or ``None`` on failure.
+        instance of ``kind``, or ``None`` on failure or after ``timeout`` seconds.
         """
         try:
-            return await (await self.probe(node_id)).request(kind, do, **values)
-        except BackendError:
+            async with asyncio.timeout(timeout):
+                return await (await self.probe(node_id)).request(kind, do, **values)
+        except (BackendError, TimeoutError):
             return None
 
     async def sniff(self, node_id: str, started: asyncio.Event, **values: Any) -> responses.SniffResult | None:
@@ -107,17 +105,12 @@ class NodeProbePool:
 
         Sets ``started`` once sniffing has begun, and in any case on return.
         """
-        result = None
         try:
-            async with asyncio.timeout(_SNIFF_TIMEOUT):
-                async for line in (await self.probe(node_id)).stream_request("sniff", **values):
-                    started.set()
-                    result = msgspec.json.decode(line, type=responses.SniffResult, strict=False)
-        except (BackendError, TimeoutError):
-            return None
+            return await self.request(
+                node_id, responses.SniffResult, "sniff", timeout=_SNIFF_TIMEOUT, started=started, **values
+            )
         finally:
             started.set()
-        return result
 
     async def check_access(self, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
         """Starts the network diagnostics script on each node, to check whether it can run as root there.
@@ -173,9 +166,9 @@ class NodeProbePool:
     async def _connect(self, node_id: str) -> tuple[NodeProgram, PrivilegeMethod]:
         name, sudo = self._cluster.snapshot.node_name(node_id) or "this machine", self._sudo(node_id)
         try:
-            program = await self._start_probe(await self._start(node_id, command()), name, sudo=sudo)
-            if program is not None:
-                return program, PrivilegeMethod.SUDO if (await program.hello).sudo else PrivilegeMethod.ROOT
+            program, hello = await _start_probe(await self._start(node_id, PROBE.command()), name, sudo=sudo)
+            if not hello.denied:
+                return program, PrivilegeMethod.SUDO if hello.sudo else PrivilegeMethod.ROOT
             why = "the login user is not root"
         except Unsupported:
             raise
@@ -189,30 +182,14 @@ class NodeProbePool:
             raise NeedsHelper(
                 f"{name}: {why}.", hint="A helper container can inspect the node, but is equivalent to root access."
             )
-        program = await self._start_probe(await helper.start(engine, ("sh", "-c", LINE)), name, sudo=False)
-        assert program is not None  # the helper runs as root
+        program, _ = await _start_probe(await helper.start(engine, ("sh", "-c", SHELL_LINE)), name, sudo=False)
         return program, PrivilegeMethod.HELPER
 
-    async def _start_probe(self, session: ExecSession, name: str, *, sudo: bool) -> NodeProgram | None:
-        """Starts the script that inspects a node's networking, in the shell ``session``.
 
-        Returns ``None`` if the user lacks the privileges to run it. Raises ``Unsupported`` if the node has no Python.
-        """
-        program = NodeProgram(session, name)
-        try:
-            async with asyncio.timeout(_START_TIMEOUT):
-                await session.write(launcher_line(sudo=sudo) + source())
-                hello = await program.hello
-        except TimeoutError as error:
-            await program.close()
-            raise Disconnected(f"The network probe on {name} did not start within {_START_TIMEOUT:g} s.") from error
-        except BaseException:
-            with contextlib.suppress(BackendError):
-                await program.close()
-            raise
-        if hello.python:
-            return program
-        await program.close()
-        if hello.hello == 0:
-            raise Unsupported(f"{name} has no Python 3, which the network probe needs.")
-        return None
+async def _start_probe(session: ExecSession, name: str, *, sudo: bool) -> tuple[NodeProgram, Hello]:
+    """Starts the probe in the shell ``session``. Raises ``Unsupported`` if the node has no Python."""
+    program = NodeProgram(session, name, PROBE)
+    hello = await program.start(sudo=sudo)
+    if not hello.by and not hello.denied:
+        raise Unsupported(f"{name} has no Python 3, which the network probe needs.")
+    return program, hello

@@ -33,6 +33,9 @@ class NetInterface(Value, frozen=True, kw_only=True):
     addresses: tuple[str, ...] = ()
     """Addresses in CIDR form, e.g. ``10.0.1.5/24``."""
 
+    def has_address(self, address: str) -> bool:
+        return any(text.partition("/")[0] == address for text in self.addresses)
+
 
 class KernelRoute(Value, frozen=True, kw_only=True):
     """A routing table entry, or the route that the kernel selects for an address."""
@@ -229,6 +232,14 @@ class SniffResult(Value, frozen=True, kw_only=True):
     The stage is ``sent``, ``arrived`` (reached the interface) or ``passed`` (passed the firewall). The content is
     ``icmp FROM TO``, ``tcp FROM TO``, ``udp FROM TO``, ``arp``, ``encrypted``, or the text of a marker packet.
     """
+    problems: dict[int, str] = field(default_factory=dict)
+    """An error message for each port that could not be watched. Without root, the port has to be free."""
+
+
+class ListenResults(Value, frozen=True, kw_only=True):
+    """The result of opening TCP ports for a test: an error message for each port that could not be opened."""
+
+    problems: dict[int, str] = field(default_factory=dict)
 
 
 class CaptureChunk(Value, frozen=True, kw_only=True):

@@ -8,18 +8,18 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import TypeVar
+from typing import Any, TypeVar
 
 import msgspec
 
 from backends.api import Cluster
 from backends.doctor.measure import ports_between
 from backends.faults.view import NetworkState, read
-from backends.joining.ports import GOSSIP_PORT
 from backends.model import Service
 from backends.probe import responses
 from backends.ssh.names import is_address
 from backends.state.relations import relations
+from backends.swarm_ports import GOSSIP_PORT
 from backends.trace.ends import STARTING_STATES, TraceEnd, TraceEndpoint
 
 _Response = TypeVar("_Response", bound=msgspec.Struct)
@@ -50,26 +50,26 @@ class Evidence:
     target: TraceEnd
     ports: tuple[int, ...] = ()
     protocol: str = "tcp"
-    lookups: Mapping[tuple[str, str], responses.LookupResult] = field(default_factory=dict)
+    lookups: dict[tuple[str, str], responses.LookupResult] = field(default_factory=dict)
     """DNS lookup results, keyed by (name of the querying container or node, name looked up)."""
-    routes: Mapping[tuple[str, str], responses.KernelRoute] = field(default_factory=dict)
+    routes: dict[tuple[str, str], responses.KernelRoute] = field(default_factory=dict)
     """Kernel routes, keyed by (name of the sending container or node, destination address)."""
-    connected: Mapping[tuple[str, str, int], responses.ConnectResult] = field(default_factory=dict)
+    connected: dict[tuple[str, str, int], responses.ConnectResult] = field(default_factory=dict)
     """Connection test results, keyed by (name of the connecting container or node, address, port)."""
-    pinged: Mapping[tuple[str, str, int], responses.PingResult] = field(default_factory=dict)
+    pinged: dict[tuple[str, str, int], responses.PingResult] = field(default_factory=dict)
     """Ping results, keyed by (name of the sending container or node, address, packet size)."""
-    attempts: Mapping[str, responses.ConnectAttempts] = field(default_factory=dict)
+    attempts: dict[str, responses.ConnectAttempts] = field(default_factory=dict)
     """Connection attempts that an endpoint's processes made during the trace."""
-    sniffed: Mapping[str, responses.SniffResult] = field(default_factory=dict)
+    sniffed: dict[str, responses.SniffResult] = field(default_factory=dict)
     """Overlay packets seen while a failing path was retested, by node ID."""
-    after: Mapping[str, responses.ContainerNetState] = field(default_factory=dict)
+    after: dict[str, responses.ContainerNetState] = field(default_factory=dict)
     """State of the target's containers after the tests, by ID."""
-    rules: Mapping[str, responses.Rules] = field(default_factory=dict)
+    rules: dict[str, responses.Rules] = field(default_factory=dict)
     """Firewall rules after a failure, by container or node ID."""
-    port_checks: Mapping[tuple[str, str, str], str] = field(default_factory=dict)
+    port_checks: dict[tuple[str, str, str], str] = field(default_factory=dict)
     """Results for Swarm's own ports, keyed by (source node, target node, port). Tested only if a name does not resolve.
     """
-    elsewhere: Mapping[str, bool] = field(default_factory=dict)
+    elsewhere: dict[str, bool] = field(default_factory=dict)
     """Whether other containers on the target's network reach it, keyed by "NAME on NODE". Tested only after a failure.
     """
 
@@ -125,16 +125,8 @@ class Tester:
         self._ports: tuple[int, ...] = ()
         self._inaccessible: set[str] = set()
         self._view = NetworkState(cluster.snapshot)
-        self._lookups: dict[tuple[str, str], responses.LookupResult] = {}
-        self._routes: dict[tuple[str, str], responses.KernelRoute] = {}
-        self._connected: dict[tuple[str, str, int], responses.ConnectResult] = {}
-        self._pinged: dict[tuple[str, str, int], responses.PingResult] = {}
-        self._attempts: dict[str, responses.ConnectAttempts] = {}
-        self._sniffed: dict[str, responses.SniffResult] = {}
-        self._after: dict[str, responses.ContainerNetState] = {}
-        self._rules: dict[str, responses.Rules] = {}
-        self._port_checks: Mapping[tuple[str, str, str], str] = {}
-        self._elsewhere: dict[str, bool] = {}
+        self._found = Evidence(self._view, source, target)
+        """Collects the results of the tests."""
 
     async def evidence(self) -> Evidence:
         """Tests whether ``source`` can reach ``target``, and returns the raw results.
@@ -171,22 +163,13 @@ class Tester:
             *more,
         )
         await self._investigate()
-        return Evidence(
-            self._view,
-            self._source,
-            self._target,
-            self._ports,
-            self._protocol,
-            self._lookups,
-            self._routes,
-            self._connected,
-            self._pinged,
-            self._attempts,
-            self._sniffed,
-            self._after,
-            self._rules,
-            self._port_checks,
-            self._elsewhere,
+        return replace(
+            self._found,
+            view=self._view,
+            source=self._source,
+            target=self._target,
+            ports=self._ports,
+            protocol=self._protocol,
         )
 
     def _with_local_addresses(self, endpoint: TraceEndpoint) -> TraceEndpoint:
@@ -266,7 +249,7 @@ class Tester:
         names = names_of(self._target)
         if names:
             for named in (await self._request(endpoint, responses.LookupResults, "resolve", names=names)).named:
-                self._lookups[endpoint.name, named.name] = named
+                self._found.lookups[endpoint.name, named.name] = named
 
     async def _try_from(self, endpoint: TraceEndpoint) -> None:
         """Tests routing, connecting and ping from ``endpoint`` to the destination of the connectivity test."""
@@ -274,8 +257,8 @@ class Tester:
         if not hosts:
             return
         for route in (await self._request(endpoint, responses.RouteResults, "route_get", to=hosts)).routes:
-            self._routes[endpoint.name, route.to] = route
-        sizes = {SMALL, *(_size(self._view, self._routes, endpoint, host) for host in hosts)} - {0}
+            self._found.routes[endpoint.name, route.to] = route
+        sizes = {SMALL, *(_size(self._view, self._found.routes, endpoint, host) for host in hosts)} - {0}
         count = _FEW if len(hosts) <= _FEW else 0
         await asyncio.gather(self._connect(endpoint, hosts, self._ports), self._ping(endpoint, hosts, sizes, count))
 
@@ -287,7 +270,7 @@ class Tester:
         """
         target = self._target
         if target.host:
-            named = self._lookups.get((endpoint.name, target.host))
+            named = self._found.lookups.get((endpoint.name, target.host))
             return [target.host] if is_address(target.host) else list(named.addresses if named is not None else ())
         if target.is_node:
             return [address for one in self._to if (address := self._view.address(one.node_id))]
@@ -304,7 +287,7 @@ class Tester:
         response = await self._request(
             endpoint, responses.ConnectResults, "connect", limit=limit, to=to, protocol=protocol
         )
-        self._connected |= {(endpoint.name, one.host, one.port): one for one in response.connected}
+        self._found.connected.update({(endpoint.name, one.host, one.port): one for one in response.connected})
 
     async def _ping(
         self, endpoint: TraceEndpoint, hosts: Sequence[str], sizes: Collection[int], count: int = 0
@@ -313,11 +296,11 @@ class Tester:
         response = await self._request(
             endpoint, responses.PingResults, "ping", limit=1.0, to=to, sizes=sorted(sizes), count=count
         )
-        self._pinged |= {(endpoint.name, one.host, one.size): one for one in response.pinged}
+        self._found.pinged.update({(endpoint.name, one.host, one.size): one for one in response.pinged})
 
     async def _watch_attempts(self, endpoint: TraceEndpoint, limit: float) -> None:
         if endpoint.id:
-            self._attempts[endpoint.name] = await self._request(
+            self._found.attempts[endpoint.name] = await self._request(
                 endpoint, responses.ConnectAttempts, "dials", limit=limit
             )
 
@@ -335,8 +318,8 @@ class Tester:
 
         For example, it captures packets and reads firewall rules.
         """
-        failing = any(one.result != "open" for one in self._connected.values())
-        losing = any(one.lost for one in self._pinged.values())
+        failing = any(one.result != "open" for one in self._found.connected.values())
+        losing = any(one.lost for one in self._found.pinged.values())
         source_nodes = {endpoint.node_id for endpoint in self._from}
         work = (
             []
@@ -348,10 +331,10 @@ class Tester:
         )
         work += [self._read_again(endpoint) for endpoint in self._to if endpoint.id]
         work.append(self._retest_and_sniff())
-        if any(port == GOSSIP_PORT and one.result != "open" for (_, _, port), one in self._connected.items()):
+        if any(port == GOSSIP_PORT and one.result != "open" for (_, _, port), one in self._found.connected.items()):
             # Testing from other nodes distinguishes a node that is down from a partition.
             work.append(self._try_gossip(set(self._view.nodes) - source_nodes, self._target_nodes()))
-        if any(one.result == "no such name" for one in self._lookups.values()) and self._to:
+        if any(one.result == "no such name" for one in self._found.lookups.values()) and self._to:
             work.append(self._try_ports())
         if failing or losing:
             work += [self._read_rules(TraceEndpoint("", node_id)) for node_id in self._view.nodes]
@@ -362,7 +345,7 @@ class Tester:
 
     async def _try_ports(self) -> None:
         """Tests the ports that Swarm itself needs between the nodes, such as 7946."""
-        self._port_checks = await ports_between(self._cluster, self._view, retry=False)
+        self._found.port_checks.update(await ports_between(self._cluster, self._view, retry=False))
 
     async def _try_elsewhere(self) -> None:
         """Tries the connection from other containers, to tell a faulty node from a faulty destination."""
@@ -385,7 +368,7 @@ class Tester:
             )
             if response.connected:
                 label = f"{endpoint.name} on {self._view.name(endpoint.node_id)}"
-                self._elsewhere[label] = response.connected[0].result == "open"
+                self._found.elsewhere[label] = response.connected[0].result == "open"
 
         await asyncio.gather(*(connect_from(*args) for args in list(chosen.values())[:_MAX_OTHER_NODES]))
 
@@ -395,11 +378,13 @@ class Tester:
         Retries while the server has unaccepted connections, so that a briefly busy server is not reported as stuck.
         """
         for _ in range(3):
-            state = self._after[endpoint.id] = await self._request(endpoint, responses.ContainerNetState, "container")
+            state = self._found.after[endpoint.id] = await self._request(
+                endpoint, responses.ContainerNetState, "container"
+            )
             if not any(one.waiting for one in state.sockets if one.state == "listening"):
                 break
             await asyncio.sleep(0.3)
-        refusing = {port for (_, host, port), one in self._connected.items() if one.result == "refused"}
+        refusing = {port for (_, host, port), one in self._found.connected.items() if one.result == "refused"}
         if refusing & {one.port for one in state.sockets if one.state == "listening"}:
             await self._connect(endpoint, [LOOPBACK], self._ports, 0.5)  # it may listen on IPv6 only
 
@@ -408,7 +393,7 @@ class Tester:
 
         The rules' packet counters show which of them matched the test traffic.
         """
-        self._rules[endpoint.id or endpoint.node_id] = await self._request(endpoint, responses.Rules, "rules")
+        self._found.rules[endpoint.id or endpoint.node_id] = await self._request(endpoint, responses.Rules, "rules")
 
     async def _retest_and_sniff(self) -> None:
         """Repeats a failed connectivity test while capturing packets, to show where they are lost.
@@ -435,11 +420,11 @@ class Tester:
         async def sniff(node: str) -> None:
             result = await self._inside.sniff(node, ready[node], limit=1.8, port=view.data_port)
             if result is not None:
-                self._sniffed[node] = result
+                self._found.sniffed[node] = result
 
         async def retest() -> None:
             await asyncio.gather(*(event.wait() for event in ready.values()))
-            mtu, other = _size(view, self._routes, a, address), view.address(b.node_id)
+            mtu, other = _size(view, self._found.routes, a, address), view.address(b.node_id)
             node = TraceEndpoint(view.name(a.node_id), a.node_id)
             await asyncio.gather(
                 self._ping(a, [address], {SMALL}, _MANY),
@@ -452,12 +437,14 @@ class Tester:
         await asyncio.gather(retest(), *map(sniff, ready))
 
     def _fails(self, endpoint: TraceEndpoint, address: str) -> bool:
-        pings = [one for (name, host, _), one in self._pinged.items() if (name, host) == (endpoint.name, address)]
-        calls = [one for (name, host, _), one in self._connected.items() if (name, host) == (endpoint.name, address)]
+        pings = [one for (name, host, _), one in self._found.pinged.items() if (name, host) == (endpoint.name, address)]
+        calls = [
+            one for (name, host, _), one in self._found.connected.items() if (name, host) == (endpoint.name, address)
+        ]
         return any(one.result != "ok" or one.lost for one in pings) or any(one.result == "timed out" for one in calls)
 
     async def _request(
-        self, endpoint: TraceEndpoint, kind: type[_Response], do: str, *, limit: float = 2.0, **values: object
+        self, endpoint: TraceEndpoint, kind: type[_Response], do: str, *, limit: float = 2.0, **values: Any
     ) -> _Response:
         """Runs one network test from inside the network namespace of ``endpoint``, a container or a node.
 

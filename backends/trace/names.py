@@ -2,20 +2,16 @@
 
 from __future__ import annotations
 
-from ipaddress import ip_address
-
-from backends.change.network.subnets import read
 from backends.faults.fault import FaultCause, NetworkFault
-from backends.joining.ports import GOSSIP_PORT
+from backends.faults.names import unexpected_address
 from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.wording import listing
+from backends.swarm_ports import GOSSIP_TCP, GOSSIP_UDP
 from backends.trace.network import DEFAULT_BRIDGE
 from backends.trace.pair import HopOutcome, Pair, failed, passed, unknown
 
 NAME = "name"
-#: Port over which DNS records are gossiped.
-_GOSSIP_UDP = f"{GOSSIP_PORT} udp"
 #: Docker's embedded DNS server.
 _DOCKER_DNS = "127.0.0.11"
 
@@ -55,12 +51,9 @@ def check_answer(pair: Pair, name: str) -> HopOutcome:
 def _unexpected_fault(
     pair: Pair, name: str, answer: responses.LookupResult, unexpected: list[str]
 ) -> NetworkFault | None:
-    others = {
-        service.name
-        for service in pair.snapshot.services.values()
-        for one in service.virtual_ips
-        if one.address.partition("/")[0] in unexpected
-    }
+    view, service = pair.evidence.view, pair.target.service
+    causes = {one: unexpected_address(view, one, pair.snapshot.networks.values()) for one in unexpected}
+    others = {owner.name for _, owner in causes.values() if owner and (service is None or owner.id != service.id)}
     if others:
         return pair.fault(
             FaultCause.AMBIGUOUS_NAME,
@@ -73,8 +66,7 @@ def _unexpected_fault(
             f"{name} → {listing(answer.addresses)}",
             f"both use the name {name} on a shared network; give one of them a different alias",
         )
-    subnets = [subnet for n in pair.snapshot.networks.values() for text in n.subnets if (subnet := read(text))]
-    outside = [one for one in unexpected if not any(ip_address(one) in subnet for subnet in subnets)]
+    outside = [one for one, (cause, _) in causes.items() if cause is FaultCause.FOREIGN_NAME]
     if outside:
         message = f"In {pair.a.name}, {name} resolves to {listing(outside)}, which is not in the swarm."
         if answer.by == "hosts":
@@ -88,10 +80,7 @@ def _unexpected_fault(
         by = f"DNS server {answer.by} answered for the full name {answer.full}"
         hint = "use tasks.NAME instead: Docker never forwards that name to external DNS"
         return pair.fault(FaultCause.FOREIGN_NAME, message, "", "", by, hint)
-    service = pair.target.service
-    stale = [
-        one for one in unexpected if service is not None and one in pair.evidence.view.past_task_addresses(service.id)
-    ]
+    stale = [one for one in unexpected if service is not None and one in view.past_task_addresses(service.id)]
     if stale:
         return pair.fault(
             FaultCause.STALE_ENDPOINT,
@@ -149,15 +138,12 @@ def _lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> Netw
     if (
         pair.cross_node
         and pair.b is not None
-        and pair.evidence.port_checks.get((pair.a.node_id, pair.b.node_id, _GOSSIP_UDP), "ok") != "ok"
+        and pair.evidence.port_checks.get((pair.a.node_id, pair.b.node_id, GOSSIP_UDP), "ok") != "ok"
     ):
-        return pair.fault(
-            FaultCause.GOSSIP_BLOCKED,
-            f"{node} has no record of {name}, which runs on {pair.node(pair.b)}: gossip between the nodes is failing.",
-            pair.allow_command(pair.b.node_id, pair.evidence.view.address(pair.a.node_id), "7946 tcp", "7946 udp"),
-            pair.node(pair.b),
-            "gossip needs port 7946, TCP and UDP, in both directions; without UDP, new names spread slowly",
-        )
+        other = pair.node(pair.b)
+        message = f"{node} has no record of {name}, which runs on {other}: gossip between the nodes is failing."
+        hint = "gossip needs port 7946, TCP and UDP, in both directions; without UDP, new names spread slowly"
+        return pair.blocked(pair.a.node_id, pair.b.node_id, (GOSSIP_TCP, GOSSIP_UDP), message, hint)
     return pair.fault(
         FaultCause.NAME_NOT_FOUND,
         f"{name} does not resolve in {pair.a.name}, although it is running on a shared network.",

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from backends.faults.fault import FaultCause, NetworkFault
 from backends.model import Network
-from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.wording import listing
 from backends.trace.ends import TraceEnd, TraceEndpoint
@@ -61,7 +60,7 @@ def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
         container, address = pair.evidence.view.containers.get(endpoint.id), endpoint.addresses.get(network.id)
         if container is None or not container.interfaces or not address:
             continue
-        own = next((one for one in container.interfaces if _has_address(one, address)), None)
+        own = next((one for one in container.interfaces if one.has_address(address)), None)
         if own is not None and own.up and own.carrier:
             continue
         if own is not None and own.up:
@@ -89,7 +88,7 @@ def _route_fault(pair: Pair, network: Network) -> NetworkFault | None:
     )
     if route is None or container is None or (pair.b is not None and pair.a.id == pair.b.id):
         return None
-    own = [one.name for one in container.interfaces if _has_address(one, pair.a.addresses.get(network.id, ""))]
+    own = [one.name for one in container.interfaces if one.has_address(pair.a.addresses.get(network.id, ""))]
     if not route.problem and (not own or route.interface in own):
         return None
     leads = (
@@ -105,10 +104,6 @@ def _route_fault(pair: Pair, network: Network) -> NetworkFault | None:
         "a route was added in the container; a restart removes it",
         node=pair.node(pair.a),
     )
-
-
-def _has_address(interface: responses.NetInterface, address: str) -> bool:
-    return any(text.partition("/")[0] == address for text in interface.addresses)
 
 
 def _connect(pair: Pair, networks: list[Network], end: TraceEnd, endpoint: TraceEndpoint | None) -> tuple[str, str]:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
 
+from backends.faults.between import blocked_cause
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.faults.node import allow_command
 from backends.faults.rules import faults
@@ -136,6 +137,14 @@ class Pair:
         node, after = self.evidence.view.nodes.get(node_id), self.evidence.rules.get(node_id)
         texts = (after.rules if after is not None else ()) or (node.rules if node is not None else ())
         return allow_command(texts, source, *ports, arrived=arrived)
+
+    def blocked(
+        self, source: str, target: str, ports: tuple[str, ...], message: str, *evidence: str, arrived: bool = False
+    ) -> NetworkFault:
+        """Describes swarm ports that are blocked between two nodes, with a firewall command that may open them."""
+        view = self.evidence.view
+        fix = self.allow_command(target, view.address(source), *ports, arrived=arrived)
+        return self.fault(blocked_cause(ports[0]), message, fix, view.name(target), *evidence)
 
     def overlay_interface_fault(self, address: str) -> NetworkFault | None:
         """Returns a known fault that cuts off ``address``: an overlay interface is down or detached from a bridge."""

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from backends.faults import peers
+from backends.faults import between, peers
 from backends.faults.fault import FaultCause, NetworkFault
-from backends.joining.ports import GOSSIP_PORT
 from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.wording import listing, plural
+from backends.swarm_ports import ESP, GOSSIP_PORT, GOSSIP_TCP, GOSSIP_UDP
 from backends.trace.evidence import LOOPBACK, SMALL
 from backends.trace.pair import HopOutcome, Pair, failed, in_namespace, passed, unknown
 
@@ -98,7 +98,7 @@ def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
         return down if down or responds_to_us else off
     if call.result == "timed out":
         message = f"All traffic from {a} to {b} is dropped, although {listing(can_reach) or 'dnet-tui'} can reach {b}."
-        fix = pair.allow_command(id, view.address(pair.a.node_id), f"{GOSSIP_PORT} tcp")
+        fix = pair.allow_command(id, view.address(pair.a.node_id), GOSSIP_TCP)
         return pair.fault(FaultCause.FIREWALL, message, fix, b, detail)
     message = f"{a} has no route to {b}, {address}: {call.result}."
     return pair.fault(
@@ -157,16 +157,12 @@ def check_gossip(pair: Pair) -> HopOutcome:
         return passed(GOSSIP, "not needed: same node")
     if known := next(pair.known_faults(FaultCause.GOSSIP_BLOCKED), None):
         return failed(GOSSIP, known)
-    a, b, own = pair.node(pair.a), pair.node(pair.b), pair.evidence.view.address(pair.a.node_id)
+    a, b = pair.node(pair.a), pair.node(pair.b)
     call = pair.evidence.connected.get((a, pair.evidence.view.address(pair.b.node_id), GOSSIP_PORT))
     if call is not None and call.result != "open" and _node_responds(pair):
-        fault = pair.fault(
-            FaultCause.GOSSIP_BLOCKED,
-            f"{a} cannot reach port 7946 on {b}, which nodes use for service discovery.",
-            pair.allow_command(pair.b.node_id, own, "7946 tcp", "7946 udp", arrived=call.result != "timed out"),
-            b,
-            f"TCP 7946: {call.result}",
-        )
+        message = f"{a} cannot reach port 7946 on {b}, which nodes use for service discovery."
+        ports, detail, arrived = (GOSSIP_TCP, GOSSIP_UDP), f"TCP 7946: {call.result}", call.result != "timed out"
+        fault = pair.blocked(pair.a.node_id, pair.b.node_id, ports, message, detail, arrived=arrived)
         return failed(GOSSIP, fault)
     if call is not None and call.result != "open":
         return unknown(GOSSIP, f"port {GOSSIP_PORT} on {b}: {call.result}; the whole node is unreachable")
@@ -288,32 +284,28 @@ def _total_loss_fault(pair: Pair) -> NetworkFault:
             return pair.fault(FaultCause.VXLAN_BLOCKED, message, fix, a, node=a)
         message = f"Packets from {pair.a.name} to {pair.b.name} do not leave {a}."
         return pair.fault(FaultCause.NO_ANSWER, message, "", "", f"no packet for {address} left its interfaces", node=a)
-    blocked, to = (forward, b) if not forward["passed"] or not reverse["sent"] else (reverse, a)
-    id = pair.b.node_id if to == b else pair.a.node_id
+    source, target, blocked = pair.a.node_id, pair.b.node_id, forward
+    if forward["passed"] and reverse["sent"]:
+        source, target, blocked, a, b = target, source, reverse, b, a
     filtered = blocked["arrived"] > blocked["passed"]
-    sender = own if to == b else address
-    detail = f"{blocked['sent']} sent from {a if to == b else b}, {blocked['arrived']} seen on {to}, "
-    detail += f"{blocked['passed']} passed its firewall"
-    if encrypted:
-        errors = view.nodes[id].secrets if id in view.nodes else {}
-        keys = errors.get("XfrmInNoStates", 0) or blocked["passed"]
-        lost = f"cannot be decrypted on {to}: the IPsec key is missing" if keys else f"do not reach {to}"
-        return pair.fault(
-            FaultCause.ENCRYPTION,
-            f"Encrypted packets from {a if to == b else b} {lost}.",
-            "systemctl restart docker" if keys else pair.allow_command(id, sender, "ESP", arrived=filtered),
-            to,
-            detail,
-            f"at least {keys} packets arrived without a known key"
-            if keys
-            else "encrypted overlays need IP protocol 50 (ESP)",
+    detail = (
+        f"{blocked['sent']} sent from {a}, {blocked['arrived']} seen on {b}, {blocked['passed']} passed its firewall"
+    )
+    errors = view.nodes[target].secrets if target in view.nodes else {}
+    if encrypted and (keys := errors.get("XfrmInNoStates", 0) or blocked["passed"]):
+        message = f"Encrypted packets from {a} cannot be decrypted on {b}: the IPsec key is missing."
+        count = f"at least {keys} packets arrived without a known key"
+        return between.undecrypted(
+            view, [target], pair.fault(FaultCause.ENCRYPTION, message, "", b, detail, count), detail
         )
-    message = f"VXLAN packets from {a if to == b else b} do not reach {to} (UDP {port})."
+    if encrypted:
+        message, hint = f"Encrypted packets from {a} do not reach {b}.", "encrypted overlays need IP protocol 50 (ESP)"
+        return pair.blocked(source, target, (ESP,), message, detail, hint, arrived=filtered)
+    message = f"VXLAN packets from {a} do not reach {b} (UDP {port})."
     if blocked["arrived"] and not blocked["passed"]:
-        message = f"The firewall on {to} drops VXLAN packets from {a if to == b else b} (UDP {port})."
-    fix = pair.allow_command(id, sender, f"{port} udp", arrived=filtered)
+        message = f"The firewall on {b} drops VXLAN packets from {a} (UDP {port})."
     lost = "lost in transit: a firewall or the provider's network drops them" if not blocked["arrived"] else ""
-    return pair.fault(FaultCause.VXLAN_BLOCKED, message, fix, to, detail, lost)
+    return pair.blocked(source, target, (f"{port} udp",), message, detail, lost, arrived=filtered)
 
 
 def _packet_counts(pair: Pair, sender: str, receiver: str) -> dict[str, int]:
@@ -341,31 +333,20 @@ def check_size(pair: Pair) -> HopOutcome:
         return unknown(SIZE, "not tested: no reply to small packets")
     if full.result == "ok":
         return passed(SIZE, f"packets of {size} bytes arrive", ms=full.ms)
-    passing = [
-        one.size
-        for (name, host, _), one in pair.evidence.pinged.items()
-        if (name, host) == (pair.a.name, pair.address) and one.result == "ok"
-    ]
-    largest = max(passing, default=0)
-    links = [
-        f"{link.name} on {pair.evidence.view.name(id)} has an MTU of {link.mtu}"
-        for id in dict.fromkeys((pair.a.node_id, pair.b.node_id))
-        for link in pair.evidence.view.nodes.get(id, responses.NodeNetState()).interfaces
-        if any(text.partition("/")[0] == pair.evidence.view.address(id) for text in link.addresses)
-    ]
+    view, nodes = pair.evidence.view, dict.fromkeys((pair.a.node_id, pair.b.node_id))
+    pings = (one for key, one in pair.evidence.pinged.items() if key[:2] == (pair.a.name, pair.address))
+    largest = between.largest_passing(pings)
     reported = f"{full.by} reports an MTU of {full.mtu}" if full.mtu else ""
-    network = pair.networks[0].name if pair.networks else "NETWORK"
+    fix, node = between.mtu_fix(view, nodes, pair.networks[0].name if pair.networks else "NETWORK", size, largest)
     fault = pair.fault(
         FaultCause.MTU,
         (
             f"MTU problem: {size}-byte packets from {pair.a.name} do not reach {pair.b.name}, "
             f"but {largest}-byte packets do. Connections open, then hang."
         ),
-        command_line(
-            "docker network create -d overlay --opt", f"com.docker.network.driver.mtu={largest}", f"{network}-{largest}"
-        ),
-        "",
-        *links,
+        fix,
+        view.name(node) if node else "",
+        *between.mtu_evidence(view, nodes),
         reported,
         "raise the MTU between the nodes, or move the services to a network with a smaller one",
     )

@@ -15,7 +15,7 @@ from backends.change.spec import nested
 from backends.errors import ApiError, BackendError, NotFound, TimedOut
 from backends.model import Container
 from backends.model.load import ID_LENGTH
-from backends.watcher.reports import ContainerCounters, LoadReport, NodeCounters
+from backends.model.node_reports import ContainerCounters, LoadReport, NodeCounters
 
 #: Engine CPU seconds per response, and the share of a core that all requests together may use.
 _REQUEST_COST, _CPU_BUDGET = 0.01, 0.02

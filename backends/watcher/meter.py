@@ -6,7 +6,7 @@ import msgspec
 from msgspec.structs import replace
 
 from backends.model.load import Load, NodeLoad, PackedLoads, pack
-from backends.watcher.reports import ContainerCounters, LoadReport
+from backends.model.node_reports import ContainerCounters, LoadReport
 
 #: Weight of the newest sample in the moving averages of CPU throttling and of our own cost.
 _NEWEST = 0.2

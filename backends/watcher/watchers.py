@@ -18,27 +18,25 @@ from msgspec.structs import replace
 
 from backends.api import Cluster, ExecSession, Interest
 from backends.containerd_root import containerd_root
-from backends.errors import BackendError, Disconnected, TimedOut, Unreachable
+from backends.errors import BackendError, TimedOut, Unreachable
 from backends.model import RUNNING, Changes, EngineInfo, LinkState
-from backends.model.load import Load, NodeLoad
+from backends.model.load import ID_LENGTH, Load, NodeLoad
+from backends.model.node_reports import (
+    SILENCE,
+    LoadReport,
+    ProcessInfo,
+    ProcessReport,
+    WatchRequest,
+    encode_request,
+    read_report,
+)
+from backends.node_program import METRICS, messages
 from backends.state.load import monitored_nodes
 from backends.state.relations import relations
 from backends.traffic.connections import ConnectionTable
 from backends.traffic.names import ReverseDnsCache
 from backends.watcher.history import LoadHistory
 from backends.watcher.meter import Meter
-from backends.watcher.program import source
-from backends.watcher.reports import (
-    ID_LENGTH,
-    SILENCE,
-    LoadReport,
-    ProcessInfo,
-    ProcessReport,
-    WatcherMessage,
-    WatchRequest,
-    encode_request,
-    read_report,
-)
 
 if TYPE_CHECKING:
     from backends.state.store import Store
@@ -256,11 +254,16 @@ class Watchers:
 
         Returns the interpreter that ran the collector, ``python`` or ``awk``; empty if the node has neither.
         """
-        await session.write(source())
+        await session.write(METRICS.source())
         sender = asyncio.create_task(self._send_requests(node_id, session))
-        meter, by = Meter(""), ""
+        meter, by, every = Meter(""), "", 0.0
+
+        def timeout() -> float:
+            return _TIMEOUT + 3 * max(self._request.load, every)
+
         try:
-            async for report in _reports(session, lambda: self._request.load):
+            async for line in messages(session, timeout, _MAX_LINE):
+                report = read_report(line)
                 if report.hello is not None:
                     by = report.hello.by
                     self.traffic.start_node(node_id, report.hello)
@@ -269,6 +272,7 @@ class Watchers:
                         break
                     meter = Meter(by, report.hello.hidden)
                 if report.load is not None:
+                    every = report.load.every
                     self._measured(node_id, meter, report.load)
                 if report.processes is not None:
                     last = self._processes[1] if self._processes is not None else report.processes
@@ -276,7 +280,9 @@ class Watchers:
                 if report.traffic is not None:
                     self.traffic.add_report(node_id, report.traffic, time.time())
                     self._on_traffic_changed()
-                del report  # otherwise it stays in memory until the next one
+                del line, report  # otherwise they stay in memory until the next one
+        except TimeoutError as error:
+            raise TimedOut("its metrics collector stopped responding") from error
         finally:
             sender.cancel()
         return by
@@ -389,36 +395,3 @@ class Watchers:
             self._store.update_load(new)
         if moved:
             self._store.notify(Changes(traffic=True))
-
-
-async def _reports(session: ExecSession, pace: Callable[[], float]) -> AsyncIterator[WatcherMessage]:
-    """Yields the messages of the watcher, the script that collects metrics on a node.
-
-    Other output, such as a login banner, is skipped. ``pace`` returns the expected seconds between messages. Raises
-    ``TimedOut`` after a long silence, and ``Unreachable`` if the watcher never started.
-    """
-    rest, shell_output, every, started = b"", b"", 0.0, False
-    while True:
-        try:
-            async with asyncio.timeout(_TIMEOUT + 3 * max(pace(), every)):
-                data = await session.read()
-        except TimeoutError as error:
-            raise TimedOut("its metrics collector stopped responding") from error
-        if not data:
-            break
-        *lines, rest = (rest + data).split(b"\n")
-        if len(rest) > _MAX_LINE:
-            raise Disconnected("its metrics collector sent a line that is too long")
-        for line in lines:
-            if line.startswith(b"{"):
-                report, started = read_report(line), True
-                every = report.load.every if report.load is not None else every
-                yield report
-                del report
-            elif line.strip():
-                shell_output = line
-        # Free the data while waiting for the next line: it is 5 MB for 10,000 containers.
-        data, line, lines = b"", b"", []
-    if shell_output:
-        # A login shell that denies access prints the reason.
-        raise (Disconnected if started else Unreachable)(shell_output.decode("utf-8", "replace").strip()[:200])

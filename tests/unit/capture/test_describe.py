@@ -10,8 +10,8 @@ import pytest
 from backends.capture.decode import describe, parse_headers
 from backends.capture.options import CaptureOptions
 from backends.fake.packets import ACK, FIN, RST, SYN, ip, tcp
-from backends.probe.on_node.capturing import build_filter
-from backends.probe.on_node.sniffing import attach
+from backends.on_node.capturing import build_filter
+from backends.on_node.sniffing import attach
 from tests.unit.capture.wire import question, udp
 
 WEB, DB = ("10.0.1.5", 40000), ("10.0.1.6", 3306)

@@ -108,6 +108,7 @@ def test_working_overlay_overrides_blocked_data_port() -> None:
     ("mtus", "fix"),
     [
         ({"two": 1400}, "ip link set eth0 mtu 1500"),
+        ({"one": 9000}, "docker network create -d overlay --opt com.docker.network.driver.mtu=1350 back-1350"),
         ({}, "docker network create -d overlay --opt com.docker.network.driver.mtu=1350 back-1350"),
     ],
 )

@@ -19,7 +19,7 @@ from backends.routes import NodeRoutes
 from backends.routes_text import HostInterface
 from tests.unit.change.world import managers, node, world
 
-FACTS = Facts(root=True, python="/usr/bin/python3", uncertainty=0.01, uplink="10.1.0.9")
+FACTS = Facts(uncertainty=0.01, uplink="10.1.0.9")
 
 
 def engine(**more: Any) -> EngineInfo:
@@ -180,10 +180,10 @@ def test_even_manager_count_is_a_warning() -> None:
 
 def test_facts_are_parsed_from_script_output() -> None:
     # GIVEN what a machine wrote, with lines that mean nothing
-    text = "uid=0\npython=/usr/bin/python3\nbash=\nmissing=ip_vs\nnonsense\nuplink=10.0.0.5\ntcp=0016 1F0A \nudp=\n"
+    text = "bash=/bin/bash\nmissing=ip_vs\nnonsense\nuplink=10.0.0.5\ntcp=0016 1F0A \nudp=\n"
     facts = read_facts(text)
     # THEN the others are understood
-    assert (facts.root, facts.missing, facts.uplink) == (True, ("ip_vs",), "10.0.0.5")
+    assert (facts.bash, facts.missing, facts.uplink) == ("/bin/bash", ("ip_vs",), "10.0.0.5")
     assert facts.tcp == frozenset({22, 7946})
     assert facts.udp == frozenset()
     assert read_facts("tcp=\nudp=\n").udp is None

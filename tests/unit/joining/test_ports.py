@@ -1,29 +1,31 @@
-"""Port checks between machines: with the real agent on localhost, and between simulated machines with firewalls."""
+"""Port checks between machines: with the real program on localhost, and between simulated machines with firewalls."""
 
 from __future__ import annotations
 
-import ast
 import asyncio
+import contextlib
 import socket
-import sys
-from importlib.resources import files
+from collections.abc import AsyncIterator
 
 import pytest
 
 from backends.api import Completed
-from backends.errors import Disconnected
-from backends.fake.joining import FakeMachine, FakeNet
+from backends.errors import Disconnected, Unsupported
+from backends.fake.joining import FakeMachine, FakeNet, FakePortTest
 from backends.joining.machine import Facts, fetch_facts
 from backends.joining.ports import PortEnd, PortResults, Reachability, check_ports
-from backends.joining.probers import Bash, Prober, prober_on, start_agent
+from backends.joining.probers import Bash, start_tester, stop
 from backends.local_machine import LocalMachine
+from backends.node_program import PORT_TEST, NodeProgram
+from backends.probe.responses import ListenResults
+from backends.swarm_ports import PortTester, run_checks
 
-PYTHON = Facts(python="python3", root=True)
+HERE = {"one": "127.0.0.1", "two": "127.0.0.1"}
 
 
 def end(name: str, address: str, net: FakeNet, *, manager: int = 0, tools: str = "python3 bash") -> PortEnd:
     machine = FakeMachine(name, address, net, lambda: 0.0, tools=tools)
-    facts = Facts(python="python3" if "python3" in tools else "", bash="bash" if "bash" in tools else "", root=True)
+    facts = Facts(bash="bash" if "bash" in tools else "")
     return PortEnd(name, address, machine, facts, manager)
 
 
@@ -87,55 +89,87 @@ async def test_custom_manager_port_is_checked() -> None:
     assert {p.port for p in results.probes if p.protocol == "tcp" and p.inbound} == {2377, 7946}
 
 
-async def test_real_agent_listens_connects_and_receives() -> None:
-    # GIVEN two agents on this machine, and a port that is free
+async def test_node_without_python_is_tested_as_far_as_possible() -> None:
+    net = FakeNet()
+    results = await check_ports(end("new", "10.0.0.9", net), [end("w1", "10.0.0.2", net, tools="")])
+    assert {(p.protocol, p.inbound, p.note) for p in results.probes if p.result is not Reachability.YES} == {
+        (*path, "neither python3 nor bash is installed") for path in (("tcp", True), ("udp", True), ("udp", False))
+    }
+    assert lost(results) == set()
+
+
+async def test_packets_that_are_sent_too_late_do_not_count_as_lost() -> None:
+    # GIVEN a sender that stalls until the receiver has stopped watching
+    net, programs, over = FakeNet(), list[NodeProgram](), asyncio.Event()
+    receiver = await start_tester(FakeMachine("two", "10.0.0.2", net, lambda: 0.0), "", programs)
+
+    async def watch(kind: type, do: str, **values: object) -> object:
+        response = await receiver.request(kind, do, **{**values, "limit": 0.01})
+        over.set()
+        return response
+
+    async def stall(kind: type, do: str, **_: object) -> object:
+        await over.wait()
+        return kind(problems=("",))
+
+    check, testers = ("one", "two", "7946 udp"), {"one": PortTester(stall), "two": PortTester(watch)}
+    # THEN the result is unknown
+    assert await run_checks([check], testers, HERE, retry=False) == ({}, {check: "a node responded too slowly"})
+    await stop(*programs)
+
+
+def free_port() -> int:
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
-        port = probe.getsockname()[1]
-    here = LocalMachine()
-    one = await start_agent(here, sys.executable, root=True)
-    two = await start_agent(here, sys.executable, root=True)
+        return probe.getsockname()[1]
+
+
+@contextlib.asynccontextmanager
+async def local_tester() -> AsyncIterator[PortTester]:
+    programs: list[NodeProgram] = []
     try:
+        yield await start_tester(LocalMachine(), "", programs)
+    finally:
+        await stop(*programs)
+
+
+async def listen(tester: PortTester, *ports: int) -> dict[int, str]:
+    return (await tester.request(ListenResults, "listen", ports=ports)).problems
+
+
+async def test_real_program_listens_connects_and_receives() -> None:
+    # GIVEN two programs on this machine, and a port that is free
+    port = free_port()
+    checks = [("two", "one", f"{port} {protocol}") for protocol in ("tcp", "udp")]
+    async with local_tester() as one, local_tester() as two:
         # WHEN one listens
-        listening = await one.listen("dnet-test", tcp=[port], udp=[port])
-        assert listening == {"tcp": {port: "ok"}, "udp": {port: "ok"}}
-        await two.listen("dnet-test")
+        assert await listen(one, port) == {}
         # THEN the other can connect, and its datagrams arrive
-        assert await two.connect([("127.0.0.1", port)]) == {("127.0.0.1", port): "ours"}
-        await two.send([("127.0.0.1", port)], "dnet-test|7")
-        async with asyncio.timeout(60):
-            while (port, "dnet-test|7") not in await one.received():
-                await asyncio.sleep(0.01)
+        results = await run_checks(checks, {"one": one, "two": two}, HERE, retry=False, limit=30)
+        assert results == (dict.fromkeys(checks, "ok"), {})
         # and a port that is taken says so
-        again = await two.listen("dnet-test", tcp=[port])
-        assert "in use" in again["tcp"][port]
-    finally:
-        await one.close()
-        await two.close()
+        assert "in use" in (await listen(two, port))[port]
     # THEN nobody listens any more
-    three = await start_agent(here, sys.executable, root=True)
-    try:
-        assert (await three.connect([("127.0.0.1", port)]))["127.0.0.1", port] == "refused"
-    finally:
-        await three.close()
+    async with local_tester() as three:
+        assert [each.result for each in await three.connect([("127.0.0.1", port)], 3)] == ["refused"]
 
 
-async def test_agent_exit_raises_disconnected() -> None:
-    agent = await start_agent(LocalMachine(), "/bin/true", root=True)
+async def test_program_exit_raises_disconnected() -> None:
+    program = NodeProgram(await LocalMachine().start("true"), "here", PORT_TEST)
 
     async def until_it_ends() -> None:
         while True:
-            await agent.request("received")
+            await program.request(ListenResults, "listen", ports=())
 
     with pytest.raises(Disconnected):
         await asyncio.wait_for(until_it_ends(), 60)
-    await agent.close()
+    await program.close()
 
 
 class ScriptedMachine:
     """A machine that returns scripted command results."""
 
-    name, sudo, python = "scripted", False, ""
+    name, sudo = "scripted", False
 
     def __init__(self, *answers: Completed) -> None:
         self.answers, self.commands = list(answers), list[str]()
@@ -145,7 +179,7 @@ class ScriptedMachine:
         return self.answers.pop(0)
 
     async def start(self, command: str) -> object:
-        raise Disconnected("no")
+        return FakePortTest(FakeMachine("", "", FakeNet(), lambda: 0.0), by="")
 
 
 async def test_bash_fallback_connects_and_sends_but_cannot_listen() -> None:
@@ -154,43 +188,35 @@ async def test_bash_fallback_connects_and_sends_but_cannot_listen() -> None:
         1, b"", b"bash: connect: Connection refused\nbash: line 1: /dev/tcp/10.0.0.1/1: Connection refused"
     )
     machine = ScriptedMachine(Completed(0, b"", b""), Completed(124, b"", b""), refused, Completed(0, b"", b""))
-    prober = await prober_on(machine, Facts(bash="/bin/bash"))  # type: ignore[arg-type]
+    prober = await start_tester(machine, "/bin/bash", [])  # type: ignore[arg-type]
     assert isinstance(prober, Bash)
     # WHEN ports are checked THEN each has its own result
     to = [("10.0.0.1", 1), ("10.0.0.1", 2), ("10.0.0.1", 3)]
-    assert list((await prober.connect(to)).values()) == ["open", "timed out", "refused"]
-    await prober.send([("10.0.0.1", 7946)], "nonce")
+    assert [one.result for one in await prober.connect(to, 3)] == ["open", "timed out", "refused"]
+    await prober.send([("10.0.0.1", 7946, "nonce")])
     assert "/dev/udp/10.0.0.1/7946" in machine.commands[-1]
-    assert (await prober.listen("n", udp=[7946]))["udp"][7946] == "the port test needs python3 on that machine"
+    with pytest.raises(Unsupported, match="the port test needs python3 on that machine"):
+        await listen(prober, 7946)
     # and without python or bash nothing is concluded
-    assert type(await prober_on(machine, Facts())) is Prober  # type: ignore[arg-type]
+    assert type(await start_tester(machine, "", [])) is PortTester  # type: ignore[arg-type]
 
 
 async def test_facts_of_the_local_machine() -> None:
     facts = await fetch_facts(LocalMachine(), towards="127.0.0.1")
     # THEN what every machine has is there, and its clock is our own
-    assert facts.python or facts.bash
+    assert facts.bash
     assert facts.ahead is not None
     assert abs(facts.ahead) <= facts.uncertainty + 0.1
 
 
-def test_agent_source_parses_as_python_3_6() -> None:
-    source = files("backends.joining").joinpath("agent.py").read_text(encoding="utf-8")
-    ast.parse(source, feature_version=(3, 6))
-    assert "from __future__" not in source
-
-
-async def test_ports_are_free_as_soon_as_the_agent_is_closed() -> None:
-    # GIVEN an agent that listens
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port = probe.getsockname()[1]
-    agent = await start_agent(LocalMachine(), sys.executable, root=True)
-    assert (await agent.listen("dnet-test", tcp=[port]))["tcp"][port] == "ok"
-    # WHEN it stops THEN the port can be bound at once
-    await agent.request("stop")
-    with socket.socket() as other:
-        other.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        other.bind(("127.0.0.1", port))
-        other.listen()
-    await agent.close()
+async def test_ports_are_free_before_the_program_exits() -> None:
+    # GIVEN a program that listens
+    port = free_port()
+    async with local_tester() as tester:
+        assert await listen(tester, port) == {}
+        # WHEN it stops THEN the port can be bound at once
+        await listen(tester)
+        with socket.socket() as other:
+            other.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            other.bind(("127.0.0.1", port))
+            other.listen()

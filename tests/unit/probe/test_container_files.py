@@ -12,14 +12,14 @@ from typing import Any
 
 import pytest
 
-from backends.watcher import on_node as watcher
+from backends.on_node import procfs
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="nodes run Linux")
 
 #: Prints what the program on a node reads below a root directory, with 200 MB of memory.
 READ = """
 import json, resource, sys
-from backends.probe.on_node.sending import ResolverConfig
+from backends.on_node.sending import ResolverConfig
 resource.setrlimit(resource.RLIMIT_AS, (200 << 20, 200 << 20))
 print(json.dumps(vars(ResolverConfig(sys.argv[1], ["db"])), default=list))
 """
@@ -95,7 +95,7 @@ def test_links_are_followed_within_the_container(etc: Path) -> None:
 
 
 def test_kernel_file_reads_are_limited() -> None:
-    from backends.probe.on_node import namespaces
+    from backends.on_node import namespaces
 
-    assert len(watcher.content("/dev/zero", limit=4000)) == 65536
+    assert len(procfs.content("/dev/zero", limit=4000)) == 65536
     assert len(namespaces.read("/dev/zero", 1 << 20)) == 1 << 20

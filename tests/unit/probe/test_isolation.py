@@ -12,10 +12,9 @@ from pathlib import Path
 import pytest
 
 from backends.joining.machine import fetch_facts
-from backends.joining.probers import start_agent
+from backends.joining.probers import start_tester, stop
 from backends.local_machine import LocalMachine
-from backends.probe import program as probe
-from backends.watcher import program as watcher
+from backends.node_program import METRICS, PORT_TEST, PROBE, NodeProgram, Part
 
 ROOT = Path(__file__).parents[3]
 MODULES = ("json", "enum", "ctypes", "zlib", "resource", "binascii", "socket", "threading", "select", "tomllib")
@@ -37,11 +36,9 @@ def marker(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.mark.skipif(sys.platform != "linux", reason="nodes run Linux")
 @pytest.mark.parametrize("entry", [".", ""])
-@pytest.mark.parametrize("name", ["watcher", "probe"])
-def test_programs_on_nodes(marker: Path, name: str, entry: str) -> None:
-    command, source = watcher.command(), watcher.source()
-    if name == "probe":
-        command, source = probe.command(), probe.launcher_line(sudo=False) + probe.source()
+@pytest.mark.parametrize("part", [METRICS, PORT_TEST, PROBE], ids=lambda part: part.name)
+def test_programs_on_nodes(marker: Path, part: Part, entry: str) -> None:
+    command, source = part.command(), part.source()
     environment = {"PATH": f"{entry}:{os.defpath}", "PYTHONPATH": str(marker.parent), "DNET_TUI_PYTHON": sys.executable}
     done = subprocess.run(["/bin/sh", "-c", command], input=source, env=environment, capture_output=True, timeout=60)
     assert "hello" in json.loads(done.stdout.splitlines()[0])
@@ -52,12 +49,13 @@ async def test_programs_on_a_joining_machine(marker: Path, monkeypatch: pytest.M
     monkeypatch.setenv("PYTHONPATH", str(marker.parent))
     monkeypatch.setenv("PATH", f".:{os.defpath}")
     (marker.parent / "sh").unlink()  # the login shell, which sshd starts by its absolute path
-    assert (await fetch_facts(LocalMachine())).root == (os.getuid() == 0)
-    agent = await start_agent(LocalMachine(), sys.executable, root=True)
+    assert (await fetch_facts(LocalMachine())).ahead is not None
+    programs: list[NodeProgram] = []
+    tester = await start_tester(LocalMachine(), "", programs)
     try:
-        assert await agent.received() == frozenset()
+        assert await tester.send([]) == ()
     finally:
-        await agent.close()
+        await stop(*programs)
     assert not marker.exists()
 
 

@@ -8,6 +8,7 @@ import sys
 from importlib.resources import files
 from pathlib import Path
 
+from backends.node_program import METRICS
 from backends.watcher.reports import WatcherMessage, WatchRequest, encode_request, read_report
 
 INTERPRETERS = {
@@ -87,8 +88,8 @@ class Node:
 
     def read(self, interpreter: str, request: WatchRequest | None = None) -> list[WatcherMessage]:
         """Runs a collector on this node and returns its messages up to the first load report."""
-        name = "on_node.py" if interpreter == "python" else "on_node.awk"
-        source = files("backends.watcher").joinpath(name).read_text()
+        name = "metrics.py" if interpreter == "python" else "metrics.awk"
+        source = METRICS.python() if interpreter == "python" else files("backends.on_node").joinpath(name).read_text()
         for path, fake_path in (('"/sys/fs/cgroup"', self.groups), ('"/proc"', self.proc)):
             assert source.count(path) == 1
             source = source.replace(path, f'"{fake_path}"')

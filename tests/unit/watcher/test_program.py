@@ -15,6 +15,7 @@ from typing import Any
 
 import pytest
 
+from backends.node_program import METRICS
 from backends.watcher import program
 from backends.watcher.reports import (
     Hello,
@@ -72,7 +73,7 @@ def started(folder: Path, shell: str = "sh", awk: str | None = None, silence: in
     for name, path in tools.items():
         if path:
             (folder / name).symlink_to(path)
-    source = program.source().replace(b"/usr/libexec", b"/nowhere").replace(b"> 60", b"> %d" % silence)
+    source = program.source().replace(b" /usr/", b" /nowhere/").replace(b"> 60", b"> %d" % silence)
     argv = [shutil.which(shell) or shell, *(["sh"] if shell == "busybox" else []), "-c", program.command()]
     pipe, environment = subprocess.PIPE, {"PATH": str(folder), "HOME": str(folder)}
     with subprocess.Popen(argv, stdin=pipe, stdout=pipe, env=environment, start_new_session=True) as process:
@@ -150,9 +151,9 @@ def test_processes_of_an_unknown_container_are_not_reported(tmp_path: Path) -> N
 
 
 def test_idle_timeout_applies_even_when_output_is_blocked(tmp_path: Path) -> None:
-    text = Path(program.__file__).with_name("on_node.py").read_text()
-    assert "\nSILENCE = 60\n" in text
-    argv = [sys.executable, "-SEc", text.replace("\nSILENCE = 60\n", "\nSILENCE = 1\n")]
+    text = METRICS.python()
+    assert r"\nSILENCE = 60\n" in text
+    argv = [sys.executable, "-SEc", text.replace(r"\nSILENCE = 60\n", r"\nSILENCE = 1\n")]
     with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         assert process.stdin is not None
         process.stdin.write(b'{"load":0.001}\n')

@@ -1,4 +1,4 @@
-# Reports the metrics of a node and its containers where there is no Python. The output is that of on_node.py, without
+# Reports the metrics of a node and its containers where there is no Python. The output is that of metrics.py, without
 # sockets and processes. An empty input line is a one-second tick; other lines are requests. It exits at end of input.
 
 BEGIN {
@@ -133,7 +133,7 @@ function find(    root, command, line, parts, count, i, name, path, process, beg
         if (network[proc "/" pid[name] "/net/dev"] == network[proc "/self/net/dev"]) pid[name] = "none"
 }
 
-# Returns the fields of reports.ContainerCounters; the cached ones if the container has used no CPU since.
+# Returns the fields of node_reports.ContainerCounters; the cached ones if the container has used no CPU since.
 function read(name,    usage, line, parts, count, i, bytes, device, most, periods) {
     usage = version == 1 ? first(place("cpu", name)) : after(place("cpu", name), "usage_usec") "000"
     if (usage == used[name] && usage !~ /000000$/ && now < complete[name]) return reported[name] # ticks miss short bursts
@@ -185,7 +185,7 @@ function space(path,    line, parts, command, sizes) {
     return sizes
 }
 
-# Returns the fields of reports.NodeCounters.
+# Returns the fields of node_reports.NodeCounters.
 function node(    line, parts, busy, cores, total) {
     while ((getline line < (proc "/stat")) > 0 && split(line, parts, " ") && parts[1] ~ /^cpu/)
         if (parts[1] == "cpu") busy = (parts[2] + parts[3] + parts[4] + parts[7] + parts[8]) / 100

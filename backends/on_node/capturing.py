@@ -12,8 +12,8 @@ import zlib
 from collections.abc import Callable
 from typing import Any
 
-from backends.probe.on_node.namespaces import enter
-from backends.probe.on_node.sniffing import attach
+from backends.on_node.namespaces import enter
+from backends.on_node.sniffing import attach
 
 #: From linux/if_ether.h (only ETH_P_ALL also shows outgoing packets), asm/socket.h and linux/if_packet.h.
 _ETH_P_ALL, _SO_TIMESTAMPNS, _SO_RCVBUFFORCE, _SOL_PACKET, _PACKET_STATISTICS = 3, 35, 33, 263, 6

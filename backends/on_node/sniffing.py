@@ -61,7 +61,7 @@ _SYN_OR_RST = [
 ]
 
 
-#: Filter for the packets of ``sending.mark``, whose payload starts with ``dnet``.
+#: Filter for the packets of ``ports.mark``, whose payload starts with ``dnet``.
 _MARKED = [
     (_HALF, 0, 0, _KIND),
     (_EQUAL, 0, 9, _IP),

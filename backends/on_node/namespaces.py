@@ -6,14 +6,14 @@ import os
 import re
 import stat
 
+from backends.on_node.procfs import MAX_BYTES, content, status
+
 _CONTAINER = re.compile("[0-9a-f]{64}")
 _LIBC = ctypes.CDLL(None, use_errno=True)
 _NETWORK = 0x40000000  # CLONE_NEWNET
 
 #: Docker's named namespaces. PID 1 is the node's init, even in a helper container.
 NETNS_DIR = "/proc/1/root/run/docker/netns"
-#: Maximum bytes read from a node or kernel file. A container can make its socket tables any size.
-MAX_BYTES = 16 << 20
 #: Symbolic links that are followed in one path, as by the kernel.
 _MAX_LINKS = 40
 _FILE_TYPES = {stat.S_IFIFO: "a FIFO", stat.S_IFDIR: "a directory", stat.S_IFSOCK: "a socket"}
@@ -24,14 +24,7 @@ def read(path: str, limit: int = MAX_BYTES) -> str:
 
     Returns an empty string if the file is unreadable. Use ``read_in_container`` for files in containers.
     """
-    try:
-        with open(path, "rb") as file:
-            data = file.read(65536)
-            if len(data) == 65536:
-                data += file.read(limit + 1 - len(data))
-    except OSError:
-        return ""
-    return _cut(data, limit)
+    return _cut(content(path, limit=limit), limit)
 
 
 def _cut(data: bytes, limit: int) -> str:
@@ -50,18 +43,18 @@ def read_in_container(root: str, path: str, limit: int) -> "tuple[str, str]":
     try:
         descriptor = _locate(root, path)
         try:
-            status = os.fstat(descriptor)
-            if stat.S_ISCHR(status.st_mode) and status.st_rdev == os.makedev(1, 3):
+            info = os.fstat(descriptor)
+            if stat.S_ISCHR(info.st_mode) and info.st_rdev == os.makedev(1, 3):
                 return "", ""  # /dev/null
-            if not stat.S_ISREG(status.st_mode):
+            if not stat.S_ISREG(info.st_mode):
                 return "", "%s is %s, and was not read" % (
                     path,
-                    _FILE_TYPES.get(stat.S_IFMT(status.st_mode), "a device"),
+                    _FILE_TYPES.get(stat.S_IFMT(info.st_mode), "a device"),
                 )
-            if not status.st_size:
+            if not info.st_size:
                 return "", ""  # also files of /proc, which may block
             with open(os.open("/proc/self/fd/%d" % descriptor, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:
-                data = file.read(min(status.st_size, limit + 1)) or b""
+                data = file.read(min(info.st_size, limit + 1)) or b""
         finally:
             os.close(descriptor)
     except (FileNotFoundError, NotADirectoryError):
@@ -118,7 +111,7 @@ class Processes:
     def refresh(self) -> None:
         """Rebuilds ``self.by_container``, which maps each container ID to its PIDs, from ``/proc/PID/cgroup``."""
         by_container = {}  # type: dict[str, list[int]]
-        for pid in _pids():
+        for pid in all_pids():
             match = _CONTAINER.search(read("/proc/%d/cgroup" % pid))
             if match:
                 by_container.setdefault(match.group(), []).append(pid)
@@ -127,8 +120,9 @@ class Processes:
         self.by_container = by_container
 
 
-def _pids() -> "list[int]":
-    return [int(name) for name in os.listdir("/proc") if name.isdigit()]
+def all_pids() -> "list[int]":
+    """Returns the PIDs of all processes on this node, in ascending order."""
+    return sorted(int(name) for name in os.listdir("/proc") if name.isdigit())
 
 
 def _is_rootless() -> bool:
@@ -144,8 +138,8 @@ def _below_shim(container: str) -> "list[int]":
     if not _is_rootless():
         return []
     children, pids = {}, []  # type: dict[int, list[int]], list[int]
-    for pid in _pids():
-        for field in read("/proc/%d/stat" % pid).rpartition(")")[2].split()[1:2]:
+    for pid in all_pids():
+        for field in status(str(pid))[1:2]:
             children.setdefault(int(field), []).append(pid)
     for parent in children:
         # A container's process can fake the shim's command line, but it cannot be in our PID namespace.

@@ -1,4 +1,4 @@
-"""Network tests that run on a node: DNS lookups, port connections and pings of different sizes.
+"""Network tests that run on a node: DNS lookups, and pings of different sizes.
 
 Each test runs in the network namespace of the calling thread.
 """
@@ -13,73 +13,12 @@ import struct
 import time
 from typing import Any
 
-from backends.probe.on_node.namespaces import read_in_container
+from backends.on_node.namespaces import read_in_container
 
 #: ``IP_MTU_DISCOVER`` with ``IP_PMTUDISC_PROBE``: never fragments, and ignores the cached path MTU.
 _DISCOVER, _PROBE = 10, 3
 #: Maximum bytes read from a container's hosts and resolv.conf files, and entries kept per list.
 MAX_HOSTS, MAX_RESOLV_CONF, MAX_ENTRIES = 1 << 20, 64 << 10, 64
-
-
-def connect(host: str, port: int, limit: float) -> "dict[str, Any]":
-    """Tests a TCP connection. Returns the fields of ``responses.ConnectResult``."""
-    started = time.monotonic()
-    response = {"host": host, "port": port}  # type: dict[str, Any]
-    sock = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
-    sock.settimeout(limit)
-    try:
-        sock.connect((host, port))
-        response["result"] = "open"
-    except socket.timeout:
-        response["result"] = "timed out"
-    except OSError as error:
-        results = {errno.ECONNREFUSED: "refused", errno.ETIMEDOUT: "timed out"}
-        response["result"] = results.get(error.errno or 0, error.strerror or str(error))
-    finally:
-        sock.close()
-    response["ms"] = round((time.monotonic() - started) * 1000, 2)
-    return response
-
-
-def send(host: str, port: int, limit: float) -> "dict[str, Any]":
-    """Tests a UDP port: ``open`` if an empty datagram gets a reply, ``refused`` if the port is closed.
-
-    A timeout is normal for UDP and is inconclusive.
-    """
-    started = time.monotonic()
-    response = {"host": host, "port": port, "result": "timed out"}  # type: dict[str, Any]
-    sock = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_DGRAM)
-    sock.settimeout(limit)
-    try:
-        sock.connect((host, port))
-        sock.send(b"")
-        sock.recv(1)
-        response["result"] = "open"
-    except socket.timeout:
-        pass
-    except OSError as error:
-        response["result"] = "refused" if error.errno == errno.ECONNREFUSED else error.strerror or str(error)
-    finally:
-        sock.close()
-    response["ms"] = round((time.monotonic() - started) * 1000, 2)
-    return response
-
-
-def mark(host: str, port: int, text: str) -> str:
-    """Sends one test packet to ``host``. On that host, ``sniffing.sniff`` checks whether the packet arrives.
-
-    ``text`` is the payload and must start with ``dnet``. Uses UDP, or ESP (IPsec) if ``port`` is 0. Returns an error
-    message, or an empty string on success.
-    """
-    kind = (socket.SOCK_DGRAM, 0) if port else (socket.SOCK_RAW, socket.IPPROTO_ESP)
-    sock = socket.socket(socket.AF_INET, *kind)
-    try:
-        sock.sendto(text.encode(), (host, port))
-    except OSError as error:
-        return error.strerror or str(error)
-    finally:
-        sock.close()
-    return ""
 
 
 def ping(hosts: "list[str]", size: int, limit: float, count: int) -> "list[dict[str, Any]]":

@@ -3,14 +3,14 @@
 import os
 import re
 import shutil
-import socket
-import struct
 import subprocess
 from typing import Any
 
-from backends.probe.on_node import netlink
-from backends.probe.on_node.namespaces import NETNS_DIR, PROCESSES, enter, read
-from backends.probe.on_node.sending import ResolverConfig
+from backends.on_node import netlink
+from backends.on_node.namespaces import NETNS_DIR, PROCESSES, all_pids, enter, read
+from backends.on_node.procfs import socket_rows, status
+from backends.on_node.sending import ResolverConfig
+from backends.on_node.tables import ipv4_routes, parse_address, parse_endpoint
 
 _STATES = {
     1: "open",
@@ -54,7 +54,6 @@ def container(id: str, terms: "list[str]") -> "dict[str, Any]":
                     environment[name[:500]] = value[:500]
                 else:
                     warnings.add("only %d variables of its environment were read" % _MAX_ITEMS)
-    status = read("/proc/%d/stat" % pids[0]).rpartition(")")[2].split()
     return {
         "interfaces": netlink.links(),
         "servers": resolver.servers,
@@ -63,17 +62,17 @@ def container(id: str, terms: "list[str]") -> "dict[str, Any]":
         "environment": environment,
         "sockets": sockets(pids),
         "stopped": _is_stopped(pids, id),
-        "seconds": _age(status),
+        "seconds": _age(status(str(pids[0]))),
         "neighbours": netlink.neighbours(),
         "errors": _counters("netstat", "snmp"),
-        "outside": bool([one for one in netlink.routes() if one["to"] == "0.0.0.0/0"]),
+        "outside": any(one["to"] == "0.0.0.0/0" for one in routes()),
     }
 
 
 def _is_stopped(pids: "list[int]", id: str) -> bool:
     """Returns whether all of a container's processes are stopped by a signal or frozen by their cgroup."""
-    states = [read("/proc/%d/stat" % pid).rpartition(")")[2].split()[:1] for pid in pids]
-    if states and all(state in (["T"], []) for state in states):
+    states = [status(str(pid))[:1] for pid in pids]
+    if states and all(state in ([b"T"], []) for state in states):
         return True
     for line in read("/proc/%d/cgroup" % pids[0]).splitlines():
         _number, kinds, path = line.split(":", 2)
@@ -84,9 +83,9 @@ def _is_stopped(pids: "list[int]", id: str) -> bool:
     return False
 
 
-def _age(status: "list[str]") -> float:
+def _age(fields: "list[bytes]") -> float:
     up = read("/proc/uptime").split()
-    return float(up[0]) - int(status[19]) / os.sysconf("SC_CLK_TCK") if up and len(status) > 19 else 0.0
+    return float(up[0]) - int(fields[19]) / os.sysconf("SC_CLK_TCK") if up and len(fields) > 19 else 0.0
 
 
 def _counters(*files: str) -> "dict[str, int]":
@@ -111,18 +110,17 @@ def sockets(pids: "list[int]") -> "list[dict[str, Any]]":
     owners = _owners(pids)
     groups = {}  # type: dict[tuple[Any, ...], dict[str, Any]]
     for table in ("tcp", "tcp6", "udp", "udp6"):
-        for line in read("/proc/thread-self/net/" + table).splitlines()[1:]:
-            parts = line.split()
-            local, remote = _parse_endpoint(parts[1]), _parse_endpoint(parts[2])
-            state = _STATES.get(int(parts[3], 16), "other")
+        for here, there, code, rest in socket_rows(read("/proc/thread-self/net/" + table)):
+            local, remote, columns = parse_endpoint(here), parse_endpoint(there), rest.split()
+            state = _STATES.get(int(code, 16), "other")
             if table[:3] == "udp":
                 state = "listening" if not remote[1] else "open"
             listens = state == "listening"
             if local[0] == "127.0.0.11" or remote[0] == "127.0.0.11":
                 continue  # Docker's embedded DNS server
             port = local[1] if listens else 0
-            key = (table[:3], local[0], port, remote, state, owners.get(parts[9], ""))
-            waiting = int(parts[4].partition(":")[2], 16) if listens else int(parts[4].partition(":")[0], 16)
+            key = (table[:3], local[0], port, remote, state, owners.get(columns[5], ""))
+            waiting = int(columns[0].split(":")[1 if listens else 0], 16)  # the receive or the send queue
             if key in groups:
                 groups[key]["count"] += 1
             elif len(groups) < _MAX_ITEMS:
@@ -140,18 +138,10 @@ def sockets(pids: "list[int]") -> "list[dict[str, Any]]":
     return list(groups.values())
 
 
-def all_pids() -> "list[int]":
-    """Returns the PIDs of all processes on this node, in ascending order."""
-    return sorted(int(name) for name in os.listdir("/proc") if name.isdigit())
-
-
-def _parse_endpoint(text: str) -> "tuple[str, int]":
-    """Parses an address and port from a ``/proc/net`` socket table."""
-    address, _, port = text.partition(":")
-    raw = b"".join(struct.pack("=I", int(address[at : at + 8], 16)) for at in range(0, len(address), 8))
-    if raw[:12] == bytes(10) + b"\xff\xff":
-        raw = raw[12:]
-    return socket.inet_ntop(socket.AF_INET if len(raw) == 4 else socket.AF_INET6, raw), int(port, 16)
+def routes() -> "list[dict[str, Any]]":
+    """Returns the IPv4 routes of the current network namespace, as ``responses.KernelRoute`` dicts."""
+    rows = ipv4_routes(read("/proc/thread-self/net/route"))
+    return [{"to": str(to), "interface": name, "gateway": gateway} for to, name, gateway in rows if name != "*"]
 
 
 def _owners(pids: "list[int]") -> "dict[str, str]":
@@ -202,7 +192,7 @@ def balancer(namespace: str) -> "dict[str, Any]":
             mark_now = marks.get(str(int(fields[1], 16)), fields[1])
             backends[mark_now] = []
         elif fields[0] == "->" and mark_now:
-            backends[mark_now].append(_address(fields[1].partition(":")[0]))
+            backends[mark_now].append(parse_address(fields[1].partition(":")[0], "big"))
     return {
         "interfaces": netlink.links(),
         "forwards": read("/proc/sys/net/ipv4/ip_forward").strip() == "1",
@@ -213,16 +203,11 @@ def balancer(namespace: str) -> "dict[str, Any]":
     }
 
 
-def _address(text: str) -> str:
-    """Converts a hexadecimal IPv4 address from ``/proc/net/ip_vs`` to dotted notation."""
-    return socket.inet_ntoa(struct.pack("!I", int(text, 16)))
-
-
 def _ipvs_connections() -> "list[list[str]]":
     """Returns the client address and virtual IP of each established IPVS connection."""
     lines = read("/proc/thread-self/net/ip_vs_conn").splitlines()[1:]
     rows = [line.split() for line in lines if " ESTABLISHED" in line]
-    return [[_address(row[1]), _address(row[3])] for row in rows[:_MAX_ITEMS]]
+    return [[parse_address(row[1], "big"), parse_address(row[3], "big")] for row in rows[:_MAX_ITEMS]]
 
 
 def rules(table: str = "") -> "list[str]":
@@ -272,7 +257,7 @@ def node() -> "dict[str, Any]":
     missing = [name for name in missing if not has.get(name)]
     return {
         "interfaces": interfaces,
-        "routes": netlink.routes(),
+        "routes": routes(),
         "forwards": read("/proc/sys/net/ipv4/ip_forward").strip() == "1",
         "missing": missing,
         "rules": rules(),

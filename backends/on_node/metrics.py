@@ -1,20 +1,18 @@
-"""Script that runs on a node and reads the kernel's counters for the node and its containers.
+"""The metrics collector: reads the kernel's counters for the node and its containers, and their sockets.
 
-This file is sent to the node as is, so it may use only the standard library of Python 3.4. The script writes no files
-on the node. Its input and output formats are defined in ``reports.py``.
+It needs no privileges and writes no files. Its messages are defined in ``backends/model/node_reports.py``.
 """
 
-import json
 import os
 import re
 import resource
-import select
-import signal
 import sys
 import time
 
+from backends.on_node.procfs import PROC, content, socket_rows, status
+from backends.on_node.protocol import requests, write
+
 CGROUPS = "/sys/fs/cgroup"
-PROC = "/proc"
 #: Seconds without input before it exits: the connection is dead.
 SILENCE = 60
 #: Approximate seconds between reads of values that rarely change.
@@ -27,8 +25,6 @@ MAX_CONNECTIONS = 5000
 PART = 0.05
 #: Maximum length of a command line, in characters.
 WIDTH = 1000
-#: Bytes that are read of a file; a container can make its socket tables any size.
-MAX_BYTES = 16 << 20
 #: Files of a container's control group, with version 1 and 2.
 FILES = {
     "cpu": ("/cpuacct%s/cpuacct.usage", "%s/cpu.stat"),
@@ -53,35 +49,6 @@ def number(text: bytes, key: bytes = b"") -> int:
     at = text.find(key)
     fields = text[at + len(key) :].split(None, 1) if at >= 0 else []
     return int(fields[0]) if fields and fields[0].isdigit() else 0
-
-
-def content(path: str, folder: "int | None" = None, limit: int = MAX_BYTES) -> bytes:
-    """Returns the contents of a ``/proc`` or ``/sys`` file, up to about ``limit`` bytes; empty if it is unreadable."""
-    try:
-        file = os.open(path, os.O_RDONLY, dir_fd=folder)
-    except OSError:
-        return b""
-    try:
-        parts = [os.read(file, 65536)]
-        # The kernel fills a page with whole lines, so a shorter read is the end. Another read would walk through all
-        # sockets of the machine again.
-        size = len(parts[0])
-        while len(parts[-1]) > 3500 and size <= limit:
-            parts.append(os.read(file, 65536))
-            size += len(parts[-1])
-        return b"".join(parts)
-    except OSError:
-        return b""
-    finally:
-        os.close(file)
-
-
-def status(pid: str) -> "list[bytes]":
-    """Returns the fields of ``/proc/PID/stat`` that follow the process name, starting with the state.
-
-    The list is empty if the process has exited.
-    """
-    return content(PROC + "/" + pid + "/stat").rpartition(b")")[2].split()
 
 
 class WatchedContainer:
@@ -193,7 +160,7 @@ class WatchedContainer:
         return rows
 
     def read_counters(self, now: float) -> "list[float]":
-        """Returns the container's CPU, memory and I/O counters, in the order of ``reports.ContainerCounters``.
+        """Returns the container's CPU, memory and I/O counters, in the order of ``node_reports.ContainerCounters``.
 
         The list is empty if the container has no process on this node. With Docker-in-Docker, a node also sees other
         nodes' containers.
@@ -255,7 +222,7 @@ class Sockets:
     container's socket counters have changed, or if the last result has expired.
     """
 
-    resolver = "0B00007F" if sys.byteorder == "little" else "7F00000B"  # Docker's DNS server, 127.0.0.11
+    resolver = "0B00007F:" if sys.byteorder == "little" else "7F00000B:"  # Docker's DNS server, 127.0.0.11
 
     def __init__(self) -> None:
         self.seen, self.until = 0, 0.0
@@ -266,7 +233,7 @@ class Sockets:
     def changes(self, container: WatchedContainer, now: float) -> "dict[str, object]":
         """Returns what has changed in a container's sockets since the last call, such as new connections.
 
-        The dict's keys are field names of ``reports.SocketChanges``. The dict is empty if nothing has changed.
+        The dict's keys are field names of ``node_reports.SocketChanges``. The dict is empty if nothing has changed.
         """
         cpu = container.sample_cpu()
         if self.network != container.network:
@@ -320,11 +287,10 @@ class Sockets:
         Listening sockets are stored in ``table.listens`` instead.
         """
         table.listens, states = set(), {}
-        for line in text.decode().split("\n")[1:-1]:  # the last line may be cut
-            _number, local, remote, code, _rest = line.split(None, 4)
-            state = int(code, 16)
-            if local[:-5].endswith(self.resolver) or remote[:-5].endswith(self.resolver):
+        for local, remote, code, _rest in socket_rows(text.decode()):
+            if self.resolver in local or self.resolver in remote:
                 continue
+            state = int(code, 16)
             if state == 10 or (protocol == "udp" and remote.endswith(":0000")):
                 table.listens.add((protocol, local))
             elif state not in (2, 3, 7):  # connecting or unconnected sockets
@@ -369,7 +335,7 @@ class WatchedNode:
                 self.containers[name] = WatchedContainer(name, groups[name])
 
     def read_counters(self, folders: "list[str]") -> "list[float]":
-        """Returns the node's CPU, memory and disk counters, in the field order of ``reports.NodeCounters``.
+        """Returns the node's CPU, memory and disk counters, in the field order of ``node_reports.NodeCounters``.
 
         Disk space is measured for the file system of each directory in ``folders``.
         """
@@ -421,7 +387,6 @@ class Pace:
 
         Pass ``part=True`` if this measurement still has containers to read.
         """
-        text = "".join(',"%s":%s' % (name, compact(fields[name])) for name in fields if fields[name])
         now, cpu = time.monotonic(), time.process_time()
         at_once = self.first and part and now < self.round + 1
         self.due = now + (0.0 if at_once else (cpu - self.began) / self.share)
@@ -430,7 +395,8 @@ class Pace:
             self.due, self.first = self.round + self.every, False
         cost = (cpu - self.last[1]) / (now - self.last[0]) * 100 if self.last[0] else 0.0
         self.last = now, cpu
-        write('{"%s":{"at":%.3f,"every":%.2f,"cost":%.2f%s}}\n' % (kind, now, self.every, cost, text))
+        report = {name: value for name, value in fields.items() if value}
+        write({kind: dict(report, at=round(now, 3), every=round(self.every, 2), cost=round(cost, 2))})
 
 
 class Program:
@@ -449,41 +415,26 @@ class Program:
         self.own.process, self.own.here = os.open(PROC + "/self", os.O_RDONLY), True
         self.sockets = {}  # type: dict[str, Sockets]
         self.turn = []  # type: list[WatchedContainer] # those whose sockets are still to be read in this round
-        self.input = b""
 
     def run(self) -> None:
         """Collects and prints metrics, as instructed by dnet-tui on stdin.
 
         Exits when stdin is closed or has been silent for ``SILENCE`` seconds.
         """
-        hello = {"by": "python", "cgroups": VERSION, "order": sys.byteorder, "hidden": WatchedContainer.hidden}
-        write('{"hello":%s}\n' % compact(hello))
-        while True:
-            due = min(self.load.due, self.traffic.due)
-            if select.select([0], [], [], min(max(0.0, due - time.monotonic()), SILENCE))[0]:
-                data = os.read(0, 65536)
-                if not data:
-                    return
-                self.listen(data)
+        for request in requests(SILENCE, self.due, cgroups=VERSION, hidden=WatchedContainer.hidden):
+            if request is not None:
+                before = self.processes_of
+                self.processes_of, images = request.get("processes", ""), request.get("images", "")
+                self.folders = [request.get("folder", "")] + ([images] if images else [])
+                self.load.set_interval(request.get("load", 0.0), restart=self.processes_of != before)
+                self.traffic.set_interval(request.get("traffic", 0.0))
             elif time.monotonic() >= self.load.due:
                 self.read_load(self.load.start())
             elif time.monotonic() >= self.traffic.due:
                 self.read_traffic(self.traffic.start(part=bool(self.turn)))
 
-    def listen(self, data: bytes) -> None:
-        """Reads dnet-tui's instructions on what to measure and how often. ``data`` is a chunk from stdin.
-
-        Each instruction is a line of JSON. Other lines are ignored: they are meant for the awk version of this program.
-        """
-        signal.alarm(SILENCE)  # exits even while blocked on writing
-        *lines, self.input = (self.input + data).split(b"\n")
-        for line in lines:
-            if line.startswith(b"{"):
-                request, before = json.loads(line.decode()), self.processes_of
-                self.processes_of, images = request.get("processes", ""), request.get("images", "")
-                self.folders = [request.get("folder", "")] + ([images] if images else [])
-                self.load.set_interval(request.get("load", 0.0), restart=self.processes_of != before)
-                self.traffic.set_interval(request.get("traffic", 0.0))
+    def due(self) -> float:
+        return min(self.load.due, self.traffic.due)
 
     def read_load(self, now: float) -> None:
         """Reports the resource usage of the node, and of each container whose usage changed since the last report.
@@ -502,7 +453,7 @@ class Program:
         selected = self.node.containers.get(self.processes_of)
         processes = selected.list_processes() if selected else []
         if processes:  # otherwise it is on another node
-            write('{"processes":%s}\n' % compact({"of": self.processes_of, "at": now, "processes": processes}))
+            write({"processes": {"of": self.processes_of, "at": now, "processes": processes}})
         self.load.end("load", node=self.node.read_counters(self.folders), changed=changed, gone=gone)
 
     def read_traffic(self, now: float) -> None:
@@ -528,17 +479,6 @@ class Program:
         self.traffic.end("traffic", part=more, changed=changed, gone=gone, more=more)
 
 
-def compact(value: object) -> str:
-    return json.dumps(value, separators=(",", ":"))
-
-
-def write(text: str) -> None:
-    """Writes ``text`` to stdout in full."""
-    data = text.encode()
-    while data:
-        data = data[os.write(1, data) :]
-
-
 def rename(title: str) -> None:
     """Sets this process's command line, as shown by ``ps``, to ``title``."""
     try:
@@ -559,10 +499,4 @@ def main() -> None:
     WatchedContainer.max_files = limit // 2  # the rest are for each container's /proc directory
     WatchedContainer.hidden = not content(PROC + "/1/stat")
     WatchedContainer.node_network = os.stat(PROC + "/self/net/dev").st_ino
-    signal.alarm(SILENCE)
-    signal.signal(signal.SIGPIPE, signal.SIG_DFL)
     Program().run()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,4 @@
-"""Reads interfaces, addresses, routes and neighbours over netlink, without external tools."""
+"""Reads interfaces, addresses, neighbours and the route to an address over netlink, without external tools."""
 
 import os
 import socket
@@ -98,18 +98,6 @@ def links() -> "list[dict[str, Any]]":
                 "%s/%d" % (_address(attributes.get(2) or attributes.get(1)), fixed[1])
             )
     return list(interfaces.values())
-
-
-def routes() -> "list[dict[str, Any]]":
-    """Returns the routes of the main routing table as ``responses.KernelRoute`` dicts."""
-    names = dict(socket.if_nameindex())
-    entries = []
-    for fixed, attributes in _all(_ROUTE, socket.AF_INET):
-        if fixed[4] == 254 and fixed[7] == 1:  # main table, unicast
-            to = "%s/%d" % (_address(attributes.get(1)) or "0.0.0.0", fixed[1])
-            interface = names.get(_number(attributes.get(4)), "")
-            entries.append({"to": to, "interface": interface, "gateway": _address(attributes.get(5))})
-    return entries
 
 
 def route_to(address: str) -> "dict[str, Any]":

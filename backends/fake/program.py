@@ -1,0 +1,58 @@
+"""The protocol of dnet-tui's program on a node (see ``backends.node_program``), for the simulations of its parts."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+
+from backends.fake.engine_json import Obj, encode
+
+
+class FakeProgram:
+    """Answers each request in the background with ``respond``. Implements ``backends.api.ExecSession``."""
+
+    command = ("simulated",)
+
+    def __init__(self, by: str = "python") -> None:
+        self._output: asyncio.Queue[bytes] = asyncio.Queue()
+        self._work: set[asyncio.Task[None]] = set()
+        self.send({"hello": {"by": by}})
+
+    def send(self, message: Obj) -> None:
+        self._output.put_nowait(encode(message) + b"\n")
+
+    async def respond(self, request: Obj) -> Obj:
+        raise NotImplementedError
+
+    async def _serve(self, request: Obj) -> None:
+        try:
+            self.send({**await self.respond(request), "id": request["id"]})
+        except RuntimeError:
+            self._output.put_nowait(b"")  # the demo has ended
+
+    async def read(self) -> bytes:
+        return await self._output.get()
+
+    async def write(self, data: bytes) -> None:
+        for line in data.split(b"\n"):
+            if line.startswith(b"{"):  # the other lines are the program's code
+                self.on_request(json.loads(line))
+
+    def on_request(self, request: Obj) -> None:
+        task = asyncio.create_task(self._serve(request))
+        self._work.add(task)
+        task.add_done_callback(self._work.discard)
+
+    async def write_eof(self) -> None:
+        """Does nothing; only ``close`` ends the session."""
+
+    async def resize(self, columns: int, rows: int) -> None:
+        """Does nothing; the session has no terminal."""
+
+    async def wait(self) -> int:
+        return 0
+
+    async def close(self) -> None:
+        """Cancels pending requests."""
+        for task in self._work:
+            task.cancel()

@@ -1,0 +1,71 @@
+"""Rules that trace and doctor share for failed tests between nodes: gossip, VXLAN, encryption and MTU.
+
+Each command words its own message. The cause and the fix are decided here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from dataclasses import replace
+
+from backends.faults.fault import FaultCause, NetworkFault
+from backends.faults.node import allow_command, missing_module
+from backends.faults.view import NetworkState
+from backends.probe import responses
+from backends.quoting import command_line
+from backends.swarm_ports import GOSSIP_PORT, split_port
+
+#: Bytes that VXLAN adds to a packet.
+_VXLAN_OVERHEAD = 50
+
+
+def blocked_cause(port: str) -> FaultCause:
+    """Returns the cause to report if a swarm port, such as ``7946 tcp`` or ``ESP``, is blocked."""
+    number, protocol = split_port(port)
+    if number == GOSSIP_PORT:
+        return FaultCause.GOSSIP_BLOCKED
+    return {"udp": FaultCause.VXLAN_BLOCKED, "": FaultCause.ENCRYPTION}.get(protocol, FaultCause.FIREWALL)
+
+
+def open_ports(view: NetworkState, source: str, target: str, *ports: str, arrived: bool = False) -> str:
+    """Returns iptables commands that open ``ports`` on node ``target``; ``""`` if its firewall seems fine.
+
+    ``source`` is the sending node, or empty for all. Set ``arrived`` if its packets reached ``target`` but were
+    dropped there.
+    """
+    rules = view.nodes[target].rules if target in view.nodes else ()
+    return allow_command(rules, view.address(source) if source else "", *ports, arrived=arrived)
+
+
+def undecrypted(view: NetworkState, nodes: Iterable[str], fault: NetworkFault, evidence: str) -> NetworkFault:
+    """Explains why ESP packets arrive but are not decrypted: one of ``nodes`` lacks esp4, or else the keys.
+
+    ``fault`` describes the missing keys, and ``evidence`` the failed test.
+    """
+    return missing_module(view, nodes, "esp4", "encrypted networks do not work there", evidence) or replace(
+        fault, fix="systemctl restart docker"
+    )
+
+
+def largest_passing(pings: Iterable[responses.PingResult]) -> int:
+    return max((ping.size for ping in pings if ping.result == "ok"), default=0)
+
+
+def mtu_evidence(view: NetworkState, nodes: Iterable[str]) -> list[str]:
+    """Describes the MTU of the interface that each node uses for overlay traffic."""
+    return [f"{link.name} on {view.name(id)} has an MTU of {link.mtu}" for id in nodes if (link := view.uplink(id))]
+
+
+def mtu_fix(view: NetworkState, nodes: Collection[str], network: str, lost: int, passed: int) -> tuple[str, str]:
+    """Returns the fix for packets of ``lost`` bytes that get lost between ``nodes``, and the ID of the node to fix.
+
+    A node is at fault if its interface is too small for such packets, and smaller than another's. Otherwise the ID is
+    empty, and the fix creates a copy of ``network`` with an MTU of ``passed``.
+    """
+    links = {id: link for id in nodes if (link := view.uplink(id))}
+    least = min(links, key=lambda id: links[id].mtu, default=None)
+    largest = max((link.mtu for link in links.values()), default=0)
+    if least and links[least].mtu < min(largest, lost + _VXLAN_OVERHEAD):
+        return command_line("ip link set", links[least].name, "mtu", largest), least
+    option = f"com.docker.network.driver.mtu={passed}"
+    return command_line("docker network create -d overlay --opt", option, f"{network}-{passed}"), ""

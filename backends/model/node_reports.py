@@ -1,0 +1,189 @@
+"""Messages to and from the watcher, the script that collects metrics on a node. Each is one line of JSON.
+
+A container is identified by the first ``ID_LENGTH`` characters of its ID. Sockets that belong to the node itself have
+an empty container ID.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from backends.model.load import NEAR_LIMIT
+
+
+class ContainerCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
+    """A container's cgroup and network counters, cumulative since it started.
+
+    They are sent as a JSON array and decoded by position, so add new fields at the end.
+    """
+
+    cpu: int
+    """Nanoseconds of CPU time."""
+    memory: int
+    """Memory usage in bytes, excluding the page cache."""
+    memory_limit: int = 0
+    """In bytes; 0 if unlimited."""
+    cpu_limit: float = 0.0
+    """Percent of one core; 0 if unlimited."""
+    received: int = 0
+    sent: int = 0
+    read: int = 0
+    written: int = 0
+    processes: int = 0
+    periods: int = 0
+    """Number of periods in which the CPU limit was enforced."""
+    throttled: int = 0
+    """Number of periods in which the container was throttled."""
+    killed: int = 0
+    """Processes killed by the OOM killer."""
+
+
+class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
+    """CPU, memory and disk counters of a whole node."""
+
+    busy: float
+    """CPU time in seconds, summed over all cores."""
+    cores: int
+    memory: int
+    """Total memory in bytes."""
+    memory_used: int
+    """Bytes that are not available to new processes."""
+    disk: int = 0
+    """Size in bytes of the file system with Docker's data; 0 if unreadable."""
+    disk_free: int = 0
+    image_disk: int | None = None
+    """Size in bytes of the file system with containerd's images; ``None`` if not requested."""
+    image_disk_free: int = 0
+
+    @property
+    def fullest_disk(self) -> tuple[int, int]:
+        """(size, free) in bytes of the fuller of two disks: Docker's and containerd's. (0, 0) if unknown."""
+        disks = [(self.disk, self.disk_free)]
+        disks += [(self.image_disk, self.image_disk_free)] if self.image_disk is not None else []
+        size, free = min(disks, key=lambda disk: disk[1] / disk[0] if disk[0] else 1.0)
+        return (size, free) if all(disk[0] for disk in disks) or free < (1 - NEAR_LIMIT) * size else (0, 0)
+
+
+class LoadReport(msgspec.Struct, frozen=True):
+    """One periodic report of the resource usage of a node and its containers.
+
+    ``changed`` holds new counters by container ID; containers with nothing new are left out. ``gone`` holds the IDs of
+    the containers that are no longer measured.
+    """
+
+    at: float
+    """The node's monotonic time in seconds."""
+    every: float
+    """Seconds until the next sample."""
+    cost: float
+    """CPU used by the watcher since the previous report, in percent of one core."""
+    node: NodeCounters
+    changed: dict[str, ContainerCounters] = {}
+    gone: tuple[str, ...] = ()
+
+
+class SocketChanges(msgspec.Struct, frozen=True):
+    """Changes to a container's sockets.
+
+    Addresses are in the format of ``/proc/net/tcp`` (``0100007F:0050``), in the node's byte order.
+    """
+
+    listens: tuple[tuple[str, str], ...] | None = None
+    """(``tcp`` or ``udp``, local address) of all listening sockets; ``None`` if unchanged."""
+    new: tuple[tuple[str, str, str, int], ...] = ()
+    """(protocol, local address, remote address, state) of connections that are new or have closed since the last
+    report.
+
+    The state is the kernel's number: 1 for established, 6 for time-wait.
+    """
+    gone: tuple[tuple[str, str, str], ...] = ()
+    """(protocol, local address, remote address) of connections that have disappeared."""
+    opened: int = 0
+    """Total number of TCP connections opened, according to the kernel."""
+    accepted: int = 0
+    """Total number of TCP connections accepted."""
+    failed: int = 0
+    """Number of connection attempts that were refused or timed out."""
+
+
+class TrafficReport(msgspec.Struct, frozen=True):
+    """A node's report of the container sockets that have changed since its previous report."""
+
+    at: float
+    every: float
+    cost: float
+    changed: dict[str, SocketChanges] = {}
+    gone: tuple[str, ...] = ()
+    """Containers that have stopped."""
+    more: bool = False
+    """True if the watcher has not read all containers yet, and the rest follow in further reports."""
+
+
+class ProcessInfo(msgspec.Struct, array_like=True, frozen=True, gc=False):
+    pid: int
+    user: str
+    cpu: float
+    """Seconds of CPU time so far."""
+    memory: int
+    """Resident memory in bytes."""
+    command: str
+
+
+class ProcessReport(msgspec.Struct, frozen=True):
+    """The processes of one container, as measured on its node. ``of`` identifies the container."""
+
+    of: str
+    at: float
+    processes: tuple[ProcessInfo, ...] = ()
+
+
+class Hello(msgspec.Struct, frozen=True):
+    """First message from any part of dnet-tui's program on a node."""
+
+    by: str
+    """The interpreter: ``python`` or ``awk``; empty if the program could not be started."""
+    cgroups: int = 2
+    """The cgroup version."""
+    order: str = "little"
+    """The node's byte order, which is needed to decode the IP addresses in ``/proc/net/tcp``."""
+    hidden: bool = False
+    """Whether ``/proc`` hides other users' processes, and with them their network metrics."""
+    sudo: bool = False
+    """Whether the program runs through ``sudo``."""
+    denied: bool = False
+    """True if the program was not started because it needs root."""
+
+
+class WatcherMessage(msgspec.Struct, frozen=True):
+    """One JSON line from the metrics collector that runs on a node. Exactly one field is set."""
+
+    hello: Hello | None = None
+    load: LoadReport | None = None
+    traffic: TrafficReport | None = None
+    processes: ProcessReport | None = None
+
+
+class WatchRequest(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="do", tag="watch"):
+    """Tells a node's watcher (the program that collects metrics there) what to collect and how often.
+
+    The request is sent as one JSON line on the watcher's stdin. The watcher exits at EOF, or after ``SILENCE`` seconds
+    without input.
+    """
+
+    load: float = 0.0
+    """Minimum seconds between metric samples; 0 disables metrics."""
+    traffic: float = 0.0
+    """Minimum seconds between socket reads; 0 disables them."""
+    processes: str = ""
+    """Short ID of the container whose process list is reported with each metric sample."""
+    folder: str = ""
+    """Docker's data directory, whose file system is measured."""
+    images: str = ""
+    """containerd's image directory, if different; its file system is measured too."""
+
+
+#: Seconds without input before the watcher exits: its connection is dead.
+SILENCE = 60.0
+
+read_report = msgspec.json.Decoder(WatcherMessage).decode
+encode_request = msgspec.json.Encoder().encode

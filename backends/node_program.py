@@ -1,0 +1,298 @@
+"""Starts dnet-tui's program (``backends.on_node``) on a node, and talks to it. Nothing is installed there.
+
+A process runs one ``Part`` of the program, and is sent only that part's modules. All parts use the same protocol, with
+one JSON object per line:
+
+- The first message is ``{"hello": ...}`` (``Hello``).
+- A request names its operation in ``do``. If it has an ``id``, the response has the same ``id``, and ``problem`` if the
+  request failed. A response may come in several messages; all but the last have ``more``.
+- The request ``watch`` has no ``id``. It is followed by periodic reports (``WatcherMessage``).
+- The program exits at the end of its input, or after a minute or two without input.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import binascii
+import contextlib
+import functools
+import math
+import zlib
+from collections.abc import AsyncGenerator, AsyncIterator, Callable
+from dataclasses import dataclass
+from importlib.resources import files
+from typing import Any, Literal, TypeVar
+
+import msgspec
+
+from backends.api import ExecSession
+from backends.errors import BackendError, BadResponse, Disconnected, TimedOut, Unreachable
+from backends.model.node_reports import Hello
+
+_Response = TypeVar("_Response")
+#: Seconds that the program may take to start.
+_START_TIMEOUT = 12.0
+
+#: Command that the node's shell runs; everything else arrives on standard input.
+SHELL_LINE = 'read -r line; eval "$line"'
+#: Candidate interpreters; the last is our own, for the local machine.
+_PYTHONS = 'python3 /usr/bin/python3 /usr/libexec/platform-python "${DNET_TUI_PYTHON:-false}"'
+#: Shell code that gives up unless the user is root or ``$sudo`` works.
+_REQUIRE_ROOT = (
+    """[ "$(id -u)" = 0 ] || { [ "$sudo" ] && $sudo true 2>/dev/null; } || """
+    """{ echo '{"hello":{"by":"","denied":true}}'; exit; }; """
+)
+_NO_INTERPRETER = """{ echo '{"hello":{"by":""}}'; exit; }"""
+#: Shell code that skips the Python program and runs the next input line with awk. Awk cannot wait for a timer and input
+#: at once, so it gets an empty line each second.
+_AWK = (
+    f"read -r python; read -r program; command -v awk >/dev/null || {_NO_INTERPRETER}; "
+    '{ trap "" PIPE; cat <&3 & while sleep 1 && kill -0 $! && echo; do :; done; kill $!; wait; } 3<&0 2>/dev/null | '
+    '{ printf %b "$program" | LC_ALL=C awk -W interactive -v title="$0" -f /dev/fd/4 4<&0 <&3 2>/dev/null; } 3<&0'
+)
+#: Python code that registers the modules on the node as if they were installed, and runs the last one.
+_LOAD = """
+import sys, types
+for name in ("backends", "backends.on_node"):
+    package = sys.modules[name] = types.ModuleType(name)
+    package.__path__ = []
+for name, text in %a:
+    module = types.ModuleType("backends.on_node." + name)
+    sys.modules[module.__name__] = vars(package)[name] = module
+    exec(compile(text, name, "exec"), vars(module))
+module.main()
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class Part:
+    """A part of the program that runs as a process of its own."""
+
+    name: str
+    modules: str
+    """Its modules in ``backends.on_node``, in dependency order. The last one has the function ``main``."""
+    imports: str
+    """Standard modules that an interpreter must have: Python may be too old, or lack its standard library."""
+    root: Literal["never", "optional", "required"]
+    awk: str = ""
+    """File that runs instead on a node without Python."""
+
+    @property
+    def title(self) -> str:
+        """Name shown in the node's process list."""
+        return f"dnet-tui {self.name}"
+
+    def command(self) -> str:
+        """Returns the command that starts this part. It must be sent ``source`` first.
+
+        The syntax must suit any login shell. ``cd /`` is for safety: with ``.`` in ``PATH``, a program that another
+        user left in the working directory could run.
+        """
+        return f"cd /; exec sh -c '{SHELL_LINE}' '{self.title}'"
+
+    def source(self, *, sudo: bool = False) -> bytes:
+        """Returns a line of shell code that finds an interpreter, followed by one line for each interpreter.
+
+        ``sudo`` allows ``sudo -n`` if this part can use root and the user is not root.
+        """
+        shell = "sudo=; "
+        if sudo and self.root != "never":
+            shell += """[ "$(id -u)" = 0 ] || sudo='sudo -n'; """
+        if self.root == "required":
+            shell += _REQUIRE_ROOT
+        shell += (
+            f'for python in {_PYTHONS}; do if "$python" -ISc "import {self.imports}" </dev/null 2>/dev/null; then '
+            'exec $sudo "$python" -ISc "import sys; exec(sys.stdin.buffer.raw.readline())" "$0" $sudo; fi; done; '
+        )
+        return f"{shell}{_AWK if self.awk else _NO_INTERPRETER}\n".encode() + _packed(self)
+
+    def python(self) -> str:
+        """Returns this part as one Python script."""
+        return _LOAD % [(name, _file(f"{name}.py").decode()) for name in self.modules.split()]
+
+
+METRICS = Part("metrics", "protocol procfs metrics", "enum, json, resource, zlib", "never", awk="metrics.awk")
+PORT_TEST = Part("port test", "protocol server ports", "json, typing, zlib", "optional")
+PROBE = Part(
+    "network probe",
+    "protocol procfs server tables ports namespaces netlink sending reading sniffing capturing probe",
+    "ctypes, json, zlib",
+    "required",
+)
+
+
+def _file(name: str) -> bytes:
+    return files("backends.on_node").joinpath(name).read_bytes()
+
+
+@functools.cache
+def _packed(part: Part) -> bytes:
+    python = binascii.b2a_base64(zlib.compress(part.python().encode(), 9), newline=False)
+    awk = _file(part.awk).replace(b"\\", b"\\\\").replace(b"\n", b"\\n") + b"\n" if part.awk else b""
+    return b'import binascii, zlib; exec(zlib.decompress(binascii.a2b_base64("%s")))\n%s' % (python, awk)
+
+
+async def messages(
+    session: ExecSession, timeout: Callable[[], float | None] = lambda: None, max_line: float = math.inf
+) -> AsyncIterator[bytes]:
+    """Yields the program's messages as undecoded JSON. Other output, such as a login banner, is skipped.
+
+    Raises ``TimeoutError`` after ``timeout()`` seconds without output, and ``Disconnected`` for a line longer than
+    ``max_line``. If the session ends after other output, raises ``Disconnected`` with its last line, or ``Unreachable``
+    if the program never started: a login shell that denies access prints the reason.
+    """
+    rest, shell_output, started = b"", b"", False
+    while True:
+        async with asyncio.timeout(timeout()):
+            data = await session.read()
+        if not data:
+            break
+        *lines, rest = (rest + data).split(b"\n")
+        if len(rest) > max_line:
+            raise Disconnected("dnet-tui's program there sent a line that is too long")
+        for line in lines:
+            if line.startswith(b"{"):
+                started = True
+                yield line
+            elif line.strip():
+                shell_output = line
+        # Free the data while waiting for the next line: it is 5 MB for 10,000 containers.
+        data, line, lines = b"", b"", []
+    if shell_output:
+        raise (Disconnected if started else Unreachable)(shell_output.decode("utf-8", "replace").strip()[:200])
+
+
+class _Envelope(msgspec.Struct, frozen=True):
+    """The fields that say what a message is for."""
+
+    id: int = -1
+    more: bool = False
+    problem: str = ""
+    hello: Hello | None = None
+
+
+_decode_envelope = msgspec.json.Decoder(_Envelope).decode
+
+
+class RequestFailed(BackendError):
+    """Raised when a diagnostic script that dnet-tui runs on a node fails to serve a request.
+
+    The message is a short reason.
+    """
+
+
+class NodeProgram:
+    """Sends requests to a part of the program. ``session`` runs its command, and ``name`` is the node's name."""
+
+    def __init__(self, session: ExecSession, name: str, part: Part) -> None:
+        self._session, self._name, self._part = session, name, part
+        self._waiting: dict[int, asyncio.Queue[tuple[_Envelope, bytes] | None]] = {}
+        self._number = 0
+        self._hello: asyncio.Future[Hello | None] = asyncio.get_running_loop().create_future()
+        self._last_output = ""
+        self._reader = asyncio.create_task(self._read(), name=f"program on {name}")
+
+    async def start(self, *, sudo: bool) -> Hello:
+        """Sends the program's code and returns its first message. Closes the session unless the program is running.
+
+        Raises ``BackendError`` if there is no such message.
+        """
+        hello = None
+        try:
+            async with asyncio.timeout(_START_TIMEOUT):
+                await self._session.write(self._part.source(sudo=sudo))
+                hello = await self._hello
+        except TimeoutError as error:
+            message = f"The {self._part.name} on {self._name} did not start within {_START_TIMEOUT:g} s."
+            raise Disconnected(message) from error
+        finally:
+            if hello is None or not hello.by:
+                await self.close()
+        if hello is None:
+            raise self._disconnected_error()
+        return hello
+
+    @property
+    def ended(self) -> bool:
+        """True once the script that dnet-tui started on the node has exited or disconnected."""
+        return self._reader.done()
+
+    async def request(
+        self, kind: type[_Response], do: str, *, started: asyncio.Event | None = None, **values: Any
+    ) -> _Response:
+        """Has dnet-tui's script on the node run an operation, such as ``do="ping"``, and returns the response.
+
+        Sets ``started`` when the first part of the response arrives. ``values`` are passed to ``stream_request``.
+        """
+        async with contextlib.aclosing(self.stream_request(do, **values)) as parts:
+            async for line in parts:
+                last = line
+                if started is not None:
+                    started.set()
+        try:
+            return msgspec.json.decode(last, type=kind, strict=False)
+        except msgspec.DecodeError as error:
+            raise BadResponse(f"{self._name} sent an invalid response: {error}.") from error
+
+    async def stream_request(
+        self, do: str, *, at: str = "", limit: float = 2.0, **values: object
+    ) -> AsyncGenerator[bytes, None]:
+        """Sends a request to dnet-tui's script on the node, and yields each response line as it arrives.
+
+        The lines are undecoded JSON. ``at`` is the network namespace to run in. ``limit`` is the timeout in seconds per
+        test, not per request.
+        """
+        if self.ended:
+            raise self._disconnected_error()
+        self._number += 1
+        number = self._number
+        lines = self._waiting[number] = asyncio.Queue()
+        request = {"id": number, "do": do, "at": at, "limit": limit, **values}
+        try:
+            await self._session.write(msgspec.json.encode(request) + b"\n")
+            while True:
+                try:
+                    async with asyncio.timeout(4 * limit + 6):
+                        received = await lines.get()
+                except TimeoutError as error:
+                    raise TimedOut(f"{self._name} did not respond while its networks were being inspected.") from error
+                if received is None:
+                    raise self._disconnected_error()
+                head, line = received
+                if head.problem:
+                    raise RequestFailed(head.problem)
+                yield line
+                if not head.more:
+                    return
+        finally:
+            self._waiting.pop(number, None)
+
+    async def close(self) -> None:
+        """Closes the connection to the script on the node, which ends the script."""
+        self._reader.cancel()
+        with contextlib.suppress(BackendError, OSError, TimeoutError):
+            async with asyncio.timeout(2.0):
+                await self._session.close()
+
+    async def _read(self) -> None:
+        try:
+            async for line in messages(self._session):
+                try:
+                    head = _decode_envelope(line)
+                except msgspec.DecodeError:
+                    continue
+                if head.hello is not None and not self._hello.done():
+                    self._hello.set_result(head.hello)
+                elif head.id in self._waiting:
+                    self._waiting[head.id].put_nowait((head, line))
+        except BackendError as error:
+            self._last_output = str(error).strip().rstrip(".")[:200]
+        finally:
+            if not self._hello.done():
+                self._hello.set_result(None)
+            for queue in self._waiting.values():
+                queue.put_nowait(None)
+
+    def _disconnected_error(self) -> Disconnected:
+        output = f": {self._last_output}" if self._last_output else ""
+        return Disconnected(f"dnet-tui's {self._part.name} on {self._name} exited{output}.")

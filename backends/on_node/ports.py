@@ -1,0 +1,143 @@
+"""Tests TCP and UDP ports. This needs no privileges, so it also runs on a machine that is about to join the swarm."""
+
+import contextlib
+import errno
+import select
+import socket
+import time
+from collections.abc import Callable
+from typing import Any
+
+from backends.on_node.server import in_parallel, reason, serve, write_part
+
+#: Seconds without a request before exiting.
+SILENCE = 120
+_RESULTS = {errno.ECONNREFUSED: "refused", errno.ETIMEDOUT: "timed out"}
+_listeners = []  # type: list[socket.socket]
+
+
+def connect(request: "dict[str, Any]") -> "dict[str, Any]":
+    """Tests each (host, port) in ``request["to"]``. Returns the fields of ``responses.ConnectResults``.
+
+    A UDP port is ``open`` if an empty datagram gets a reply. A timeout is normal for UDP and is inconclusive.
+    """
+    kind = socket.SOCK_DGRAM if request.get("protocol") == "udp" else socket.SOCK_STREAM
+
+    def attempt(to: "tuple[str, int]") -> "dict[str, Any]":
+        response = {"host": to[0], "port": to[1]}  # type: dict[str, Any]
+        try:
+            addresses = socket.getaddrinfo(to[0], to[1], 0, kind)
+        except OSError as error:
+            return dict(response, result=reason(error))
+        for family, _kind, _protocol, _name, address in addresses:
+            started = time.monotonic()
+            result = _connect(family, kind, address, request["limit"])
+            response.update(result=result, ms=round((time.monotonic() - started) * 1000, 2))
+            if result == "open":
+                break
+        return response
+
+    return {"connected": in_parallel(attempt, request["to"])}
+
+
+def _connect(family: int, kind: int, address: Any, limit: float) -> str:
+    try:
+        with socket.socket(family, kind) as sock:
+            sock.settimeout(limit)
+            sock.connect(address)
+            if kind == socket.SOCK_DGRAM:
+                sock.send(b"")
+                sock.recv(1)
+    except socket.timeout:
+        return "timed out"
+    except OSError as error:
+        return _RESULTS.get(error.errno or 0) or reason(error)
+    return "open"
+
+
+def mark(request: "dict[str, Any]") -> "dict[str, Any]":
+    """Sends a test packet for each (host, port, text) in ``request["to"]``; returns ``responses.MarkResults`` fields.
+
+    The text must start with ``dnet``. Uses UDP, or ESP (IPsec) if the port is 0.
+    """
+    problems = []
+    for host, port, text in request["to"]:
+        esp = None if port else socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_ESP)
+        try:
+            family, kind, _protocol, _name, address = socket.getaddrinfo(host, port, 0, socket.SOCK_DGRAM)[0]
+            with esp or socket.socket(family, kind) as sock:
+                sock.sendto(text.encode(), address)
+            problems.append("")
+        except OSError as error:
+            problems.append(reason(error))
+    return {"problems": problems}
+
+
+def _bind(sockets: "list[socket.socket]", kind: int, ports: "list[int]") -> "dict[int, str]":
+    """Adds a socket that listens on each port to ``sockets``. Returns an error message for each port that failed."""
+    problems = {}
+    for port in ports:
+        try:
+            sock = socket.socket(socket.AF_INET6, kind)
+            sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+        except OSError:
+            sock = socket.socket(socket.AF_INET, kind)
+        try:
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, kind == socket.SOCK_STREAM)
+            sock.bind(("", port))
+            if kind == socket.SOCK_STREAM:
+                sock.listen(128)  # the kernel completes the handshakes; nothing has to accept them
+            sockets.append(sock)
+        except OSError as error:
+            sock.close()
+            problems[port] = reason(error)
+    return problems
+
+
+def listen(request: "dict[str, Any]") -> "dict[str, Any]":
+    """Listens on the TCP ports ``request["ports"]``, and frees those of the previous request."""
+    while _listeners:
+        _listeners.pop().close()
+    return {"problems": _bind(_listeners, socket.SOCK_STREAM, request["ports"])}
+
+
+def receive(request: "dict[str, Any]") -> "dict[str, Any]":
+    """Waits for the UDP test packets of ``mark``. Returns the fields of ``responses.SniffResult``.
+
+    Uses a raw socket if permitted, because that works even if Docker has already bound a port. Otherwise it binds each
+    port, which fails if the port is in use.
+    """
+    sockets, problems, texts = [], {}, set()  # type: list[socket.socket], dict[int, str], set[str]
+    try:
+        sockets.append(socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_UDP))
+        with contextlib.suppress(OSError):
+            sockets.append(socket.socket(socket.AF_INET6, socket.SOCK_RAW, socket.IPPROTO_UDP))
+    except OSError:
+        problems = _bind(sockets, socket.SOCK_DGRAM, request["ports"])
+    try:
+        write_part(request)
+        end = time.monotonic() + request["limit"]
+        while sockets and len(texts) < request["marks"] and time.monotonic() < end:
+            for sock in select.select(sockets, [], [], max(0.0, end - time.monotonic()))[0]:
+                data = sock.recv(2048)
+                if sock.type == socket.SOCK_RAW:
+                    udp = data[(data[0] & 15) * 4 :] if sock.family == socket.AF_INET else data
+                    data = udp[8:] if int.from_bytes(udp[2:4], "big") in request["ports"] else b""
+                if data.startswith(request["marker"].encode()):
+                    texts.add(data[:200].decode("ascii", "replace"))
+    finally:
+        for sock in sockets:
+            sock.close()
+    return {"packets": [["passed", "", "", text, 1] for text in texts], "problems": problems}
+
+
+HANDLERS: "dict[str, Callable[[dict[str, Any]], dict[str, Any]]]" = {
+    "connect": connect,
+    "mark": mark,
+    "listen": listen,
+    "sniff": receive,
+}
+
+
+def main() -> None:
+    serve(lambda request: HANDLERS[request["do"]](request), SILENCE)

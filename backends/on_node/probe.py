@@ -1,0 +1,62 @@
+"""The network probe: inspects and tests a node's networking, as root.
+
+Each request runs in the network namespace that it names.
+"""
+
+from collections.abc import Callable
+from typing import Any
+
+from backends.on_node import capturing, netlink, ports, reading, sending, sniffing
+from backends.on_node.namespaces import PROCESSES, enter
+from backends.on_node.server import in_parallel, serve, write_part
+
+#: Seconds without a request before exiting: the client may have vanished.
+SILENCE = 90
+
+
+def _resolve(request: "dict[str, Any]") -> "dict[str, Any]":
+    names, limit = request["names"], request["limit"]
+    if request.get("server"):
+        return {"named": in_parallel(lambda name: sending.resolve_at(request["server"], name, limit), names)}
+    pids = PROCESSES.of(request["at"]) if request["at"] else [1]
+    if not pids:
+        return {"named": []}
+    resolver = sending.ResolverConfig("/proc/%d/root" % pids[0], names)
+    return {"named": in_parallel(lambda name: sending.resolve(name, resolver, limit), names)}
+
+
+def _ping(request: "dict[str, Any]") -> "dict[str, Any]":
+    to, limit, count = request["to"], request["limit"], request.get("count", 0)
+    by_size = in_parallel(lambda size: sending.ping(to, size, limit, count), request["sizes"])
+    return {"pinged": [result for results in by_size for result in results]}
+
+
+HANDLERS: "dict[str, Callable[[dict[str, Any]], dict[str, Any]]]" = {
+    "process": lambda request: {"pid": (PROCESSES.of(request["at"]) or [1])[0]},
+    "container": lambda request: reading.container(request["at"], request.get("words", [])),
+    "node": lambda request: reading.node(),
+    "overlay": lambda request: reading.overlay(request["at"]),
+    "balancer": lambda request: reading.balancer(request["at"]),
+    "rules": lambda request: {"rules": reading.rules()},
+    "dials": lambda request: sniffing.connect_attempts(request["limit"]),
+    "route_get": lambda request: {"routes": [netlink.route_to(address) for address in request["to"]]},
+    "connect": ports.connect,
+    "resolve": _resolve,
+    "ping": _ping,
+    "capture": lambda request: capturing.capture(request, lambda part: write_part(request, **part)),
+    "hold": lambda request: capturing.hold(request["name"], request["seconds"]),
+    "sniff": lambda request: sniffing.sniff(
+        request["port"], request["limit"], lambda: write_part(request), request.get("marks", 0)
+    ),
+    "mark": ports.mark,
+}
+
+
+def handle(request: "dict[str, Any]") -> "dict[str, Any]":
+    if request.setdefault("at", "") or request["do"] != "process":  # without ``at``, "process" is a liveness check
+        enter(request["at"])
+    return HANDLERS[request["do"]](request)
+
+
+def main() -> None:
+    serve(handle, SILENCE)

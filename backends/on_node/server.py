@@ -1,0 +1,54 @@
+"""Answers requests concurrently, each on a thread of its own."""
+
+import os
+import threading
+import traceback
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from backends.on_node.protocol import requests, write
+
+#: Maximum number of concurrent requests.
+MAX_CONCURRENT = 64
+_slots = threading.Semaphore(MAX_CONCURRENT)
+
+
+def reason(error: OSError) -> str:
+    return error.strerror or str(error)
+
+
+def write_part(request: "dict[str, Any]", **part: object) -> None:
+    """Sends a part of the response to ``request``; more will follow."""
+    write(dict(part, id=request["id"], more=True))
+
+
+def in_parallel(function: "Callable[[Any], Any]", items: "Iterable[Any]") -> "list[Any]":
+    """Returns ``function(item)`` for each item, running each call on a thread. Calls that raise are left out.
+
+    A new thread starts in the network namespace of the thread that creates it.
+    """
+    results = []  # type: list[Any]
+    threads = [threading.Thread(target=lambda one: results.append(function(one)), args=(item,)) for item in items]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    return results
+
+
+def serve(handle: "Callable[[dict[str, Any]], dict[str, Any]]", silence: int) -> None:
+    """Answers each request with the result of ``handle``. Exits at EOF, or after ``silence`` seconds without input."""
+
+    def respond(request: "dict[str, Any]") -> None:
+        with _slots:
+            try:
+                response = handle(request)
+            except OSError as error:
+                response = {"problem": reason(error)}
+            except Exception as error:
+                response = {"problem": "%s: %s" % (type(error).__name__, error), "trace": traceback.format_exc()}
+        write(dict(response, id=request["id"]))
+
+    for request in requests(silence):
+        threading.Thread(target=respond, args=(request,), daemon=True).start()
+    os._exit(0)

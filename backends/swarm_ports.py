@@ -1,0 +1,154 @@
+"""The ports that Swarm needs between nodes, and the test of them that join, doctor and trace share.
+
+TCP is tested by connecting. UDP and ESP (IPsec) are tested by sending packets and watching for them at the target.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import Any, TypeVar
+
+from backends.errors import BackendError, TimedOut, Unsupported
+from backends.model import Node, Snapshot
+from backends.probe import responses
+
+_Response = TypeVar("_Response")
+#: Default manager port, and the gossip port of all nodes.
+MANAGER_PORT, GOSSIP_PORT = 2377, 7946
+#: Names of ports. ``ESP`` stands for encrypted packets, which have no port.
+GOSSIP_TCP, GOSSIP_UDP, ESP = f"{GOSSIP_PORT} tcp", f"{GOSSIP_PORT} udp", "ESP"
+#: Seconds that a packet may take.
+PACKET_TIMEOUT = 1.2
+#: Source node, target node and the name of a port.
+PortCheck = tuple[str, str, str]
+
+
+def manager_port(node: Node | None) -> int:
+    """Returns the port of a manager's swarm API, or the default (2377) if it is unknown."""
+    return node.manager.port if node is not None and node.manager is not None else MANAGER_PORT
+
+
+def data_path_port(snapshot: Snapshot) -> int:
+    """Returns the UDP port for the swarm's VXLAN traffic; 4789 by default."""
+    return (snapshot.swarm.data_path_port if snapshot.swarm is not None else 0) or 4789
+
+
+def tcp_ports(manager: int) -> tuple[str, ...]:
+    """Returns the names of a node's TCP ports. ``manager`` is its manager port, or 0 for a worker."""
+    return (f"{manager} tcp", GOSSIP_TCP) if manager else (GOSSIP_TCP,)
+
+
+def udp_ports(data_port: int) -> tuple[str, ...]:
+    return GOSSIP_UDP, f"{data_port} udp"
+
+
+def split_port(name: str) -> tuple[int, str]:
+    """Splits the name of a port, such as ``7946 tcp``, into number and protocol; ``(0, "")`` for ESP."""
+    number, _, protocol = name.partition(" ")
+    return int(number) if protocol else 0, protocol
+
+
+class PortTester:
+    """Runs port tests on one machine. Each method raises ``BackendError`` if the machine cannot do its part.
+
+    ``request`` sends a request to dnet-tui's program there, and returns ``None`` if there is no response. Without it,
+    ``problem`` says why the program does not run.
+    """
+
+    def __init__(self, request: Callable[..., Awaitable[Any]] | None = None, problem: str = "") -> None:
+        self._request, self._problem = request, problem
+        self.can_send = request is not None
+
+    async def request(self, kind: type[_Response], do: str, **values: object) -> _Response:
+        if self._request is None:
+            raise Unsupported(self._problem)
+        response: _Response | None = await self._request(kind, do, **values)
+        if response is None:
+            raise TimedOut("no response")
+        return response
+
+    async def connect(self, to: Sequence[tuple[str, int]], limit: float) -> Sequence[responses.ConnectResult]:
+        """Tries a TCP connection to each (host, port), for up to ``limit`` seconds."""
+        return (await self.request(responses.ConnectResults, "connect", to=to, limit=limit)).connected
+
+    async def send(self, packets: Sequence[tuple[str, int, str]]) -> Sequence[str]:
+        """Sends each (host, port, text). Returns an error message for each packet; empty if it was sent."""
+        return (await self.request(responses.MarkResults, "mark", to=packets)).problems
+
+
+async def run_checks(
+    checks: Sequence[PortCheck],
+    testers: Mapping[str, PortTester],
+    addresses: Mapping[str, str],
+    *,
+    retry: bool,
+    limit: float = PACKET_TIMEOUT,
+) -> tuple[dict[PortCheck, str], dict[PortCheck, str]]:
+    """Runs ``checks`` concurrently. Returns the results, and the reason for each check that could not run.
+
+    A result is ``ok``, ``lost``, ``filtered`` (the packet reached the target's interface but not its sockets),
+    ``refused``, or a kernel error. With ``retry``, each packet is sent three times. Never raises ``BackendError``.
+    """
+    marker, results, have_sent = f"dnet{secrets.token_hex(4)}", dict[PortCheck, str](), set[str]()
+    unsent: dict[PortCheck, str] = {}
+    skipped = {check: "its address is unknown" for check in checks if not addresses[check[1]]}
+    connecting, sending, receiving = (dict[str, list[PortCheck]]() for _ in range(3))
+    for check in checks:
+        if check not in skipped:
+            (connecting if check[2].endswith("tcp") else sending).setdefault(check[0], []).append(check)
+            if not check[2].endswith("tcp") and testers[check[0]].can_send:
+                receiving.setdefault(check[1], []).append(check)
+    started = {node: asyncio.Event() for node in receiving}
+
+    def destination(check: PortCheck) -> tuple[str, int]:
+        return addresses[check[1]], split_port(check[2])[0]
+
+    def text(check: PortCheck) -> str:
+        return f"{marker} {check[0]} {check[2]}"
+
+    async def connect(node: str, own: list[PortCheck]) -> None:
+        connected = await testers[node].connect(list(map(destination, own)), limit)
+        found = {(one.host, one.port): one.result for one in connected}
+        for check in own:
+            if result := found.get(destination(check)):
+                results[check] = {"open": "ok", "timed out": "lost"}.get(result, result)
+
+    async def send(node: str, own: list[PortCheck]) -> None:
+        await asyncio.gather(*(event.wait() for event in started.values()))
+        for attempt in range(3 if retry else 1):
+            await asyncio.sleep(PACKET_TIMEOUT / 4 if attempt else 0)
+            problems = await testers[node].send([(*destination(check), text(check)) for check in own])
+            have_sent.add(node)
+        unsent.update((check, problem) for check, problem in zip(own, problems, strict=False) if problem)
+
+    async def receive(node: str, own: list[PortCheck]) -> None:
+        ports = sorted({destination(check)[1] for check in own})
+        seconds = max(limit, PACKET_TIMEOUT * (2 if retry else 1))
+        values = {"port": 0, "ports": ports, "marker": marker, "marks": len(own), "limit": seconds}
+        try:
+            seen = await testers[node].request(responses.SniffResult, "sniff", started=started[node], **values)
+        finally:
+            started[node].set()
+        for check in own:
+            stages = {stage for stage, _, _, payload, _ in seen.packets if payload == text(check)}
+            if "passed" in stages:
+                results[check] = "ok"
+            elif problem := seen.problems.get(destination(check)[1]):
+                skipped[check] = problem
+            elif check[0] in have_sent:
+                results[check] = "filtered" if "arrived" in stages else "lost"
+            else:
+                skipped.setdefault(check, "a node responded too slowly")
+
+    async def run(step: Callable[[str, list[PortCheck]], Awaitable[None]], node: str, own: list[PortCheck]) -> None:
+        try:
+            await step(node, own)
+        except BackendError as error:
+            skipped.update(dict.fromkeys(own, str(error).rstrip(".")))
+
+    steps = ((receive, receiving), (send, sending), (connect, connecting))
+    await asyncio.gather(*(run(step, node, own) for step, by_node in steps for node, own in by_node.items()))
+    results |= unsent
+    return {check: results[check] for check in checks if check in results}, skipped
