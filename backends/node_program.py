@@ -50,17 +50,21 @@ _AWK = (
     '{ trap "" PIPE; cat <&3 & while sleep 1 && kill -0 $! && echo; do :; done; kill $!; wait; } 3<&0 2>/dev/null | '
     '{ printf %b "$program" | LC_ALL=C awk -W interactive -v title="$0" -f /dev/fd/4 4<&0 <&3 2>/dev/null; } 3<&0'
 )
-#: Python code that registers the modules on the node as if they were installed, and runs the last one.
+#: Python code that imports the modules on the node as if they were installed. To save memory, it avoids ``importlib``
+#: and ``compile``.
 _LOAD = """
-import sys, types
-for name in ("backends", "backends.on_node"):
-    package = sys.modules[name] = types.ModuleType(name)
-    package.__path__ = []
-for name, text in %a:
-    module = types.ModuleType("backends.on_node." + name)
-    sys.modules[module.__name__] = vars(package)[name] = module
-    exec(compile(text, name, "exec"), vars(module))
-module.main()
+import sys
+sources = dict(%a)
+class Importer:
+    def find_spec(self, name, path, target=None):
+        return type(sys.__spec__)(name, self, is_package=True) if name in sources else None
+    def create_module(self, spec):
+        return None
+    def exec_module(self, module):
+        exec(sources[module.__name__], vars(module))
+sys.meta_path.insert(0, Importer())
+from %s import main
+main()
 """
 
 
@@ -70,7 +74,7 @@ class Part:
 
     name: str
     modules: str
-    """Its modules in ``backends.on_node``, in dependency order. The last one has the function ``main``."""
+    """Its modules in ``backends.on_node``. The last one has the function ``main``."""
     imports: str
     """Standard modules that an interpreter must have: Python may be too old, or lack its standard library."""
     root: Literal["never", "optional", "required"]
@@ -108,7 +112,8 @@ class Part:
 
     def python(self) -> str:
         """Returns this part as one Python script."""
-        return _LOAD % [(name, _file(f"{name}.py").decode()) for name in self.modules.split()]
+        modules = [(f"backends.on_node.{name}", _file(f"{name}.py").decode()) for name in self.modules.split()]
+        return _LOAD % ([("backends", ""), ("backends.on_node", ""), *modules], modules[-1][0])
 
 
 METRICS = Part("metrics", "protocol procfs metrics", "enum, json, resource, zlib", "never", awk="metrics.awk")
