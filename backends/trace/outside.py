@@ -336,14 +336,12 @@ def _over_mesh(pair: Pair) -> NetworkFault | None:
         )
         if ping is not None and ping.result == "timed out" and pair.b is not None and backend.node_id != pair.b.node_id:
             backend_node = pair.evidence.view.name(backend.node_id)
-            return pair.fault(
-                FaultCause.VXLAN_BLOCKED,
-                (
-                    f"{_target_node(pair)} cannot reach {backend.name} on {backend_node}, "
-                    f"to which it forwards port {pair.port}."
-                ),
-                pair.allow_command(backend.node_id, pair.address, f"{pair.evidence.view.data_port} udp"),
-                backend_node,
+            return pair.blocked(
+                pair.b.node_id,
+                backend.node_id,
+                (f"{pair.evidence.view.data_port} udp",),
+                f"{_target_node(pair)} cannot reach {backend.name} on {backend_node}, "
+                f"to which it forwards port {pair.port}.",
                 f"{backend.name} does not respond at its ingress network address, {ping.host}",
             )
     return None

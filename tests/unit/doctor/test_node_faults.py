@@ -8,6 +8,7 @@ import pytest
 
 from backends.doctor.connectivity import faults
 from backends.doctor.measure import Measurements
+from backends.faults.between import undecrypted
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.faults.node import unblock_commands
 from backends.faults.view import NetworkState
@@ -133,3 +134,13 @@ def test_a_rule_for_a_longer_address_is_not_deleted(source, expected):
 @pytest.mark.parametrize("value", ["", "true", "false"])
 def test_an_overlay_is_encrypted_whatever_the_value_of_the_option(value):
     assert Network(id="n", name="n", options={"encrypted": value}).encrypted
+
+
+@pytest.mark.parametrize(
+    ("missing", "cause", "fix"),
+    [((), FaultCause.ENCRYPTION, "systemctl restart docker"), (("esp4",), FaultCause.KERNEL_MODULE, "modprobe esp4")],
+)
+def test_undecrypted_packets_are_due_to_esp4_or_keys(missing: tuple[str, ...], cause: FaultCause, fix: str) -> None:
+    state = NetworkState(view().snapshot, nodes={"two": responses.NodeNetState(missing=missing)})
+    fault = undecrypted(state, NODES, NetworkFault(FaultCause.ENCRYPTION, "No keys.", fix_on="two"), "no traffic")
+    assert (fault.cause, fault.fix, fault.fix_on) == (cause, fix, "two")
