@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterator
 from functools import lru_cache
-from ipaddress import ip_address
 
 from backends.model import LinkState, Snapshot
+from backends.model.node_reports import Hello, SocketChanges, TrafficReport
 from backends.network_survey import skip_reason
+from backends.on_node.tables import parse_address
 from backends.state.grouping import Memo
 from backends.traffic.flow import NO_RESPONSE_YET, ListeningPort, Traffic
 from backends.traffic.names import ReverseDnsCache
 from backends.traffic.owners import Owners
 from backends.traffic.pairing import ContainerSockets, Lifetime, SocketPair, pair
-from backends.watcher.reports import Hello, SocketChanges, TrafficReport
 
 #: Seconds for which closed connections are remembered.
 RECENT = 300.0
@@ -222,12 +222,4 @@ def _socket(text: str, order: str) -> tuple[str, int]:
     return _address(address, order), int(port, 16)
 
 
-@lru_cache(maxsize=16384)
-def _address(text: str, order: str) -> str:
-    """Parses a hexadecimal IP address from ``/proc/net/tcp``; ``order`` is the node's byte order."""
-    data = bytes.fromhex(text)
-    if order == "little":
-        data = b"".join(data[at : at + 4][::-1] for at in range(0, len(data), 4))
-    if len(data) == 16 and data.startswith(bytes(10) + b"\xff\xff"):
-        data = data[12:]  # IPv4 in IPv6
-    return str(ip_address(data))
+_address = lru_cache(maxsize=16384)(parse_address)

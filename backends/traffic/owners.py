@@ -12,11 +12,11 @@ from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 from typing import NamedTuple
 
 from backends.model import RUNNING, Container, Key, Kind, Network, Service, Snapshot, Task
+from backends.model.load import ID_LENGTH
 from backends.state.grouping import Grouping, Memo
 from backends.state.ports import PublishedAt
 from backends.state.relations import relations
 from backends.traffic.flow import FlowEndpoint, Via, is_loopback
-from backends.watcher.reports import ID_LENGTH
 
 #: Per-node network for the tasks' outbound traffic and their host-mode ports.
 GATEWAY = "docker_gwbridge"
