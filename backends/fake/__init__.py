@@ -1,7 +1,7 @@
-"""Simulated Docker Engine for ``--demo`` and the tests, served by a real HTTP server on a unix socket.
+"""Simulated Docker Engine for ``--demo``, served by a real HTTP server on a unix socket.
 
-``FakeServer`` runs in the caller's event loop, ``ThreadedFakeServer`` in a thread of its own, and ``python -m
-backends.fake`` as a process.
+``FakeServer`` runs in the caller's event loop, and ``ThreadedFakeServer`` in a thread of its own. ``tests.fake`` adds
+more scenes, injected faults and request counters.
 """
 
 from __future__ import annotations

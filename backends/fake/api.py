@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 
 from backends.fake.http import HttpError, HttpRequest, Reply
@@ -12,40 +12,6 @@ from backends.fake.make.node import LOCKED, NO_LEADER, NOT_IN_SWARM, NOT_MANAGER
 from backends.fake.swarm.orchestrator import Orchestrator
 from backends.fake.swarm.rollout import Rollouts
 from backends.fake.world import FakeHost, World
-
-
-@dataclass(eq=False)
-class Flood:
-    """Settings for flooding log streams with lines, to simulate very busy containers.
-
-    ``rate`` is the lines per second sent to each client that follows a log; 0 turns the flood off.
-    """
-
-    rate: float = 0.0
-    sent: int = 0
-    """Total number of log lines sent to clients while ``rate`` was non-zero."""
-
-
-@dataclass(eq=False)
-class RequestCounters:
-    """Request counts and response bytes by path template, such as ``/containers/{id}/json``."""
-
-    requests: dict[str, int] = field(default_factory=dict)
-    bytes: dict[str, int] = field(default_factory=dict)
-
-    @property
-    def total(self) -> int:
-        return sum(self.requests.values())
-
-    def record(self, path: str, size: int = 0, *, request: bool = False) -> None:
-        """Adds ``size`` response bytes to the total for ``path``. If ``request`` is set, also counts one request."""
-        if request:
-            self.requests[path] = self.requests.get(path, 0) + 1
-        self.bytes[path] = self.bytes.get(path, 0) + size
-
-    def reset(self) -> None:
-        self.requests.clear()
-        self.bytes.clear()
 
 
 @dataclass(eq=False)
@@ -58,8 +24,10 @@ class Api:
     rollouts: Rollouts
     start_standalone: Callable[[str, str], Awaitable[str]]
     """Starts the engine of a host outside the swarm, given its name and address. Returns its socket path."""
-    flood: Flood = field(default_factory=Flood)
-    counters: RequestCounters = field(default_factory=RequestCounters)
+    flood: Callable[..., Callable[[float], bytes | None]] | None = None
+    """Hook for benchmarks. Given a followed log's format and sources, returns a function of the time that supplies the
+    log's next output, or ``None`` for the regular lines.
+    """
 
     def require_manager(self) -> None:
         """Raises ``HttpError`` 503 or 500 unless this engine is a manager with quorum."""

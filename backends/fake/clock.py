@@ -1,4 +1,4 @@
-"""The simulation's clock and its scheduler of delayed callbacks."""
+"""The simulation's scheduler of delayed callbacks."""
 
 from __future__ import annotations
 
@@ -8,24 +8,8 @@ import heapq
 import itertools
 import logging
 from collections.abc import Callable
-from dataclasses import dataclass
 
 _LOG = logging.getLogger(__name__)
-#: Fixed time for screenshots and tests: 24 November 2026, 14:32:07 UTC.
-FIXED_TIME = 1795530727.5
-
-
-@dataclass
-class FixedClock:
-    """Clock that moves only when advanced; for screenshots and tests. Call it like ``time.time``."""
-
-    at: float = FIXED_TIME
-
-    def __call__(self) -> float:
-        return self.at
-
-    def advance(self, seconds: float) -> None:
-        self.at += seconds
 
 
 class Schedule:

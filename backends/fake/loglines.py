@@ -5,7 +5,6 @@ from __future__ import annotations
 import random
 from dataclasses import dataclass
 
-from backends.fake.attacks import ATTACKS
 from backends.fake.engine_json import Obj
 from backends.fake.profiles import profile_of
 from backends.wire import rfc3339
@@ -118,12 +117,8 @@ def _plain(r: random.Random, n: int) -> tuple[int, str]:
     return 1, f"tick {n}"
 
 
-def _hostile(r: random.Random, n: int) -> tuple[int, str]:
-    return 1 + n % 2, ATTACKS[n % len(ATTACKS)]
-
-
-_KINDS = {
-    "hostile": (_hostile, 0.5),
+#: The function that writes a line, and the seconds between lines, by ``Profile.log``.
+LOG_KINDS = {
     "api": (_api, 0.4),
     "apache": (_apache, 1.5),
     "nginx": (_nginx, 0.8),
@@ -142,7 +137,7 @@ class Log:
 
     def __init__(self, container: Obj) -> None:
         self._container = container
-        self._make, self.pace = _KINDS[profile_of(container["Config"]["Image"]).log]
+        self._make, self.pace = LOG_KINDS[profile_of(container["Config"]["Image"]).log]
         state = container["State"]
         self.start = rfc3339.parse(state["StartedAt"]) or 0.0
         ended = None if state["Running"] else rfc3339.parse(state["FinishedAt"])

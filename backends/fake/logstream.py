@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import heapq
 import struct
-import time
 from collections.abc import AsyncIterator, Callable, Iterable
 from dataclasses import dataclass
 
@@ -80,7 +79,7 @@ def incomplete_log_warning(world: World, tasks: Iterable[Obj]) -> str:
 
 
 @dataclass(frozen=True)
-class _LogFormat:
+class LogFormat:
     stdout: bool
     stderr: bool
     timestamps: bool
@@ -102,59 +101,11 @@ class _LogFormat:
         return data if self.tty else struct.pack(">BxxxL", stream, len(data)) + data
 
 
-class _LogFlood:
-    """Generates log output at a high rate by repeating preformatted lines with new timestamps."""
-
-    _DISTINCT_LINES = 500
-
-    def __init__(self, log_format: _LogFormat, logs: list[tuple[LogSource, Log]]) -> None:
-        self._format, self._logs = log_format, logs
-        self._cache: list[tuple[int, bytes]] = []
-        self._next = 0
-        self._at: float | None = None
-
-    def pause(self) -> None:
-        self._at = None
-
-    def due(self, rate: float) -> int:
-        """Returns how many log lines to emit now, to keep up a pace of ``rate`` lines per second."""
-        clock = time.monotonic()
-        count = 0 if self._at is None else int(rate * (clock - self._at))
-        self._at = clock if self._at is None else self._at + count / rate
-        return count
-
-    def lines(self, count: int, now: float) -> bytes:
-        """Returns the next ``count`` log lines, as multiplexed frames or, for a TTY, as plain text."""
-        if not self._cache:
-            self._cache = [self._line(number) for number in range(self._DISTINCT_LINES)]
-        pieces = []
-        # Each repetition gets its own timestamp, because readers deduplicate equal lines with the same time.
-        for start in range(0, count, len(self._cache)):
-            stamp = f"{rfc3339.render(now + start * 1e-6)} ".encode() if self._format.timestamps else b""
-            numbers = range(self._next, self._next + min(count - start, len(self._cache)))
-            batch = [self._cache[number % len(self._cache)] for number in numbers]
-            self._next += len(numbers)
-            if self._format.tty:
-                pieces += [stamp + text for stream, text in batch if stream]
-            else:
-                head, size = struct.Struct(">BxxxL").pack, len(stamp)
-                pieces += [head(stream, size + len(text)) + stamp + text for stream, text in batch if stream]
-        return b"".join(pieces)
-
-    def _line(self, number: int) -> tuple[int, bytes]:
-        """Returns (stream number, text) for a log line. The stream number is 0 if the client did not request it."""
-        source, log = self._logs[number % len(self._logs)]
-        line = log.line(number)
-        text = f"{source.details} {line.text}" if self._format.details else line.text
-        shown = self._format.stdout if line.stream == 1 else self._format.stderr
-        return (line.stream if shown else 0), text.encode("utf-8", "surrogateescape") + b"\n"
-
-
 def open_log(
     api: Api, request: HttpRequest, find: FindSources, *, tty: bool, swarm: bool = False, final_message: str = ""
 ) -> Stream:
     """Returns the simulated response to ``docker logs`` or, with ``swarm``, to ``docker service logs``."""
-    log_format = _LogFormat(
+    log_format = LogFormat(
         request.flag("stdout"), request.flag("stderr"), request.flag("timestamps"), request.flag("details"), tty
     )
     if not (log_format.stdout or log_format.stderr):
@@ -171,9 +122,7 @@ def open_log(
     return Stream(_parts([*past, log_format.framed(3, final_message.encode())] if final_message else past, None), kind)
 
 
-def _past(
-    sources: list[LogSource], log_format: _LogFormat, since: float, until: float, tail: int | None
-) -> list[bytes]:
+def _past(sources: list[LogSource], log_format: LogFormat, since: float, until: float, tail: int | None) -> list[bytes]:
     streams = ([(x.time, i, x) for x in Log(s.container).lines(since, until, tail)] for i, s in enumerate(sources))
     return [
         log_format.render(line, sources[i].details) for _, i, line in heapq.merge(*streams, key=lambda entry: entry[:2])
@@ -194,14 +143,14 @@ async def _parts(past: list[bytes], more: AsyncIterator[bytes] | None) -> AsyncI
 
 
 async def _follow(
-    api: Api, find: FindSources, log_format: _LogFormat, until: float, swarm: bool
+    api: Api, find: FindSources, log_format: LogFormat, until: float, swarm: bool
 ) -> AsyncIterator[bytes]:
     """Yields log lines as they are written, for ``follow=true``.
 
     A container's log ends when the container exits. A service log (``swarm``) never ends and includes new tasks. As in
     real Swarm, a node that has been down sends nothing more to streams that were already open.
     """
-    flood = _LogFlood(log_format, [(source, Log(source.container)) for source in find()])
+    flood = api.flood(log_format, find()) if api.flood else None
     sent: dict[str, int] = {}
     served: dict[str, bool] = {}
     active = True
@@ -211,11 +160,9 @@ async def _follow(
         active = swarm or any(source.container["State"]["Running"] for source in sources)
         for node_id in served:
             served[node_id] = served[node_id] and (not swarm or _is_ready(api.world, node_id))
-        if api.flood.rate:
-            api.flood.sent += (count := flood.due(api.flood.rate))
-            yield flood.lines(count, now)
+        if flood is not None and (output := flood(now)) is not None:
+            yield output
             continue
-        flood.pause()
         for source in sources:
             log = Log(source.container)
             start, end = sent.get(source.container["Id"], log.count(until)), log.count(now)

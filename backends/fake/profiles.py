@@ -40,7 +40,7 @@ if ($conn->connect_error) {
 ?>
 """
 
-_PROFILES: dict[str, Profile] = {
+PROFILES: dict[str, Profile] = {
     "hshar/webapp": Profile(
         ("bash", "sh"),
         "root",
@@ -109,13 +109,15 @@ def profile_of(image: str) -> Profile:
 
     An unknown image behaves like plain Debian.
     """
-    name = image.partition("@")[0]
-    repository = name.rpartition(":")[0] if ":" in name.rpartition("/")[2] else name
-    if repository in _PROFILES:
-        return _PROFILES[repository]
+    repository = repository_of(image)
+    if repository in PROFILES:
+        return PROFILES[repository]
     if repository.startswith(("prom/", "oliver006/")):
         program = repository.partition("/")[2]
         return Profile(("sh",), "nobody", "/", (f"/bin/{program}",), (), "logfmt", memory=24)
-    if repository.startswith("img"):
-        return Profile(("sh",), log="hostile")
     return Profile(("bash", "sh"))
+
+
+def repository_of(image: str) -> str:
+    name = image.partition("@")[0]
+    return name.rpartition(":")[0] if ":" in name.rpartition("/")[2] else name

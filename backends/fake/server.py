@@ -9,14 +9,11 @@ import os
 import re
 import shutil
 import tempfile
-from collections.abc import Awaitable, Callable
 from pathlib import Path
 from types import TracebackType
 
-from backends.fake.api import Api, RequestCounters, resolve
-from backends.fake.faults import Faults
+from backends.fake.api import Api, resolve
 from backends.fake.http import (
-    Hijack,
     HttpError,
     HttpRequest,
     HttpResponse,
@@ -28,12 +25,11 @@ from backends.fake.http import (
     read_request,
 )
 from backends.fake.make.network import add_builtin_networks
-from backends.fake.make.node import GIB, LOST_LEADER
+from backends.fake.make.node import GIB
 from backends.fake.routes import (  # noqa: F401  each registers its handlers
     archive,
     change_local,
     change_swarm,
-    control,
     execs,
     images,
     new_container,
@@ -41,7 +37,7 @@ from backends.fake.routes import (  # noqa: F401  each registers its handlers
     read_swarm,
     streams,
 )
-from backends.fake.scenario import Scene, open_scene
+from backends.fake.scenario import SCENARIOS, Scene
 from backends.fake.world import FakeHost, World
 
 _LOG = logging.getLogger(__name__)
@@ -61,29 +57,16 @@ class FakeServer:
         path: str | Path | None = None,
         *,
         node: str = "",
-        clock: Callable[[], float] | None = None,
-        seed: int = 1,
-        api: str = "",
-        count: int = 100,
-        rate: float = 0.0,
         engine: FakeHost | None = None,
     ) -> None:
-        self.scene = (
-            open_scene(scenario, clock=clock, seed=seed, count=count, rate=rate)
-            if isinstance(scenario, str)
-            else scenario
-        )
+        self.scene = SCENARIOS[scenario]() if isinstance(scenario, str) else scenario
         self.world: World = self.scene.world
         host = engine or self.world.hosts[node or self.scene.host]
-        if api:
-            host.api = api
         self.api = Api(self.world, host, self.scene.orchestrator, self.scene.rollouts, self._start_standalone)
-        self.faults = Faults()
         self._folder: str | None = None
         self._path = str(path) if path is not None else ""
         self._server: asyncio.AbstractServer | None = None
         self._background: list[asyncio.Task[None]] = []
-        self._pending_changes: list[asyncio.Task[None]] = []
         self.child_servers: dict[tuple[str, str], FakeServer] = {}
         """Servers started by this one. The key is ``(name, "")`` for a node and ``(name, address)`` for other hosts."""
         self._connections: dict[asyncio.Task[None], asyncio.StreamWriter] = {}
@@ -91,10 +74,6 @@ class FakeServer:
     @property
     def socket_path(self) -> str:
         return self._path
-
-    @property
-    def counters(self) -> RequestCounters:
-        return self.api.counters
 
     async def __aenter__(self) -> FakeServer:
         await self.start()
@@ -140,23 +119,14 @@ class FakeServer:
         with contextlib.suppress(FileNotFoundError):
             os.unlink(self._path)
 
-    async def restart(self, downtime: float = 0.0) -> None:
-        """Drops all connections and listens again after ``downtime`` seconds.
-
-        Past events are kept, so clients can still request them after reconnecting.
-        """
-        await self.hang_up()
-        await asyncio.sleep(downtime)
-        await self.listen()
-
     async def stop(self) -> None:
         """Stops the server and removes its socket."""
         for child in self.child_servers.values():
             await child.stop()
         self.child_servers.clear()
-        for task in (*self._background, *self._pending_changes):
+        for task in self._background:
             task.cancel()
-        await asyncio.gather(*self._background, *self._pending_changes, return_exceptions=True)
+        await asyncio.gather(*self._background, return_exceptions=True)
         if self._background:
             self.scene.alive = False
         self._background = []
@@ -171,7 +141,7 @@ class FakeServer:
         Starts that engine on first use. It simulates the same swarm as this server.
         """
         if (node, "") not in self.child_servers:
-            self.child_servers[node, ""] = FakeServer(self.scene, node=node)
+            self.child_servers[node, ""] = type(self)(self.scene, node=node)
             await self.child_servers[node, ""].start()
         return self.child_servers[node, ""].socket_path
 
@@ -185,7 +155,7 @@ class FakeServer:
             host = FakeHost(name, address)
             host.info.update({"NCPU": 4, "MemTotal": 8 * GIB, "_network_plugins": [], "_slow": name == "slow"})
             add_builtin_networks(self.world, host, swarm=False)
-            child = self.child_servers[name, address] = FakeServer(self.scene, engine=host)
+            child = self.child_servers[name, address] = type(self)(self.scene, engine=host)
             await child.start()
         return child.socket_path
 
@@ -211,28 +181,9 @@ class FakeServer:
         request = await read_request(reader)
         if request is None:
             return False
-        path = request.path
         try:
             self._strip_version(request)
-            path, call = resolve(request)
-            if not path.startswith("/_fake"):
-                self.counters.record(path, request=True)
-            fault = self.faults.take(request.path)
-            if fault is not None and fault.kind == "hang":
-                await self._until_disconnect(reader, self.faults.hang())
-                return False
-            if fault is not None and fault.kind == "refuse":
-                return False
-            if fault is not None and fault.kind == "error":
-                raise HttpError(500, fault.message)
-            if fault is not None and fault.kind == "undecided":
-                self.world.quorum = False
-                self._apply_on_quorum(call)
-                raise HttpError(500, f"rpc error: code = Unknown desc = {LOST_LEADER}")
-            reply = await call(self.api)
-            if fault is not None:
-                await self._send_broken(writer, reply, fault.kind)
-                return False
+            reply = await self._reply(request)
         except HttpError as problem:
             reply = json_response({"message": str(problem)}, problem.status)
         except Exception as error:
@@ -240,30 +191,17 @@ class FakeServer:
             _LOG.exception("%s %s", request.method, request.path)
             reply = json_response({"message": f"simulation: {error!r}"}, 500)
         if isinstance(reply, HttpResponse):
-            await self._send(request, writer, path, reply)
+            await self._send(request, writer, reply)
             return request.headers.get("connection", "").lower() != "close"
         if isinstance(reply, Stream):
-            await self._until_disconnect(reader, self._stream(writer, path, reply))
+            await self._until_disconnect(reader, self._stream(writer, reply))
         else:
             await reply.run(reader, writer)
         return False
 
-    def _apply_on_quorum(self, call: Callable[[Api], Awaitable[Reply]]) -> None:
-        """Runs the request handler ``call`` once the swarm regains quorum.
-
-        This simulates a change that is reported as failed during a quorum loss but is applied later.
-        """
-
-        async def apply() -> None:
-            await call(self.api)
-
-        def poll() -> None:
-            if self.world.quorum:
-                self._pending_changes.append(asyncio.create_task(apply()))
-            else:
-                self.world.schedule.after(0.05, poll)
-
-        self.world.schedule.after(0.0, poll)
+    async def _reply(self, request: HttpRequest) -> Reply:
+        _, call = resolve(request)
+        return await call(self.api)
 
     def _strip_version(self, request: HttpRequest) -> None:
         match = _VERSIONED.match(request.path)
@@ -293,7 +231,7 @@ class FakeServer:
             "Server": f"Docker/{self.api.host.engine} (linux)",
         }
 
-    async def _send(self, request: HttpRequest, writer: asyncio.StreamWriter, path: str, reply: HttpResponse) -> None:
+    async def _send(self, request: HttpRequest, writer: asyncio.StreamWriter, reply: HttpResponse) -> None:
         headers = self._headers(reply.type) | reply.headers
         bodiless = reply.status in (204, 304)
         if not bodiless:
@@ -301,31 +239,17 @@ class FakeServer:
         body = b"" if bodiless or request.method == "HEAD" else reply.body
         writer.write(head(reply.status, headers))
         writer.write(body)
-        self.counters.record(path, len(body))
         await writer.drain()
 
-    async def _stream(self, writer: asyncio.StreamWriter, path: str, reply: Stream) -> None:
+    async def _stream(self, writer: asyncio.StreamWriter, reply: Stream) -> None:
         writer.write(head(200, self._headers(reply.type) | {"Transfer-Encoding": "chunked"}))
         await writer.drain()
         async with contextlib.aclosing(reply.parts) as parts:  # type: ignore[type-var]
             async for part in parts:
                 if part:
-                    self.counters.record(path, len(part))
                     writer.write(chunk(part))
                     await writer.drain()
         writer.write(chunk(b""))
-        await writer.drain()
-
-    async def _send_broken(self, writer: asyncio.StreamWriter, reply: Reply, kind: str) -> None:
-        if isinstance(reply, Hijack):
-            return
-        body = reply.body if isinstance(reply, HttpResponse) else b'{"status":"start","id":"0123'
-        if kind == "malformed":
-            body = b'{"this is": not JSON]\n'
-        size = len(body) * (2 if kind == "cut" else 1)
-        body = body[: len(body) // 2] if kind == "cut" and isinstance(reply, HttpResponse) else body
-        writer.write(head(200, self._headers(reply.type) | {"Content-Length": str(max(size, len(body)))}))
-        writer.write(body)
         await writer.drain()
 
     async def _until_disconnect(self, reader: asyncio.StreamReader, work: object) -> None:

@@ -8,7 +8,6 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 from pathlib import Path
-from types import TracebackType
 from typing import Any, TypeVar
 
 from backends.fake.scenario import Scene
@@ -18,15 +17,12 @@ _T = TypeVar("_T")
 
 
 class ThreadedFakeServer:
-    """``FakeServer`` whose loop runs in a daemon thread: ``with ThreadedFakeServer("demo") as server``."""
+    """``FakeServer`` whose loop runs in a daemon thread, between ``start`` and ``stop``."""
 
-    def __init__(
-        self,
-        scenario: str | Scene = "demo",
-        path: str | Path | None = None,
-        **options: Any,
-    ) -> None:
-        self._make = functools.partial(FakeServer, scenario, path, **options)
+    server_class = FakeServer
+
+    def __init__(self, scenario: str | Scene = "demo", path: str | Path | None = None, **options: Any) -> None:
+        self._make = functools.partial(self.server_class, scenario, path, **options)
         self._ready = threading.Event()
         self._failure: BaseException | None = None
         self._server: FakeServer | None = None
@@ -66,20 +62,9 @@ class ThreadedFakeServer:
                 pass
         self._thread.join(timeout=5)
 
-    def __enter__(self) -> ThreadedFakeServer:
-        return self.start()
-
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
-        self.stop()
-
     @property
     def server(self) -> FakeServer:
-        """The simulated server, which runs in another thread.
-
-        Its counters may be read directly. For anything else, use ``self.call``, which runs a function in that thread.
-        """
+        """The simulated server, which runs in another thread. Use ``call`` to read or change its simulation."""
         if self._server is None:
             raise RuntimeError("the server was not started")
         return self._server

@@ -76,8 +76,6 @@ class World:
         self.secrets: dict[str, Obj] = {}
         self.hosts: dict[str, FakeHost] = {}
         self.quorum = True
-        self.event_rate = 0.0
-        """Events per second in the synthetic scenario."""
         self.failing: Failing = []
         self.rendered: dict[tuple[str, str], bytes] = {}
         """Cache of JSON-encoded list rows by kind and ID; invalidated by ``touch``."""

@@ -10,7 +10,7 @@ from backends.fake.api import Api, route
 from backends.fake.engine_json import Obj, hex_id
 from backends.fake.http import HttpError, HttpRequest, HttpResponse, json_response
 from backends.fake.make.network import add_network, network_json
-from backends.fake.make.storage import VOLUME_SIZE, add_volume
+from backends.fake.make.storage import add_volume
 
 
 @route("POST", "/containers/{id}/start")
@@ -225,22 +225,6 @@ def disconnect(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     return HttpResponse()
 
 
-@route("POST", "/networks/prune")
-def prune_networks(api: Api, request: HttpRequest) -> HttpResponse:
-    """Removes networks that no service or running container uses, even if stopped containers are attached."""
-    world, host = api.world, api.host
-    removed = []
-    for network in [*host.networks.values(), *world.networks.values()]:
-        if network["Name"] in ("bridge", "host", "none", "docker_gwbridge") or network.get("Ingress"):
-            continue
-        try:
-            remove_network(api, request, network["Id"])
-        except HttpError:
-            continue
-        removed.append(network["Name"])
-    return json_response({"NetworksDeleted": removed or None})
-
-
 @route("POST", "/volumes/create")
 def create_volume(api: Api, request: HttpRequest) -> HttpResponse:
     """Creates a volume, or returns the existing one of that name."""
@@ -263,18 +247,3 @@ def remove_volume(api: Api, request: HttpRequest, name: str) -> HttpResponse:
     del host.volumes[name]
     api.world.emit(host, "volume", "destroy", name, driver="local")
     return HttpResponse(204)
-
-
-@route("POST", "/volumes/prune")
-def prune_volumes(api: Api, request: HttpRequest) -> HttpResponse:
-    """Removes volumes that no container uses; only anonymous ones unless the ``all`` filter is set."""
-    every = "all" in request.filters()
-    used = {m.get("Name") for c in api.host.containers.values() for m in c["Mounts"]}
-    removed = [
-        name
-        for name, volume in api.host.volumes.items()
-        if name not in used and (every or "com.docker.volume.anonymous" in (volume["Labels"] or {}))
-    ]
-    for name in removed:
-        remove_volume(api, request, name)
-    return json_response({"VolumesDeleted": removed or None, "SpaceReclaimed": len(removed) * VOLUME_SIZE})

@@ -149,3 +149,15 @@ def _register_routes(kind: str) -> None:
 
 for _kind in ("config", "secret"):
     _register_routes(_kind)
+
+
+@route("POST", "/_fake/machine")
+async def machine(api: Api, request: HttpRequest) -> HttpResponse:
+    """Returns the engine socket of a simulated host outside the swarm, creating the host if necessary.
+
+    The query parameters ``name`` and ``address`` describe the host.
+    """
+    name, address = request.query.get("name", ""), request.query.get("address", "")
+    if not name:
+        raise HttpError(400, "a machine needs a name")
+    return json_response({"socket": await api.start_standalone(name, address)})

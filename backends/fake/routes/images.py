@@ -84,19 +84,6 @@ def remove(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     return json_response([*({"Untagged": tag} for tag in image["RepoTags"]), {"Deleted": image["Id"]}])
 
 
-@route("POST", "/images/prune")
-def prune(api: Api, request: HttpRequest) -> HttpResponse:
-    """Removes images that no container uses; only untagged ones unless ``dangling=false`` is set."""
-    every = "false" in request.filters().get("dangling", ())
-    used = {c["Image"] for c in api.host.containers.values()}
-    removed = [i for i in api.host.images.values() if i["Id"] not in used and (every or not i["RepoTags"])]
-    for image in removed:
-        del api.host.images[image["Id"]]
-        api.world.emit(api.host, "image", "delete", image["Id"], name=image["Id"])
-    deleted = [{"Deleted": found["Id"]} for found in removed]
-    return json_response({"ImagesDeleted": deleted or None, "SpaceReclaimed": sum(found["Size"] for found in removed)})
-
-
 @route("POST", "/build/prune")
 def prune_builds(api: Api, request: HttpRequest) -> HttpResponse:
     gone, api.host.build_steps = max(0, api.host.build_steps - 4), min(4, api.host.build_steps)

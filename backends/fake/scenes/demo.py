@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any
 
 from backends.fake import script
@@ -9,12 +10,13 @@ from backends.fake.scenario import Scene
 from backends.fake.scenes.demo_base import add_infrastructure
 from backends.fake.scenes.demo_services import PERMISSION_DENIED, add_services, pinned
 from backends.fake.scenes.demo_tasks import populate, service_named
-from backends.fake.world import World
+from backends.fake.world import NetworkFault, World
 from backends.wire import rfc3339
 
 
-def scene(world: World, *, live: bool) -> Scene:
+def scene(world: World, *, live: bool, faults: Iterable[NetworkFault] = ()) -> Scene:
     """Builds the simulated swarm for ``--demo``. With ``live``, simulated activity keeps changing it."""
+    world.network_faults += faults
     add_infrastructure(world)
     add_services(world)
     populate(world)

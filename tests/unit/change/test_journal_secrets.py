@@ -15,9 +15,9 @@ from backends.change.service.changes import changed_values, changes
 from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
-from backends.fake import FakeServer
 from backends.model import EMPTY
 from backends.transport.base import transport_for
+from tests.fake import FakeServer
 
 LINES = (
     "service create --name j -e 'DB_PASSWORD=LEAK LEAK' -e URL=postgres://u:LEAK@h/db redis --requirepass LEAK",

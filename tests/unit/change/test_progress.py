@@ -12,8 +12,8 @@ from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.errors import BackendError
 from backends.fake.routes import images
-from backends.fake.server import FakeServer
 from backends.transport.base import transport_for
+from tests.fake import FakeServer
 
 
 def test_layers_are_summed_up() -> None:

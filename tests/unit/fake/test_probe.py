@@ -14,12 +14,13 @@ from backends.fake.engine_json import Obj, mac
 from backends.fake.network_faults import lost
 from backends.fake.probe import handle_request
 from backends.fake.rows import network_inspect
-from backends.fake.scenario import Scene, open_scene
+from backends.fake.scenario import Scene
 from backends.fake.world import FakeHost, World
 from backends.faults.fault import FaultCause
 from backends.model import Key, Kind
 from backends.trace.report import TraceReport
 from backends.trace.run import trace
+from tests.fake.scenario import open_scene
 from tui.demo import DemoCluster, DemoTransport
 
 

@@ -14,10 +14,10 @@ from urllib.parse import quote
 
 import pytest
 
-from backends.fake import FakeServer, ThreadedFakeServer
-from backends.fake.clock import FIXED_TIME
-from backends.fake.scenario import SCENARIOS
 from backends.wire import decode
+from tests.fake import FakeServer, ThreadedFakeServer
+from tests.fake.clock import FIXED_TIME
+from tests.fake.scenario import SCENARIOS
 
 TIMEOUT = 60.0
 
@@ -561,7 +561,7 @@ async def test_runs_as_a_process_with_control_endpoints(tmp_path: Path) -> None:
     # GIVEN the simulation as a process, which prints its socket once it listens
     path = str(tmp_path / "engine.sock")
     process = await asyncio.create_subprocess_exec(
-        *(sys.executable, "-m", "backends.fake", "--socket", path, "--scenario", "synthetic", "-n", "20"),
+        *(sys.executable, "-m", "tests.fake", "--socket", path, "--scenario", "synthetic", "-n", "20"),
         stdout=asyncio.subprocess.PIPE,
         cwd=Path(__file__).parents[3],
     )

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from backends.fake.clock import FixedClock
 from backends.fake.profiles import profile_of
-from backends.fake.scenario import open_scene
 from backends.fake.shell.commands import ShellState
 from backends.fake.shell.files import Files
 from backends.fake.shell.shell import Shell
+from tests.fake.clock import FixedClock
+from tests.fake.scenario import open_scene
 
 
 class ScriptedTerminal:

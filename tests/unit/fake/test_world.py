@@ -8,14 +8,15 @@ from typing import Any
 import pytest
 
 from backends.fake import container_ops
-from backends.fake.clock import FixedClock
 from backends.fake.engine_json import equivalent
 from backends.fake.http import HttpError
 from backends.fake.make.service import rollout, spec
 from backends.fake.rows import human, service_row
-from backends.fake.scenario import Scene, open_scene
+from backends.fake.scenario import Scene
 from backends.fake.swarm import cluster
 from backends.fake.swarm.placement import refusal, satisfies
+from tests.fake.clock import FixedClock
+from tests.fake.scenario import open_scene
 
 
 class Simulation:

@@ -10,8 +10,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from backends.fake.clock import FixedClock
 from backends.state.alarms import RULES
+from tests.fake.clock import FixedClock
 from tui import cli
 from tui.headless import arguments, check, program
 

@@ -15,7 +15,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from backends.fake import ThreadedFakeServer
+from tests.fake import ThreadedFakeServer
 from tests.walk.tmux import Tmux
 from tui import cli
 from tui.headless import arguments, completion, man

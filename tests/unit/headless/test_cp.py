@@ -19,7 +19,6 @@ from backends.cluster import EngineCluster
 from backends.engine.client import SdkEngine
 from backends.engine.exec import HijackedExec
 from backends.errors import ApiError, BackendError, Disconnected, NotFound, ReadOnly
-from backends.fake import FakeServer
 from backends.fake.shell.commands import ShellState
 from backends.files.access import ContainerFiles
 from backends.files.copying import absolute, copy_in
@@ -28,6 +27,7 @@ from backends.files.folder import list_folder
 from backends.files.tree import CopyProgress
 from backends.files.writing import Declined
 from backends.model import Kind
+from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on
 from tui.actions.copy_line import CopyLine, cp_arguments, parse_copy
 from tui.cli import UsageError

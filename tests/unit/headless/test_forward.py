@@ -9,9 +9,9 @@ import re
 import pytest
 
 from backends.errors import BackendError
-from backends.fake import FakeServer
 from backends.forwards import Dialer, ForwardRoute
 from backends.model import Kind
+from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on, until
 from tui.headless import forward
 from tui.headless.arguments import Arguments

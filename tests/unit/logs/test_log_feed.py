@@ -10,11 +10,11 @@ import pytest
 
 from backends.api import Interest, LogOptions
 from backends.cluster import EngineCluster
-from backends.fake import FakeServer
 from backends.fake.engine_json import Obj
 from backends.fake.loglines import Log
 from backends.fake.make.service import spec
 from backends.model import Key, Kind
+from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on, until
 from tui.logs import feed as feeds
 from tui.logs.buffer import LogBuffer, LogNote

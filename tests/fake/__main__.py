@@ -1,4 +1,4 @@
-"""Runs a simulated engine as a process: ``python -m backends.fake --socket PATH --scenario NAME``."""
+"""Runs a simulated engine as a process: ``python -m tests.fake --socket PATH --scenario NAME``."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ import argparse
 import asyncio
 import signal
 
-from backends.fake.scenario import SCENARIOS
-from backends.fake.server import FakeServer
+from tests.fake.scenario import SCENARIOS
+from tests.fake.server import FakeServer
 
 
 async def _main(options: argparse.Namespace) -> None:
@@ -32,7 +32,7 @@ def main() -> None:
     """Runs a simulated Docker Engine until interrupted. Prints its socket path once it is listening."""
     text = "\n".join(f"  {name:10} {what}" for name, what in SCENARIOS.items())
     parser = argparse.ArgumentParser(
-        prog="python -m backends.fake",
+        prog="python -m tests.fake",
         description="A simulated Docker Engine on a unix socket.",
         epilog=f"scenarios:\n{text}",
         formatter_class=argparse.RawDescriptionHelpFormatter,

@@ -5,8 +5,8 @@ None of this text may reach a terminal unsanitised.
 
 from __future__ import annotations
 
-from backends.fake.attacks import ATTACKS
 from backends.fake.engine_json import swarm_id
+from backends.fake.loglines import LOG_KINDS
 from backends.fake.make.cluster import add_cluster
 from backends.fake.make.container import add_container, task_container
 from backends.fake.make.network import add_builtin_networks, add_local_network, add_network
@@ -14,8 +14,17 @@ from backends.fake.make.node import add_node
 from backends.fake.make.service import add_service, spec
 from backends.fake.make.storage import add_config, add_image, add_secret, add_volume
 from backends.fake.make.task import add_task, endpoint_json
+from backends.fake.profiles import PROFILES, Profile, repository_of
 from backends.fake.scenario import Scene
 from backends.fake.world import World
+from tests.fake.attacks import ATTACKS
+
+LOG_KINDS["hostile"] = (lambda _, n: (1 + n % 2, ATTACKS[n % len(ATTACKS)]), 0.5)
+PROFILES.update(
+    (repository_of(image), Profile(("sh",), log="hostile"))
+    for n, text in enumerate(ATTACKS)
+    for image in (f"img{n}{text}:1", f"img{text}")
+)
 
 
 def scene(world: World) -> Scene:

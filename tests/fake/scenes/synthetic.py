@@ -52,9 +52,8 @@ def scene(world: World, count: int, rate: float) -> Scene:
     for n in range(count // 5):
         add_volume(world, host, f"data-{n:05}", age=86400.0)
     _warm(world)
-    world.event_rate = rate
     result = Scene(world, "node-1")
-    result.background.append(_Events(result, networks).run)
+    result.background.append(_Events(result, networks, rate).run)
     return result
 
 
@@ -146,10 +145,10 @@ def _service(world: World, n: int, network: Obj, replicas: int) -> None:
 
 
 class _Events:
-    """Emits random Docker events for the benchmark, at ``World.event_rate`` events per second."""
+    """Emits random Docker events for the benchmark, at ``rate`` events per second."""
 
-    def __init__(self, scene: Scene, networks: list[Obj]) -> None:
-        self._world = scene.world
+    def __init__(self, scene: Scene, networks: list[Obj], rate: float) -> None:
+        self._world, self._rate = scene.world, rate
         self._host = scene.world.hosts["node-1"]
         self._containers = list(self._host.containers.values())
         self._services = list(scene.world.services.values())
@@ -163,10 +162,10 @@ class _Events:
         while True:
             await asyncio.sleep(_BATCH_INTERVAL)
             now = loop.time()
-            owed += (now - last) * self._world.event_rate
+            owed += (now - last) * self._rate
             last = now
             # Events missed during a stall are skipped: a benchmark needs a steady rate, not a burst.
-            for _ in range(min(int(owed), int(self._world.event_rate) or 1)):
+            for _ in range(min(int(owed), int(self._rate) or 1)):
                 self._emit_event()
             owed -= int(owed)
 
