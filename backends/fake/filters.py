@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 
 from backends.fake.engine_json import Obj, equivalent
 from backends.fake.http import HttpError
-from backends.fake.world import FakeHost, World, swarm_name
+from backends.fake.world import World, swarm_name
 
 Filters = Mapping[str, list[str]]
 Test = Callable[[Obj, str], bool]
@@ -17,10 +17,6 @@ def label(labels: Mapping[str, str] | None, selector: str) -> bool:
     key, equals, value = selector.partition("=")
     actual = (labels or {}).get(key)
     return actual is not None and (not equals or actual == value)
-
-
-def _has_prefix(text: str, prefix: str) -> bool:
-    return text.startswith(prefix)
 
 
 def matcher(filters: Filters, tests: Mapping[str, Test]) -> Callable[[Obj], bool]:
@@ -40,7 +36,7 @@ def matcher(filters: Filters, tests: Mapping[str, Test]) -> Callable[[Obj], bool
     return matches
 
 
-def service_tests(world: World) -> dict[str, Test]:
+def service_tests() -> dict[str, Test]:
     """Returns the filter predicates of ``GET /services``."""
     modes = {
         "replicated": "Replicated",
@@ -49,8 +45,8 @@ def service_tests(world: World) -> dict[str, Test]:
         "global-job": "GlobalJob",
     }
     return {
-        "id": lambda s, v: _has_prefix(s["ID"], v),
-        "name": lambda s, v: _has_prefix(s["Spec"]["Name"], v),
+        "id": lambda s, v: s["ID"].startswith(v),
+        "name": lambda s, v: s["Spec"]["Name"].startswith(v),
         "label": lambda s, v: label(s["Spec"]["Labels"], v),
         "mode": lambda s, v: modes.get(v, "") in s["Spec"]["Mode"],
         "runtime": lambda s, v: v == "container",
@@ -60,8 +56,8 @@ def service_tests(world: World) -> dict[str, Test]:
 def task_tests(world: World) -> dict[str, Test]:
     """Returns the filter predicates of ``GET /tasks``. Services and nodes are matched by ID."""
     return {
-        "id": lambda t, v: _has_prefix(t["ID"], v),
-        "name": lambda t, v: _has_prefix(_task_label(world, t), v),
+        "id": lambda t, v: t["ID"].startswith(v),
+        "name": lambda t, v: _task_label(world, t).startswith(v),
         "service": lambda t, v: t.get("ServiceID") == v,
         "node": lambda t, v: t.get("NodeID") == v,
         "desired-state": lambda t, v: t["DesiredState"] == v,
@@ -82,7 +78,7 @@ def _task_label(world: World, task: Obj) -> str:
     return f"{service['Spec']['Name']}.{task.get('Slot', '')}" if service else ""
 
 
-def container_tests(world: World, host: FakeHost) -> dict[str, Test]:
+def container_tests() -> dict[str, Test]:
     """Returns the filter predicates of ``GET /containers/json``."""
 
     def on_network(container: Obj, ref: str) -> bool:
@@ -91,7 +87,7 @@ def container_tests(world: World, host: FakeHost) -> dict[str, Test]:
         )
 
     return {
-        "id": lambda c, v: _has_prefix(c["Id"], v),
+        "id": lambda c, v: c["Id"].startswith(v),
         "name": lambda c, v: v.removeprefix("/") in c["Name"],
         "label": lambda c, v: label(c["Config"]["Labels"], v),
         "status": lambda c, v: c["State"]["Status"] == v,
@@ -107,7 +103,7 @@ def network_tests() -> dict[str, Test]:
     """Returns the filter predicates of ``GET /networks``."""
     builtin = ("bridge", "host", "none", "ingress", "docker_gwbridge")
     return {
-        "id": lambda n, v: _has_prefix(n["Id"], v),
+        "id": lambda n, v: n["Id"].startswith(v),
         "name": lambda n, v: v in n["Name"],
         "driver": lambda n, v: n["Driver"] == v,
         "scope": lambda n, v: n["Scope"] == v,
@@ -119,8 +115,8 @@ def network_tests() -> dict[str, Test]:
 def stored_tests(kind: str) -> dict[str, Test]:
     """Returns the filter predicates of ``GET /nodes``, ``/configs`` and ``/secrets``."""
     tests: dict[str, Test] = {
-        "id": lambda o, v: _has_prefix(o["ID"], v),
-        "name": lambda o, v: _has_prefix(swarm_name(kind, o), v),
+        "id": lambda o, v: o["ID"].startswith(v),
+        "name": lambda o, v: swarm_name(kind, o).startswith(v),
         "label": lambda o, v: label(o["Spec"].get("Labels"), v),
         "names": lambda o, v: swarm_name(kind, o) == v,
     }

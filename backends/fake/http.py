@@ -10,18 +10,18 @@ from http import HTTPStatus
 from typing import Any
 from urllib.parse import parse_qsl, unquote, urlsplit
 
+from backends.fake.engine_json import encode
+
 
 @dataclass(slots=True)
 class HttpRequest:
-    """An HTTP request. ``path`` excludes the version prefix; ``gone`` is set when the client disconnects."""
+    """An HTTP request. ``path`` excludes the version prefix."""
 
     method: str
     path: str
     query: dict[str, str]
     headers: dict[str, str]
     body: bytes
-    gone: asyncio.Event = field(default_factory=asyncio.Event)
-    version: str = ""
 
     def json(self) -> Any:
         """Returns the decoded JSON body, or ``{}`` if it is empty. Raises ``HttpError`` 400 for invalid JSON."""
@@ -92,7 +92,7 @@ Reply = HttpResponse | Stream | Hijack
 
 def json_response(value: object, status: int = 200) -> HttpResponse:
     """Returns ``value`` as JSON, with the newline that Go's encoder adds."""
-    return HttpResponse(status, json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode() + b"\n")
+    return HttpResponse(status, encode(value) + b"\n")
 
 
 async def read_request(reader: asyncio.StreamReader) -> HttpRequest | None:

@@ -35,9 +35,7 @@ class DemoActivity:
         self.world = scene.world
         self._since_rollout = 0
         self._round = 0
-
-    def after(self, delay: float, step: Callable[[], None]) -> None:
-        self.world.schedule.after(delay, step)
+        self.after = scene.world.schedule.after
 
     def every(self, period: float, step: Callable[[], None]) -> None:
 

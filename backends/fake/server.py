@@ -208,17 +208,17 @@ class FakeServer:
         if not match:
             return
         requested = (int(match[1]), int(match[2]))
-        request.version, request.path = f"{match[1]}.{match[2]}", match[3]
+        version, request.path = f"{match[1]}.{match[2]}", match[3]
         highest = tuple(int(part) for part in self.api.host.api.split("."))
         if requested > highest:
             raise HttpError(
                 400,
-                f"client version {request.version} is too new. Maximum supported API version is {self.api.host.api}",
+                f"client version {version} is too new. Maximum supported API version is {self.api.host.api}",
             )
         if requested < (1, 24):
             raise HttpError(
                 400,
-                f"client version {request.version} is too old. Minimum supported API version is 1.24, "
+                f"client version {version} is too old. Minimum supported API version is 1.24, "
                 "please upgrade your client to a newer version",
             )
 

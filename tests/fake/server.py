@@ -12,13 +12,14 @@ from types import TracebackType
 from backends.fake import server, threaded
 from backends.fake.api import Api, resolve
 from backends.fake.http import Hijack, HttpError, HttpRequest, HttpResponse, Reply, Stream, head, json_response
-from backends.fake.make.node import LOST_LEADER
 from backends.fake.scenario import Scene
 from backends.fake.world import FakeHost
 from tests.fake import control  # noqa: F401  it registers its handlers
 from tests.fake.faults import Faults, InjectedFault
 from tests.fake.flood import Flood
 from tests.fake.scenario import open_scene
+
+LOST_LEADER = "raft: failed to process the request: node lost leader status"
 
 
 @dataclass(eq=False)

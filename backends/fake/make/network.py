@@ -123,7 +123,6 @@ def add_local_network(
     age: float = 41 * 86400.0,
     options: dict[str, str] | None = None,
     labels: dict[str, str] | None = None,
-    internal: bool = False,
 ) -> str:
     """Adds a host-local network and returns its ID."""
     key = hex_id(f"{host.name}/network/{name}")
@@ -138,7 +137,6 @@ def add_local_network(
         gateway=f"{base}.1" if subnet else "",
         options=options,
         labels=labels,
-        internal=internal,
     )
     world.touch("network", key)
     return key

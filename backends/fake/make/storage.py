@@ -19,11 +19,10 @@ def add_volume(
     age: float = 0.0,
     labels: dict[str, str] | None = None,
     options: dict[str, str] | None = None,
-    driver: str = "local",
 ) -> Obj:
     volume: Obj = {
         "CreatedAt": world.stamp(age).partition(".")[0] + "Z",
-        "Driver": driver,
+        "Driver": "local",
         "Labels": labels,
         "Mountpoint": f"{host.info.get('DockerRootDir', '/var/lib/docker')}/volumes/{name}/_data",
         "Name": name,

@@ -118,14 +118,12 @@ def task_name(world: World, task: Obj) -> str:
     return f"{name}.{task.get('Slot') or task.get('NodeID', '')}.{task['ID']}"
 
 
-def set_state(
-    world: World, task: Obj, state: str, *, error: str = "", message: str = "", exit_code: int | None = None
-) -> None:
+def set_state(world: World, task: Obj, state: str, *, error: str = "", exit_code: int | None = None) -> None:
     """Sets a task's state, timestamped with the current time."""
     status = task["Status"]
     status["Timestamp"] = world.stamp()
     status["State"] = state
-    status["Message"] = message or MESSAGES.get(state, state)
+    status["Message"] = MESSAGES.get(state, state)
     status.pop("Err", None)
     if error:
         status["Err"] = error

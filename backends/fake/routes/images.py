@@ -52,7 +52,7 @@ async def _pull_progress(api: Api, name: str, tag: str) -> AsyncIterator[bytes]:
 @route("POST", "/images/{image}/tag")
 def tag(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     name = request.query.get("repo", "").removeprefix("docker.io/").removeprefix("library/")
-    target, new = _find(api.host, ref), f"{name}:{request.query.get('tag') or 'latest'}"
+    target, new = find_image(api.host, ref), f"{name}:{request.query.get('tag') or 'latest'}"
     for image in api.host.images.values():
         image["RepoTags"] = [one for one in image["RepoTags"] if one != new]
     target["RepoTags"].append(new)
@@ -63,7 +63,7 @@ def tag(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 @route("DELETE", "/images/{image}")
 def remove(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     """Untags an image. The image is deleted if that was its last tag, or if ``ref`` is an ID."""
-    image = _find(api.host, ref)
+    image = find_image(api.host, ref)
     tag = next((tag for tag in image["RepoTags"] if tag in (ref, f"{ref}:latest")), "")
     if tag and len(image["RepoTags"]) > 1:
         image["RepoTags"].remove(tag)
@@ -96,7 +96,7 @@ def login(api: Api, request: HttpRequest) -> HttpResponse:
     raise HttpError(401, "unauthorized: the simulated registries need no login")
 
 
-def _find(host: FakeHost, ref: str) -> Obj:
+def find_image(host: FakeHost, ref: str) -> Obj:
     """Finds an image by tag or ID. Raises ``HttpError`` 404."""
     for image in host.images.values():
         if ref in (image["Id"], *image["RepoTags"]) or f"{ref}:latest" in image["RepoTags"]:

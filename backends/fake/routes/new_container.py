@@ -17,8 +17,9 @@ def create(api: Api, request: HttpRequest) -> HttpResponse:
     """Creates a container with its networks, ports and volumes. The image must be present."""
     world, host, body = api.world, api.host, request.json()
     host_config, image = body.get("HostConfig") or {}, str(body.get("Image", ""))
-    if not any(_with_tag(image) in found["RepoTags"] for found in host.images.values()):
-        raise HttpError(404, f"No such image: {_with_tag(image)}")
+    tagged = image if ":" in image.rpartition("/")[2] else f"{image}:latest"
+    if not any(tagged in found["RepoTags"] for found in host.images.values()):
+        raise HttpError(404, f"No such image: {tagged}")
     taken = {str(existing["Name"])[1:] for existing in host.containers.values()}
     name = request.query.get("name") or next(
         name for number in range(1000) for stem in _NAMES if (name := f"{stem}{number or ''}") not in taken
@@ -51,10 +52,6 @@ def create(api: Api, request: HttpRequest) -> HttpResponse:
     for network, settings in attachments:
         container_ops.connect(world, host, network, container, settings)
     return json_response({"Id": container["Id"], "Warnings": []}, 201)
-
-
-def _with_tag(image: str) -> str:
-    return image if ":" in image.rpartition("/")[2] else f"{image}:latest"
 
 
 def _bind(text: str) -> Obj:

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections import Counter
 
 from backends.fake.api import Api, route
-from backends.fake.engine_json import Obj
 from backends.fake.filters import container_tests, label, matcher, network_tests
 from backends.fake.http import HttpError, HttpRequest, HttpResponse, json_response
 from backends.fake.make.container import PATH
 from backends.fake.make.node import engine_info, engine_version
 from backends.fake.make.storage import VOLUME_SIZE
 from backends.fake.profiles import profile_of
+from backends.fake.routes.images import find_image
 from backends.fake.rows import container_row, network_inspect, network_row, rows
 
 
@@ -23,7 +23,7 @@ def containers(api: Api, request: HttpRequest) -> HttpResponse:
     if (ids := set(filters.get("id", ()))) and ids <= candidates.keys():
         candidates = {id: obj for id, obj in candidates.items() if id in ids}
         del filters["id"]
-    fits = matcher(filters, container_tests(api.world, api.host))
+    fits = matcher(filters, container_tests())
     everything = request.flag("all") or "status" in filters
     matching = [c for c in candidates.values() if (everything or c["State"]["Running"]) and fits(c)]
     limit = request.query.get("limit", "")
@@ -138,7 +138,7 @@ def images(api: Api, request: HttpRequest) -> HttpResponse:
 @route("GET", "/images/{image}/history")
 def history(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     """Returns a made-up layer history for an image."""
-    obj = _image(api, ref)
+    obj = find_image(api.host, ref)
     steps = (('CMD ["serve"]', 0.0), ("COPY app /app", 0.2), ("RUN install packages", 0.5), ("ADD rootfs.tar /", 0.3))
     layers = [
         {"Created": obj["Created"], "CreatedBy": instruction, "Size": int(obj["Size"] * part)}
@@ -149,18 +149,10 @@ def history(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("GET", "/images/{image}/json")
 def image(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    obj = _image(api, ref)
+    obj = find_image(api.host, ref)
     profile = profile_of(obj["RepoTags"][0] if obj["RepoTags"] else "")
     config = {"User": profile.user, "WorkingDir": profile.workdir, "Cmd": list(profile.command), "Env": [PATH]}
     return json_response({**obj, "Os": "linux", "Architecture": "amd64", "Config": config})
-
-
-def _image(api: Api, ref: str) -> Obj:
-    for obj in api.host.images.values():
-        tags = obj["RepoTags"]
-        if obj["Id"] == ref or ref in tags or f"{ref}:latest" in tags or obj["Id"].startswith(f"sha256:{ref}"):
-            return obj
-    raise HttpError(404, f"No such image: {ref}")
 
 
 @route("GET", "/_ping")

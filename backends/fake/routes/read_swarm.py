@@ -40,7 +40,7 @@ for _kind in ("node", "config", "secret"):
 def services(api: Api, request: HttpRequest) -> HttpResponse:
     world = api.world
     counts = request.flag("status")
-    fits = matcher(request.filters(), service_tests(world))
+    fits = matcher(request.filters(), service_tests())
     matching = filter(fits, world.services.values())
     kind = "counts" if counts else "service"
     return rows(world, kind, matching, lambda s: s["ID"], lambda s: service_row(world, s, counts=counts))

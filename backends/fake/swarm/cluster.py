@@ -10,6 +10,10 @@ from backends.fake.make.node import add_node
 from backends.fake.swarm.orchestrator import Orchestrator
 from backends.fake.world import FakeHost, World
 
+_ALREADY_MEMBER = (
+    'This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.'
+)
+
 
 def check_version(obj: Obj, version: str) -> None:
     """Raises ``HttpError`` unless ``version`` is the object's current version index.
@@ -83,13 +87,9 @@ def init_swarm(world: World, host: FakeHost, body: Obj) -> str:
     Raises ``HttpError`` 503 if a swarm already exists.
     """
     if host.node_id or world.cluster is not None:
-        raise HttpError(
-            503,
-            'This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.',
-        )
+        raise HttpError(503, _ALREADY_MEMBER)
     swarm = add_cluster(world, host.name, age=0.0, autolock=bool(body.get("AutoLockManagers")))
     spec = body.get("Spec") or {}
-    swarm["Spec"]["EncryptionConfig"] = {"AutoLockManagers": bool(body.get("AutoLockManagers"))}
     history = (spec.get("Orchestration") or {}).get("TaskHistoryRetentionLimit")
     if history is not None:
         swarm["Spec"]["Orchestration"]["TaskHistoryRetentionLimit"] = history
@@ -132,10 +132,7 @@ def leave_swarm(world: World, host: FakeHost, *, force: bool) -> None:
 def join_swarm(world: World, orchestrator: Orchestrator, host: FakeHost, body: Obj) -> None:
     """Joins a standalone engine to the swarm. Raises ``HttpError`` with the engine's messages."""
     if host.node_id:
-        raise HttpError(
-            503,
-            'This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.',
-        )
+        raise HttpError(503, _ALREADY_MEMBER)
     token = str(body.get("JoinToken", ""))
     if not token.startswith("SWMTKN-1-") or token.count("-") != 3:
         raise HttpError(400, "invalid join token")

@@ -11,7 +11,7 @@ from backends.fake.http import HttpError
 from backends.fake.make.container import task_container
 from backends.fake.make.service import add_service, published, refresh_endpoint
 from backends.fake.make.task import add_task, attach, set_state
-from backends.fake.swarm.placement import available, candidates, refusal, satisfies
+from backends.fake.swarm.placement import available, candidates, eligible, refusal
 from backends.fake.world import World
 
 ENDED = ("complete", "shutdown", "failed", "rejected", "remove", "orphaned")
@@ -110,9 +110,8 @@ class Orchestrator:
                     self.create_task(service, slot)
         elif "Global" in mode:
             occupied = {t.get("NodeID") for t in live}
-            constraints = service["Spec"]["TaskTemplate"].get("Placement", {}).get("Constraints") or ()
             for node in world.nodes.values():
-                if node["ID"] not in occupied and available(node) and all(satisfies(node, c) for c in constraints):
+                if node["ID"] not in occupied and eligible(node, service["Spec"]["TaskTemplate"]):
                     self.create_task(service, 0, node["Description"]["Hostname"])
         else:
             self._sync_job(service, live)
@@ -214,10 +213,6 @@ class Orchestrator:
         if task["ID"] in self.world.tasks and task["DesiredState"] in ("running", "ready"):
             self._wake(task)
 
-    def restart(self, task: Obj) -> None:
-        """Replaces a failed task with a new one, if its restart policy allows that."""
-        self._replace(task)
-
     def _wake(self, task: Obj) -> None:
         task["DesiredState"] = "running"
         self._start(task)
@@ -288,16 +283,16 @@ class Orchestrator:
             self._fail(task, "failed", f"task: non-zero exit ({code})", code)
         else:
             set_state(self.world, task, "complete", exit_code=0)
-            self._replace(task)
+            self.restart(task)
 
     def _fail(self, task: Obj, state: str, error: str, code: int | None = None) -> None:
         set_state(self.world, task, state, error=error, exit_code=code)
         watched = task["ID"] in self.watchers
         self._report(task)
         if not watched or task["DesiredState"] == "running":
-            self._replace(task)
+            self.restart(task)
 
-    def _replace(self, task: Obj) -> None:
+    def restart(self, task: Obj) -> None:
         """Replaces an ended task according to the restart policy."""
         service = self.world.services.get(task["ServiceID"])
         if service is None or task["DesiredState"] not in ("running", "ready"):

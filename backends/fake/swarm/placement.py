@@ -2,36 +2,17 @@
 
 from __future__ import annotations
 
-import re
-
-from backends.fake.engine_json import Obj
+from backends.fake.engine_json import Obj, encode
 from backends.fake.world import World
-
-_CONSTRAINT = re.compile(r"^\s*([\w.\-]+)\s*(==|!=)\s*(.+?)\s*$")
+from backends.state import constraints
+from backends.state.wording import plural
+from backends.wire import decode
 
 
 def satisfies(node: Obj, constraint: str) -> bool:
     """Returns whether a node satisfies a constraint. As in swarmkit, an unknown key never matches."""
-    match = _CONSTRAINT.match(constraint)
-    if not match:
-        return False
-    key, operator, expected = match.groups()
-    if key.startswith("node.labels."):
-        actual: str = node["Spec"]["Labels"].get(key.removeprefix("node.labels."), "")
-    elif key.startswith("engine.labels."):
-        actual = (node["Description"]["Engine"].get("Labels") or {}).get(key.removeprefix("engine.labels."), "")
-    else:
-        attributes = {
-            "node.id": node["ID"],
-            "node.hostname": node["Description"]["Hostname"],
-            "node.role": node["Spec"]["Role"],
-            "node.platform.os": node["Description"]["Platform"]["OS"],
-            "node.platform.arch": node["Description"]["Platform"]["Architecture"],
-        }
-        if key not in attributes:
-            return False
-        actual = attributes[key]
-    return (actual.lower() == expected.lower()) == (operator == "==")
+    parsed = constraints.parse_constraint(constraint)
+    return parsed is not None and constraints.satisfies(decode.nodes(encode([node]))[0], parsed)
 
 
 def available(node: Obj) -> bool:
@@ -39,13 +20,17 @@ def available(node: Obj) -> bool:
     return bool(node["Status"]["State"] == "ready" and node["Spec"]["Availability"] == "active")
 
 
+def eligible(node: Obj, task_spec: Obj) -> bool:
+    """Returns whether a node accepts new tasks and satisfies the constraints in ``task_spec``."""
+    return available(node) and all(satisfies(node, c) for c in task_spec.get("Placement", {}).get("Constraints") or ())
+
+
 def candidates(world: World, task: Obj) -> list[Obj]:
     """Returns the nodes that can run a task, best first.
 
     Nodes with the fewest tasks of the same service come first. On a tie, the node with the fewest tasks overall wins.
     """
-    constraints = task["Spec"].get("Placement", {}).get("Constraints") or ()
-    fit = [n for n in world.nodes.values() if available(n) and all(satisfies(n, c) for c in constraints)]
+    fit = [n for n in world.nodes.values() if eligible(n, task["Spec"])]
     active = [t for t in world.tasks.values() if t["DesiredState"] in ("running", "ready") and t is not task]
 
     def load(node: Obj) -> tuple[int, int]:
@@ -61,16 +46,15 @@ def refusal(world: World, task: Obj) -> str:
 
     The wording follows swarmkit's ``manager/scheduler/pipeline.go``.
     """
-    constraints = task["Spec"].get("Placement", {}).get("Constraints") or ()
     nodes = list(world.nodes.values())
     unavailable = sum(not available(n) for n in nodes)
-    unfit = sum(available(n) and not all(satisfies(n, c) for c in constraints) for n in nodes)
+    unfit = sum(available(n) and not eligible(n, task["Spec"]) for n in nodes)
     limited = len(nodes) - unavailable - unfit
     parts = []
     if unfit:
-        parts.append(f"scheduling constraints not satisfied on {unfit} node{'s' * (unfit > 1)}")
+        parts.append(f"scheduling constraints not satisfied on {plural(unfit, 'node')}")
     if limited:
-        parts.append(f"max replicas per node limit exceed on {limited} node{'s' * (limited > 1)}")
+        parts.append(f"max replicas per node limit exceed on {plural(limited, 'node')}")
     if unavailable:
-        parts.append(f"{unavailable} node{'s' * (unavailable > 1)} not available for new tasks")
+        parts.append(f"{plural(unavailable, 'node')} not available for new tasks")
     return f"no suitable node ({'; '.join(parts)})"
