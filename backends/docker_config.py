@@ -193,12 +193,11 @@ def _no_constant(name: str) -> object:
 
 def _custom(text: str, problems: list[str]) -> dict[str, str]:
     """Parses ``DOCKER_CUSTOM_HEADERS``, a CSV list such as ``name=value,"other=a,b"``."""
-    from backends.change.cli.flag_error import BadValue
-    from backends.change.cli.value_types import read_record
+    from backends import csv_record
 
     try:
-        pairs = [pair.partition("=") for pair in read_record(text)]
-    except BadValue as error:
+        pairs = [pair.partition("=") for pair in csv_record.read(text)]
+    except ValueError as error:
         pairs = [("", "", str(error))]
     if all(name.strip() and equals for name, equals, _ in pairs):
         return {name.strip(): header_value for name, _, header_value in pairs}

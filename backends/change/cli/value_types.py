@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any
 
+from backends import csv_record
 from backends.change.cli import numbers
 from backends.change.cli.flag_error import BadValue
 from backends.change.cli.numbers import quoted
@@ -19,8 +20,6 @@ _DOMAIN = re.compile(
     r"(?::?\.(?::?[a-zA-Z0-9]|(?::?[a-zA-Z0-9][a-zA-Z0-9\-]*[a-zA-Z0-9])))*)\.?\s*\Z"
 )
 
-#: A CSV field: quoted, with inner quotes doubled, or unquoted.
-_FIELD = re.compile(r'"(?:[^"]|"")*+"|[^",\n]*')
 _BRACKETED = re.compile(r"\[(?P<host>[0-9a-fA-F:.]+)\]:(?P<port>[0-9]*)")
 _PLAIN = re.compile(r"(?P<host>[^\s:/\[\]%@?#]*)(?::(?P<port>[0-9]*))?")
 #: Several colons and no brackets: the whole text is the host, provided that its end could be a port.
@@ -48,26 +47,11 @@ class ValueType:
 
 
 def read_record(text: str) -> list[str]:
-    """Parses the first CSV record into fields, like Go's ``encoding/csv``. Raises ``BadValue``."""
-    text = text.replace("\r\n", "\n").lstrip("\n")
-    if not text:
-        raise BadValue("EOF")
-    fields: list[str] = []
-    at = 0
-    while True:
-        match = _FIELD.match(text, at)
-        field = match[0] if match is not None else ""
-        at += len(field)
-        next_char = text[at : at + 1]
-        if next_char not in ("", ",", "\n"):
-            if field and field[0] != '"':
-                raise BadValue(f'parse error on line 1, column {at + 1}: bare " in non-quoted field')
-            column = at if field else len(text) + 1
-            raise BadValue(f'parse error on line 1, column {column}: extraneous or missing " in quoted-field')
-        fields.append(field[1:-1].replace('""', '"') if field[:1] == '"' else field)
-        if next_char != ",":
-            return fields
-        at += 1
+    """Parses a flag's value as a CSV record. Raises ``BadValue``."""
+    try:
+        return csv_record.read(text)
+    except ValueError as error:
+        raise BadValue(str(error)) from None
 
 
 def write_record(fields: Iterable[str]) -> str:
