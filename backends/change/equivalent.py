@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from backends.api import Cluster, Engine
+from backends.api import Cluster
 from backends.change.container import reconstruct
 from backends.change.network.reconstruct import recreate_request
 from backends.change.request import Request
 from backends.change.service import edit
 from backends.change.service.changes import path_label
-from backends.change.spec import Spec, as_object, nested
-from backends.change.steps import query, segment
+from backends.change.spec import as_object, nested
+from backends.change.steps import inspect, query, segment
 from backends.change.volume.verbs import recreate_volume_request
 from backends.errors import ApiError, NotFound
 from backends.model import Key, Kind
@@ -60,14 +60,8 @@ async def read_equivalent(cluster: Cluster, key: Key, *, addresses: bool = True)
             inspected = as_object(await engine.call("GET", f"/v{version}/containers/{segment(key.id)}/json"))
         except ApiError:  # the engine no longer accepts that version
             unknown = ("MAC address (if set with --mac-address)",)
-    image = await _image_config(engine, str(inspected.get("Image", "")))
+    # The image may have been removed by force.
+    image = as_object(nested(await inspect(engine, "images", str(inspected.get("Image", ""))), "Config"))
     info = as_object(await engine.call("GET", "/info"))
     request = reconstruct.as_run(inspected, image, ingress, local, info=info, mac_address=addresses)
     return EquivalentRequest(request, (*reconstruct.unreproduced_fields(inspected, request, ingress), *unknown))
-
-
-async def _image_config(engine: Engine, image_id: str) -> Spec:
-    try:
-        return as_object(nested(await engine.call("GET", f"/images/{segment(image_id)}/json"), "Config") or {})
-    except NotFound:  # removed by force
-        return {}

@@ -5,16 +5,15 @@ Docker reuses the existing one and silently ignores the requested settings, so d
 
 from __future__ import annotations
 
-import ipaddress
 from collections.abc import Iterator, Sequence
 
+from backends.change.network import subnets
+from backends.change.network.driver_options import VXLAN
 from backends.change.spec import Spec, as_object, nested
 from backends.model import STACK_LABEL
 from backends.redaction import redacted_value
 from backends.state.wording import truncate_at_difference
 
-#: The overlay driver adds this option to each of its networks.
-_VXLAN_IDS = "com.docker.network.driver.overlay.vxlanid_list"
 _VALUE_WIDTH = 40
 
 
@@ -34,12 +33,12 @@ def network_differences(existing: Spec, wanted: Spec) -> list[str]:
         ipam_drivers = (nested(spec, "IPAM", "Driver") or "default" for spec in (existing, wanted))
         differences += _driver("IPAM driver", *ipam_drivers)
         options, wanted_options = as_object(existing.get("Options")), as_object(wanted.get("Options"))
-        # Other drivers may add any option.
-        removable = options.keys() - {_VXLAN_IDS} if driver == "overlay" else set()
+        # The overlay driver adds only the VXLAN IDs; other drivers may add any option.
+        removable = options.keys() - {VXLAN} if driver == "overlay" else set()
         differences += _entries("option", options, wanted_options, removable)
-    subnets, wanted_subnets = _subnets(existing), _subnets(wanted)
-    if wanted_subnets and subnets != wanted_subnets:
-        differences.append(f"subnet {' '.join(subnets) or 'none'} instead of {' '.join(wanted_subnets)}")
+    own_subnets, wanted_subnets = _subnets(existing), _subnets(wanted)
+    if wanted_subnets and own_subnets != wanted_subnets:
+        differences.append(f"subnet {' '.join(own_subnets) or 'none'} instead of {' '.join(wanted_subnets)}")
     labels = as_object(existing.get("Labels"))
     return [*differences, *_entries("label", labels, as_object(wanted.get("Labels")), labels.keys() - {STACK_LABEL})]
 
@@ -82,11 +81,5 @@ def _entries(noun: str, existing: Spec, wanted: Spec, removable: set[str]) -> It
 
 
 def _subnets(network: Spec) -> Sequence[str]:
-    return sorted(_masked(pool["Subnet"]) for pool in nested(network, "IPAM", "Config") or () if pool.get("Subnet"))
-
-
-def _masked(subnet: str) -> str:
-    try:
-        return str(ipaddress.ip_network(subnet, strict=False))
-    except ValueError:
-        return subnet
+    texts = (pool["Subnet"] for pool in nested(network, "IPAM", "Config") or () if pool.get("Subnet"))
+    return sorted(str(subnets.read(text) or text) for text in texts)

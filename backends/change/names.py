@@ -83,6 +83,13 @@ find_network, find_container = _finder(Kind.NETWORK, Network), _finder(Kind.CONT
 find_volume, find_image = _finder(Kind.VOLUME, Volume), _finder(Kind.IMAGE, Image)
 
 
+def found(
+    find_one: Callable[[Snapshot, str], _Object | None], names: Iterable[str], snapshot: Snapshot
+) -> list[_Object]:
+    """Returns the objects that ``names`` refer to, leaving out unknown and ambiguous names."""
+    return [match for name in names if (match := find_one(snapshot, name)) is not None]
+
+
 def unlisted_nodes(snapshot: Snapshot, kind: Kind) -> list[str]:
     """Returns the names of the nodes whose containers, volumes or images (``kind``) are not loaded yet.
 

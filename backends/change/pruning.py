@@ -103,11 +103,11 @@ class PruneFilter:
             slack = 1 if isinstance(obj, Container | Image) else 0
             if obj.created is None or obj.created + slack > self.until:
                 return False
-        has_labels = all(_has_label(obj.labels, label) for label in self.labels)
-        return has_labels and not any(_has_label(obj.labels, label) for label in self.without)
+        has_labels = all(has_label(obj.labels, label) for label in self.labels)
+        return has_labels and not any(has_label(obj.labels, label) for label in self.without)
 
 
-def _has_label(labels: Mapping[str, str], label: str) -> bool:
+def has_label(labels: Mapping[str, str], label: str) -> bool:
     key, equals, value = label.partition("=")
     return key in labels and (not equals or labels[key] == value)
 
@@ -172,7 +172,7 @@ def _keeps_nothing(request: Prune, label: str, snapshot: Snapshot) -> Iterator[D
         for thing in (getattr(snapshot, f"{request.kind}s").values() if request.kind is not None else ())
         if thing.node_id in ("", snapshot.node_id) or (isinstance(thing, Network) and thing.is_swarm)
     ]
-    if not labels or any(_has_label(own, label) for own in labels):
+    if not labels or any(has_label(own, label) for own in labels):
         return
     existing = {f"{key}={value}" if "=" in label else key for own in labels for key, value in own.items()}
     similar = difflib.get_close_matches(label, sorted(text for text in existing if len(text) < 200), n=1)

@@ -56,3 +56,8 @@ def replicas(spec: Any) -> int | None:
             count = mode.get(field)
             return 1 if count is None else int(count)
     return None
+
+
+def target_of(entry: Spec) -> str:
+    """Returns the ``Target`` of a mount or network attachment."""
+    return str(entry.get("Target", ""))

@@ -19,7 +19,7 @@ from backends.change.cli.flag_error import refuse
 from backends.change.predict.effects import PredictedEffect
 from backends.change.request import MultiTargetRequest, Request
 from backends.change.spec import Spec, as_object, nested
-from backends.errors import ApiError, BadResponse
+from backends.errors import ApiError, BadResponse, NotFound
 from backends.redaction import redacted_body
 
 
@@ -395,3 +395,11 @@ def removes(collection: str) -> Callable[[MultiTargetRequest, Recorder, CommandE
             recorder.write("DELETE", f"/{collection}/{name_segment(collection.removesuffix('s'), name)}{tail}")
 
     return compile
+
+
+async def inspect(engine: Lookup, collection: str, name: str) -> Spec | None:
+    """Returns the engine's JSON for an object, or ``None`` if there is no such object."""
+    try:
+        return as_object(await engine.call("GET", inspect_path(collection, name)))
+    except NotFound:
+        return None

@@ -11,6 +11,7 @@ from enum import StrEnum
 from types import MappingProxyType
 from typing import Any
 
+from backends.change.cli.numbers import TRUE
 from backends.change.cli.value_types import BOOL, BYTES, STRING, ValueType
 
 
@@ -193,7 +194,7 @@ class OptionSet:
 
     def flag(self, name: str) -> bool:
         """Returns the value of a bool flag; false if it was not given."""
-        return self.text(name) in ("true", "1", "t", "T", "TRUE", "True")
+        return self.text(name) in TRUE
 
     def with_values(self, table: FlagTable, name: str, values: Iterable[str]) -> OptionSet:
         """Returns a copy with one flag's values replaced; empty ``values`` removes the flag."""

@@ -12,8 +12,9 @@ from fractions import Fraction
 
 from backends.change.cli.flag_error import BadValue
 
-_TRUE = frozenset({"1", "t", "T", "TRUE", "true", "True"})
-_FALSE = frozenset({"0", "f", "F", "FALSE", "false", "False"})
+#: The spellings that Go's ``ParseBool`` accepts.
+TRUE = frozenset({"1", "t", "T", "TRUE", "true", "True"})
+FALSE = frozenset({"0", "f", "F", "FALSE", "false", "False"})
 _BASED = re.compile(
     r"(?:0[xX](?P<x>(?:_?[0-9a-fA-F])+)|0[bB](?P<b>(?:_?[01])+)|0[oO]?(?P<o>(?:_?[0-7])+)|(?P<d>0|[1-9](?:_?\d)*))\Z"
 )
@@ -48,8 +49,8 @@ def _escape(character: str) -> str:
 
 def parse_bool(text: str) -> bool:
     """Parses a boolean the way Go's ``strconv.ParseBool`` does."""
-    if text in _TRUE or text in _FALSE:
-        return text in _TRUE
+    if text in TRUE or text in FALSE:
+        return text in TRUE
     raise BadValue(f"strconv.ParseBool: parsing {quoted(text)}: invalid syntax")
 
 

@@ -3,17 +3,7 @@
 from __future__ import annotations
 
 from backends.change.cli.flags import Flag
-from backends.redaction import HIDDEN, is_secret_name, redacted_argument, redacted_body, redacted_text
-
-__all__ = [
-    "HIDDEN",
-    "has_no_redactions",
-    "has_redacted_secret",
-    "is_secret_name",
-    "redacted_body",
-    "redacted_text",
-    "without_secret",
-]
+from backends.redaction import HIDDEN, redacted_argument, redacted_text
 
 #: Flags whose values are never secret: names of cluster objects (``--constraint node.labels.key==a``), and the content
 #: of a config, which anyone with access to the swarm can read.

@@ -5,10 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 
-from backends.change.container.plan import containers
 from backends.change.container.requests import ContainerRemove, ContainerRename, ContainerUpdate
 from backends.change.diagnostic import Diagnostic, error, warning
-from backends.change.names import find_container, matching, unknown
+from backends.change.names import find_container, found, matching, unknown
 from backends.change.request import MultiTargetRequest
 from backends.change.verb import CheckContext
 from backends.model import RUNNING, Kind, Snapshot
@@ -31,7 +30,7 @@ def state_check(
 
     def check(request: MultiTargetRequest, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
         yield from unknown(request.names, snapshot, Kind.CONTAINER)
-        for container in containers(request.names, snapshot):
+        for container in found(find_container, request.names, snapshot):
             if container.state in invalid_states:
                 yield error(f"{container.name} is {container.state}.", "CONTAINER", suggestion)
 
@@ -44,7 +43,7 @@ def remove(request: ContainerRemove, snapshot: Snapshot, context: CheckContext) 
     # --force ignores a missing container, but not an ambiguous name.
     required = [name for name in request.names if not force or matching(snapshot, Kind.CONTAINER, name)]
     yield from unknown(required, snapshot, Kind.CONTAINER)
-    for container in containers(request.names, snapshot):
+    for container in found(find_container, request.names, snapshot):
         if container.state in RUNNING and not force:
             yield error(f"{container.name} is running.", "CONTAINER", "stop it first, or add --force")
 

@@ -16,7 +16,7 @@ from backends.change.container.requests import (
     ContainerUpdate,
 )
 from backends.change.image.plan import on_node
-from backends.change.names import find_container, find_service
+from backends.change.names import find_container, find_service, found
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict.effects import Action
 from backends.change.predict.summary import lost_volumes
@@ -32,10 +32,6 @@ from backends.state.wording import listing, plural, short_image
 #: What happens to tasks that stop.
 REPLACED = "the swarm starts a replacement"
 _TERMINATING_SIGNALS = frozenset({f"SIG{name}" for name in ("KILL", "TERM", "INT", "QUIT", "9", "15", "2", "3")})
-
-
-def containers(names: Sequence[str], snapshot: Snapshot) -> list[Container]:
-    return [found for name in names if (found := find_container(snapshot, name)) is not None]
 
 
 def title(verb: str, names: Sequence[str], snapshot: Snapshot) -> str:
@@ -69,7 +65,7 @@ def action_planner(
     """
 
     def plan(request: MultiTargetRequest, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
-        targets = containers(request.names, snapshot)
+        targets = found(find_container, request.names, snapshot)
         others = [one for one in targets if not one.service_id]
         lines = [*_task_notes(targets, task_effect, snapshot)] if task_effect else []
         if compiled is not None:  # removed containers get their own warning
@@ -120,7 +116,7 @@ def remove(request: ContainerRemove, snapshot: Snapshot, compiled: Compiled | No
     """Describes what ``docker rm`` will do, including which data is lost."""
     if compiled is not None and compiled.effects and all(effect.missing for effect in compiled.effects):
         return PlanSummary(title("Remove container", request.names, snapshot), ("Removes nothing.",))
-    targets = containers(request.names, snapshot)
+    targets = found(find_container, request.names, snapshot)
     running = [container.name for container in targets if container.state in RUNNING]
     lines = [*_task_notes(targets, REPLACED, snapshot)]
     if running:
@@ -166,7 +162,8 @@ def update(request: ContainerUpdate, snapshot: Snapshot, compiled: Compiled | No
         for before, after in ((_current_value(target.before, name) or "none", request.options.text(name)),)
         if before != after
     ]
-    notes = [*_task_notes(containers(names, snapshot), "the next task gets the service's limits again", snapshot)]
+    targets = found(find_container, names, snapshot)
+    notes = [*_task_notes(targets, "the next task gets the service's limits again", snapshot)]
     lines.append(f"The limits apply to {listing(names)} immediately; nothing restarts.")
     return PlanSummary(title("Update limits of", names, snapshot), tuple(lines), cautions=tuple(notes))
 
@@ -197,14 +194,12 @@ def undo_update(request: ContainerUpdate, compiled: Compiled, snapshot: Snapshot
     return Undo(ContainerUpdate(names=request.names, options=options))
 
 
-def undo_by(
-    opposite: type[MultiTargetRequest], note: str = ""
-) -> Callable[[MultiTargetRequest, Compiled, Snapshot], Undo]:
+def undo_by(opposite: type[MultiTargetRequest]) -> Callable[[MultiTargetRequest, Compiled, Snapshot], Undo]:
     """Returns a function that builds the undo of a container command, such as ``start`` to undo ``stop``.
 
     The undo runs ``opposite`` on the same containers.
     """
-    return lambda request, *_: Undo(opposite(names=request.names), note)
+    return lambda request, *_: Undo(opposite(names=request.names))
 
 
 def undo_kill(request: ContainerKill, compiled: Compiled, snapshot: Snapshot) -> Undo:

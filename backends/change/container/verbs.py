@@ -10,7 +10,7 @@ from types import MappingProxyType
 from typing import Any
 
 from backends.change.cli.flags import Source
-from backends.change.container import check, compile, plan
+from backends.change.container import check, compile, plan, run_check, run_compile, run_plan
 from backends.change.container.requests import (
     ContainerKill,
     ContainerPause,
@@ -24,7 +24,7 @@ from backends.change.container.requests import (
     ContainerUpdate,
     ContainerWait,
 )
-from backends.change.container.run_verbs import NEW
+from backends.change.container.run_requests import ContainerCreate, ContainerRun
 from backends.change.names import find_container, node_of
 from backends.change.plan_summary import UNDO_RECREATE, Undo
 from backends.change.pruning import check_filters, delete_each, fetch_inputs, prunes
@@ -32,8 +32,6 @@ from backends.change.request import Request
 from backends.change.steps import Compiled, Lookup
 from backends.change.verb import Verb
 from backends.model import Kind, Snapshot
-
-_NAMES = "CONTAINER [CONTAINER...]"
 
 
 def _node(request: Request, snapshot: Snapshot) -> str | None:
@@ -62,10 +60,25 @@ async def _exit_codes(
 #: Settings shared by the subcommands that act on containers of one node.
 _COMMON: Mapping[str, Any] = MappingProxyType(
     {
+        "arguments": "CONTAINER [CONTAINER...]",
         "sources": (Source.CONTAINER,),
         "node": _node,
         "needs_target_node_only": True,
         "check_applied": compile.verify_write,
+    }
+)
+#: Settings shared by ``run`` and ``create``.
+_NEW: Mapping[str, Any] = MappingProxyType(
+    {
+        "arguments": "IMAGE [COMMAND] [ARG...]",
+        "sources": (Source.IMAGE, Source.NONE),
+        "check": run_check.check,
+        "undo": run_plan.undo,
+        "needs": frozenset({Kind.CONTAINER}),
+        "check_applied": run_compile.verify_write,
+        "describe_leftovers": run_compile.describe_leftovers,
+        "needs_target_node_only": True,
+        "interspersed": False,
     }
 )
 _PAUSED = frozenset({"paused"})
@@ -77,7 +90,6 @@ VERBS = (
         "container start",
         compile.action_compiler("start"),
         plan.action_planner("Start", "starts again and keeps its data", needs_running=False),
-        _NAMES,
         accepts_candidate=_in("created", "exited", "dead"),
         check=check.state_check(_PAUSED, "docker unpause resumes it"),
         undo=plan.undo_by(ContainerStop),
@@ -89,7 +101,6 @@ VERBS = (
         "container stop",
         compile.stop,
         plan.action_planner("Stop", "stays stopped until you start it", plan.REPLACED, needs_running=True),
-        _NAMES,
         accepts_candidate=_in("running", "restarting", "paused"),
         check=check.state_check(),
         undo=plan.undo_by(ContainerStart),
@@ -101,7 +112,6 @@ VERBS = (
         "container restart",
         compile.restart,
         plan.action_planner("Restart", "stops, starts again and keeps its data", plan.REPLACED),
-        _NAMES,
         check=check.state_check(),
         undo=lambda *_: Undo(note="nothing to undo: it runs as before"),
         done="restarted",
@@ -112,7 +122,6 @@ VERBS = (
         "container kill",
         compile.action_compiler("kill"),
         plan.kill,
-        _NAMES,
         accepts_candidate=_in("running", "paused"),
         check=check.state_check(_STOPPED, "only a running container can receive signals"),
         undo=plan.undo_kill,
@@ -124,7 +133,6 @@ VERBS = (
         "container pause",
         compile.action_compiler("pause"),
         plan.action_planner("Pause", "is frozen: its processes are suspended and connections hang"),
-        _NAMES,
         accepts_candidate=_in("running"),
         check=check.state_check(_PAUSED | _STOPPED, "only a running container can be paused"),
         undo=plan.undo_by(ContainerUnpause),
@@ -136,7 +144,6 @@ VERBS = (
         "container unpause",
         compile.action_compiler("unpause"),
         plan.action_planner("Unpause", "resumes where it was paused"),
-        _NAMES,
         accepts_candidate=_in("paused"),
         check=check.state_check(_STOPPED | {"running"}, "only a paused container can be unpaused"),
         undo=plan.undo_by(ContainerPause),
@@ -148,7 +155,6 @@ VERBS = (
         "container wait",
         compile.wait,
         plan.action_planner("Wait for", "is not changed: the command waits until it stops"),
-        _NAMES,
         accepts_candidate=_in("running", "paused", "restarting"),
         check=check.state_check(),
         fetch_output=_exit_codes,
@@ -160,7 +166,6 @@ VERBS = (
         "container rm",
         compile.remove,
         plan.remove,
-        _NAMES,
         check=check.remove,
         undo=lambda *_: Undo(note=UNDO_RECREATE),
         done="removed",
@@ -171,18 +176,16 @@ VERBS = (
         "container rename",
         compile.rename,
         plan.rename,
-        "CONTAINER NEW_NAME",
         check=check.rename,
         undo=plan.undo_rename,
         done=lambda request, _: f"renamed to {request.new_name}",
-        **{**_COMMON, "sources": (Source.CONTAINER, Source.NONE)},
+        **{**_COMMON, "arguments": "CONTAINER NEW_NAME", "sources": (Source.CONTAINER, Source.NONE)},
     ),
     Verb(
         ContainerUpdate,
         "container update",
         compile.update,
         plan.update,
-        _NAMES,
         check=check.update,
         undo=plan.undo_update,
         done="updated",
@@ -202,5 +205,13 @@ VERBS = (
         done="pruned",
         since="1.25",
     ),
-    *NEW,
+    Verb(
+        ContainerRun,
+        "container run",
+        run_compile.run,
+        run_plan.run,
+        done=lambda request, _: f"started on {request.node}" if request.node else "started",
+        **_NEW,
+    ),
+    Verb(ContainerCreate, "container create", run_compile.create, run_plan.create, done="created", **_NEW),
 )

@@ -20,6 +20,7 @@ from backends.change.network.requests import (
     NetworkDisconnect,
     NetworkRemove,
 )
+from backends.change.network.subnets import read as read_subnet
 from backends.change.spec import Spec, as_object, assign, mapping, nested
 from backends.change.steps import ApiCall, Lookup, Recorder, WriteResult, name_segment, segment
 from backends.errors import ApiError, NotFound
@@ -106,13 +107,8 @@ def _within(inner: str, subnet: str) -> bool:
 
     ``inner`` may be in CIDR form; its prefix length is ignored.
     """
-    try:
-        network = ipaddress.ip_network(subnet, strict=False)
-    except ValueError:
-        raise refuse(
-            f"invalid subnet: invalid CIDR address: {subnet}".strip(), "subnet", "such as 10.20.0.0/24"
-        ) from None
-    if "/" not in subnet:
+    network = read_subnet(subnet) if subnet == subnet.strip() else None
+    if network is None:
         raise refuse(f"invalid subnet: invalid CIDR address: {subnet}".strip(), "subnet", "such as 10.20.0.0/24")
     try:
         return ipaddress.ip_interface(inner).ip in network

@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 
 from backends.change.network.users import GATEWAY, PREDEFINED, users_of
+from backends.change.pruning import has_label
 from backends.model import RUNNING, Network, Snapshot
 from backends.state.wording import listing, plural
 
@@ -188,8 +189,7 @@ def _summary_rows(
 def _passes(network: Network, now: float, older: float, label: str) -> bool:
     if older and (network.created is None or now - network.created < older):
         return False
-    key, separator, value = label.partition("=")
-    return not label or (key in network.labels and (not separator or network.labels[key] == value))
+    return not label or has_label(network.labels, label)
 
 
 def describe_freed(removed: Sequence[UnusedNetwork]) -> str:

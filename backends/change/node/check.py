@@ -5,12 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from backends.change.diagnostic import Diagnostic, choose_from, error, note, warning
-from backends.change.names import find_node, unknown
+from backends.change.names import find_node, found, unknown
 from backends.change.node.quorum import is_manager
 from backends.change.node.requests import NodeDemote, NodePromote, NodeRemove, NodeUpdate
-from backends.change.request import Request
 from backends.change.verb import CheckContext
-from backends.model import Kind, Node, Snapshot
+from backends.model import Kind, Snapshot
 from backends.quoting import command_line
 from backends.state.wording import listing
 
@@ -18,7 +17,7 @@ from backends.state.wording import listing
 def update(request: NodeUpdate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     """Checks ``docker node update``: the node and any labels to remove must exist."""
     yield from unknown(request.subjects, snapshot, Kind.NODE)
-    for node in _nodes(request, snapshot):
+    for node in found(find_node, request.subjects, snapshot):
         for key in request.options.values("label-rm"):
             if key not in node.labels:
                 yield error(
@@ -29,7 +28,7 @@ def update(request: NodeUpdate, snapshot: Snapshot, context: CheckContext) -> It
 def promote(request: NodePromote, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     """Checks ``docker node promote``: reports nodes that are unknown, already managers, or down."""
     yield from unknown(request.subjects, snapshot, Kind.NODE)
-    for node in _nodes(request, snapshot):
+    for node in found(find_node, request.subjects, snapshot):
         if is_manager(node):
             yield note(f"{node.name} is already a manager.", "NODE")
         elif node.state != "ready":
@@ -39,7 +38,7 @@ def promote(request: NodePromote, snapshot: Snapshot, context: CheckContext) -> 
 def demote(request: NodeDemote, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     """Checks ``docker node demote``: reports nodes that are unknown or already workers."""
     yield from unknown(request.subjects, snapshot, Kind.NODE)
-    for node in _nodes(request, snapshot):
+    for node in found(find_node, request.subjects, snapshot):
         if not is_manager(node):
             yield note(f"{node.name} is already a worker.", "NODE")
 
@@ -47,7 +46,7 @@ def demote(request: NodeDemote, snapshot: Snapshot, context: CheckContext) -> It
 def remove(request: NodeRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     """Checks ``docker node rm``: rejects managers, and nodes that are up unless ``--force`` is given."""
     yield from unknown(request.subjects, snapshot, Kind.NODE)
-    for node in _nodes(request, snapshot):
+    for node in found(find_node, request.subjects, snapshot):
         if is_manager(node):
             message = (
                 f"node {node.name} is a cluster manager and is a member of the raft cluster. It must be demoted to "
@@ -57,7 +56,3 @@ def remove(request: NodeRemove, snapshot: Snapshot, context: CheckContext) -> It
         elif node.state == "ready" and not request.options.flag("force"):
             message = f"node {node.name} is not down and can't be removed"
             yield error(message, "NODE", "run docker swarm leave on it first, or use --force")
-
-
-def _nodes(request: Request, snapshot: Snapshot) -> Iterator[Node]:
-    return (node for name in request.subjects if (node := find_node(snapshot, name)) is not None)

@@ -12,7 +12,7 @@ from types import MappingProxyType
 import msgspec
 
 from backends.change.cli.flags import OptionSet
-from backends.change.names import find_node
+from backends.change.names import find_node, found
 from backends.change.node.drain import drain
 from backends.change.node.quorum import QuorumChange, demoting, is_manager, promoting, votes
 from backends.change.node.requests import NodeDemote, NodePromote, NodeRemove, NodeUpdate
@@ -28,7 +28,7 @@ from backends.state.wording import listing
 
 def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     """Describes what ``docker node update`` will do to the node's role, availability and labels."""
-    options, nodes = request.options, _nodes((request.name,), snapshot)
+    options, nodes = request.options, found(find_node, (request.name,), snapshot)
     name = nodes[0].name if nodes else request.name
     role, availability = options.text("role"), options.text("availability")
     description = PlanSummary(f"Update {name}", ())
@@ -94,7 +94,7 @@ def _availability_summary(availability: str, name: str, nodes: Sequence[Node], s
 
 def promote(names: Sequence[str], snapshot: Snapshot) -> PlanSummary:
     """Describes how ``node promote`` or ``node update --role manager`` will affect the managers' quorum."""
-    nodes = [node for node in _nodes(names, snapshot) if not is_manager(node)]
+    nodes = [node for node in found(find_node, names, snapshot) if not is_manager(node)]
     change = promoting(nodes, snapshot)
     message = f"Makes {_display_names(names, snapshot)} {'a manager' if len(names) == 1 else 'managers'}."
     return _role_summary(f"Promote {_display_names(names, snapshot)}", message, change, ())
@@ -105,7 +105,7 @@ def demote(names: Sequence[str], snapshot: Snapshot) -> PlanSummary:
 
     Used for both ``docker node demote`` and ``docker node update --role worker``.
     """
-    nodes = [node for node in _nodes(names, snapshot) if is_manager(node)]
+    nodes = [node for node in found(find_node, names, snapshot) if is_manager(node)]
     change = demoting(nodes, snapshot)
     message = f"Makes {_display_names(names, snapshot)} {'a worker' if len(names) == 1 else 'workers'}."
     return _role_summary(
@@ -115,7 +115,7 @@ def demote(names: Sequence[str], snapshot: Snapshot) -> PlanSummary:
 
 def remove(request: NodeRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     """Describes what ``docker node rm`` will do to the nodes' tasks and to the quorum."""
-    nodes = _nodes(request.names, snapshot)
+    nodes = found(find_node, request.names, snapshot)
     names = _display_names(request.names, snapshot)
     lines = [f"Removes {names} from the swarm; it needs a join token to rejoin."]
     lines += [f"{node.name} is {node.state}." for node in nodes]
@@ -161,10 +161,6 @@ def quorum_refusal(change: QuorumChange) -> PlanRefusal | None:
     if change.lost or (change.before.managers and not change.after.managers):
         return PlanRefusal(change.message, change.alternatives)
     return None
-
-
-def _nodes(names: Sequence[str], snapshot: Snapshot) -> list[Node]:
-    return [node for node in (find_node(snapshot, name) for name in names) if node is not None]
 
 
 def _display_names(names: Sequence[str], snapshot: Snapshot) -> str:

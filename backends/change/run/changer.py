@@ -19,7 +19,7 @@ from backends.api import Cluster, Engine, Filters
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FlagError, refuse
 from backends.change.cli.flag_error import did_you_mean as suggested
-from backends.change.cli.secrets import has_no_redactions, redacted_text
+from backends.change.cli.secrets import has_no_redactions
 from backends.change.line import redacted_line
 from backends.change.names import find_container, find_node, unlisted_nodes
 from backends.change.network.users import seen_from
@@ -53,6 +53,7 @@ from backends.change.verbs import verb_of
 from backends.errors import BackendError, NotFound, NotManager, ReadOnly
 from backends.model import Key, Kind, LinkState, Node, Service, Snapshot, Task, Value
 from backends.network_survey import survey
+from backends.redaction import redacted_text
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import LOCAL_KINDS, EngineInfoReceived, Listing, Scope

@@ -36,10 +36,10 @@ from backends.change.run.unfinished import (
     abandoned,
     folder_of,
 )
-from backends.change.spec import Spec, as_object, nested
+from backends.change.spec import Spec, nested
 from backends.change.stack.requests import StackDeploy
-from backends.change.steps import inspect_path
-from backends.errors import BackendError, NotFound
+from backends.change.steps import inspect
+from backends.errors import BackendError
 from backends.model import Key, Kind, Service, Task
 from backends.state.service_health import rollback_left_open
 from backends.state.wording import listing, plural
@@ -193,10 +193,7 @@ async def _inspect(changer: Changer, step: Step, reference: str) -> Spec | None:
     """
     own = step.node in ("", changer.cluster.snapshot.node_id)
     engine = changer.engine if own else await changer.cluster.engine_at(step.node)
-    try:
-        return as_object(await engine.call("GET", inspect_path(step.collection, reference)))
-    except NotFound:
-        return None
+    return await inspect(engine, step.collection, reference)
 
 
 async def _probed(changer: Changer, step: Step) -> Step:

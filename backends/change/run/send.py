@@ -275,8 +275,7 @@ class _Sender:
                     self._mark_done(step, await recover_response(step, self._engine), _ALREADY)
                     return None
                 return self._on_error(step, error)
-            self._done.append(step)
-            self._responses.append(response)
+            self._mark_done(step, response, self._done_message)
             return None
         return self._outcome(
             OutcomeState.CONFLICT, "Someone else keeps changing the same resource.", hint="Try again in a moment."

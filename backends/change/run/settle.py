@@ -12,9 +12,9 @@ from backends.api import Json
 from backends.change.request import Request
 from backends.change.service.changes import changes
 from backends.change.spec import as_object, nested
-from backends.change.steps import ApiCall, Lookup, SpecChange, WriteResult, filters, inspect_path, query
+from backends.change.steps import ApiCall, Lookup, SpecChange, WriteResult, filters, inspect, inspect_path, query
 from backends.change.verbs import verb_of
-from backends.errors import ApiError, BackendError, BadResponse, Disconnected, NotFound, TimedOut
+from backends.errors import ApiError, BackendError, BadResponse, Disconnected, TimedOut
 from backends.state.feed.clock import Clock
 
 #: Seconds between polls; about half a minute in total.
@@ -106,7 +106,7 @@ async def _probe(step: ApiCall, target: SpecChange | None, engine: Lookup) -> Wr
     """Checks whether an API request was applied, by inspecting the object that it creates, updates or removes."""
     collection, action = step.parsed.collection, step.parsed.action
     if action == "remove":
-        return WriteResult.DONE if await _inspect(collection, step.parsed.name, engine) is None else WriteResult.NOT_YET
+        return WriteResult.DONE if await inspect(engine, collection, step.parsed.name) is None else WriteResult.NOT_YET
     if target is not None:
         return await _replaced(target, target.result_of(step), engine)
     body = as_object(step.body)
@@ -119,19 +119,12 @@ async def _probe(step: ApiCall, target: SpecChange | None, engine: Lookup) -> Wr
         listed = await engine.call("GET", f"/{collection}{query(filters=filters(name=[name]))}")
         exists = any(nested(entry, "Spec", "Name") == name for entry in (listed if isinstance(listed, list) else ()))
     else:
-        exists = await _inspect(collection, name, engine) is not None
+        exists = await inspect(engine, collection, name) is not None
     return WriteResult.DONE if exists else WriteResult.NOT_YET
 
 
-async def _inspect(collection: str, name: str, engine: Lookup) -> Any:
-    try:
-        return await engine.call("GET", inspect_path(collection, name))
-    except NotFound:
-        return None
-
-
 async def _service(name: str, body: dict[str, Any], engine: Lookup) -> WriteResult:
-    service = await _inspect("services", name, engine)
+    service = await inspect(engine, "services", name)
     if service is None:
         return WriteResult.NOT_YET
     # The engine adds fields of its own; what was sent must be there.

@@ -14,7 +14,8 @@ from backends.change.cli.numbers import show_cpus, show_duration, show_size
 from backends.change.plan_summary import ChangedValue, Effect
 from backends.change.service.parts import CONTAINER, Path
 from backends.change.service.ports import show_port
-from backends.change.spec import Spec, nested
+from backends.change.service.task_parts import resource_kind
+from backends.change.spec import Spec, nested, target_of
 from backends.redaction import HIDDEN, redacted_arguments, redacted_text, redacted_value
 from backends.state.wording import listing, short_image, truncate_at_difference
 
@@ -29,28 +30,20 @@ def _reference_key(name: str) -> Callable[[Any], str]:
     return lambda value: f"{value.get(name, '')} {nested(value, 'File', 'Name') or ''}".strip()
 
 
-def _resource_key(value: Any) -> str:
-    return str(nested(value, "DiscreteResourceSpec", "Kind") or nested(value, "NamedResourceSpec", "Kind") or "")
-
-
-def _target(value: Any) -> str:
-    return str(value.get("Target", ""))
-
-
 #: Lists whose members are identified by a key; all other lists are compared in order.
 _KEYED: Mapping[Path, Callable[[Any], str]] = {
     (*CONTAINER, "Env"): lambda value: str(value).partition("=")[0],
-    (*CONTAINER, "Mounts"): _target,
+    (*CONTAINER, "Mounts"): target_of,
     (*CONTAINER, "Secrets"): _reference_key("SecretName"),
     (*CONTAINER, "Configs"): _reference_key("ConfigName"),
     (*CONTAINER, "Ulimits"): lambda value: str(value.get("Name", "")),
     (*CONTAINER, "Hosts"): lambda value: " ".join(str(value).split()),
     **{(*CONTAINER, key): str for key in ("Groups", "CapabilityAdd", "CapabilityDrop")},
     **{(*CONTAINER, "DNSConfig", key): str for key in ("Nameservers", "Search", "Options")},
-    ("TaskTemplate", "Networks"): _target,
-    ("Networks",): _target,
+    ("TaskTemplate", "Networks"): target_of,
+    ("Networks",): target_of,
     ("TaskTemplate", "Placement", "Constraints"): str,
-    ("TaskTemplate", "Resources", "Reservations", "GenericResources"): _resource_key,
+    ("TaskTemplate", "Resources", "Reservations", "GenericResources"): resource_kind,
     ("EndpointSpec", "Ports"): _port_key,
 }
 

@@ -14,7 +14,7 @@ import msgspec
 from backends.change.cli.flag_error import BadCommand
 from backends.change.cli.image_reference import reference_error
 from backends.change.diagnostic import Diagnostic, Severity, as_diagnostic, choose_from, error, note, warning
-from backends.change.names import check_name, find_service, unknown
+from backends.change.names import check_name, find_service, found, unknown
 from backends.change.request import Request
 from backends.change.service.compile import new_spec
 from backends.change.service.mounts import MOUNT_TYPES, check_versions
@@ -323,6 +323,5 @@ def remove(request: ServiceRemove, snapshot: Snapshot, context: CheckContext) ->
     return unknown(request.subjects, snapshot, Kind.SERVICE)
 
 
-def _services(request: Request, snapshot: Snapshot) -> Iterator[Service]:
-    listed = Kind.SERVICE in snapshot.listed
-    return (s for name in request.subjects if listed and (s := find_service(snapshot, name)) is not None)
+def _services(request: Request, snapshot: Snapshot) -> list[Service]:
+    return found(find_service, request.subjects if Kind.SERVICE in snapshot.listed else (), snapshot)

@@ -12,7 +12,7 @@ from backends.change.cli.flags import FlagTable, OptionSet
 from backends.change.cli.image_reference import with_digest, with_tag
 from backends.change.service.parts import Build, SpecPart
 from backends.change.service.requests import ServiceCreate, ServiceRollback, ServiceScale, ServiceUpdate
-from backends.change.spec import Spec, assign, ensure_dict, nested
+from backends.change.spec import Spec, assign, ensure_dict, nested, target_of
 from backends.change.steps import Recorder, awaited_id, filters, image_segments, name_segment, query, segment
 from backends.errors import ApiError, NotFound, TimedOut
 
@@ -93,7 +93,7 @@ async def create(request: ServiceCreate, recorder: Recorder, env: CommandEnviron
     build = new_spec(request, env)
     attached = await _attachments(build, recorder, "network")
     if attached:
-        build.task["Networks"] = sorted(attached, key=_target)
+        build.task["Networks"] = sorted(attached, key=target_of)
     await _add_references(build, recorder, env)
     auth = await _auth(request.image, request.options, env)
     await _resolve_image(build, request.options, recorder, auth)
@@ -166,10 +166,6 @@ def _replace(
 # Networks, secrets and configs
 
 
-def _target(attachment: Spec) -> str:
-    return str(attachment.get("Target", ""))
-
-
 async def _network_id(name: str, recorder: Recorder, flag: str) -> str:
     name = name.strip()
     if not name:
@@ -195,11 +191,11 @@ async def _change_networks(build: Build, recorder: Recorder) -> None:
     removed_ids = [await _network_id(name, recorder, "network-rm") for name in build.networks_removed]
     attachments = [attachment for attachment in before if attachment.get("Target") not in removed_ids]
     for new, attachment in zip(build.networks, await _attachments(build, recorder, "network-add"), strict=True):
-        if any(_target(other) == attachment["Target"] for other in attachments):
+        if any(target_of(other) == attachment["Target"] for other in attachments):
             message = f"service is already attached to network {new['Target']}"
             raise refuse(message, "network-add", "omit it")
         attachments.append(attachment)
-    assign(build.task, "Networks", sorted(attachments, key=_target))
+    assign(build.task, "Networks", sorted(attachments, key=target_of))
 
 
 async def _add_references(build: Build, recorder: Recorder, env: CommandEnvironment) -> None:

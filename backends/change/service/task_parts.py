@@ -143,13 +143,13 @@ class GenericResourcePart:
         reservations = build.parent(self._path)
         before = reservations.get("GenericResources") or []
         added, removed = flag_values.get("generic-resource-add", ()), flag_values.get("generic-resource-rm", ())
-        present = {*map(_kind, before), *(text.partition("=")[0] for text in added)}
+        present = {*map(resource_kind, before), *(text.partition("=")[0] for text in added)}
         for kind in removed:
             # The CLI also fails on a kind that it has just removed.
             if kind not in present or removed.count(kind) > 1:
                 message = f"could not find generic-resource `{kind}` to remove it"
                 raise refuse(message, "generic-resource-rm", "use a resource that the service has")
-        by_kind = {_kind(resource): resource for resource in [*before, *_resources(added)]}
+        by_kind = {resource_kind(resource): resource for resource in [*before, *_resources(added)]}
         after = [resource for kind, resource in by_kind.items() if kind not in removed]
         if not same_members(before, after):
             assign(reservations, "GenericResources", after)
@@ -157,11 +157,13 @@ class GenericResourcePart:
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
         resources = nested(spec, *self._path) or ()
         return {
-            "generic-resource": [f"{_kind(r)}={nested(r, 'DiscreteResourceSpec', 'Value') or 0}" for r in resources]
+            "generic-resource": [
+                f"{resource_kind(r)}={nested(r, 'DiscreteResourceSpec', 'Value') or 0}" for r in resources
+            ]
         }
 
 
-def _kind(resource: Spec) -> str:
+def resource_kind(resource: Spec) -> str:
     return str(nested(resource, "DiscreteResourceSpec", "Kind") or nested(resource, "NamedResourceSpec", "Kind") or "")
 
 

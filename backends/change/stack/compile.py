@@ -20,7 +20,6 @@ from backends.api import Json
 from backends.change.cli import value_types as types
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
-from backends.change.cli.secrets import redacted_text
 from backends.change.existing import network_differences
 from backends.change.line import render
 from backends.change.service.check import taken_ports
@@ -34,6 +33,7 @@ from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.steps import Lookup, Recorder, filters, query, segment
 from backends.errors import ApiError, BackendError, NotFound
 from backends.model import STACK_LABEL
+from backends.redaction import redacted_text
 from backends.state.wording import listing
 
 #: Order of the requests: pruning frees ports, and services depend on everything else.

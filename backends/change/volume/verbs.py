@@ -11,6 +11,7 @@ from backends.change.cli import value_types as types
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section, Source
+from backends.change.cli.numbers import FALSE, TRUE
 from backends.change.diagnostic import Diagnostic, error, warning
 from backends.change.image.plan import on_node
 from backends.change.image.removal import container_users
@@ -29,8 +30,6 @@ from backends.state.wording import listing, plural
 _NEEDS = frozenset({Kind.VOLUME, Kind.CONTAINER})
 #: The label that the engine puts on anonymous volumes.
 _ANONYMOUS = "com.docker.volume.anonymous"
-#: Values accepted by Go's ``ParseBool``.
-_TRUE, _FALSE = ("1", "t", "T", "true", "TRUE", "True"), ("0", "f", "F", "false", "FALSE", "False")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -90,7 +89,7 @@ class VolumePrune(Prune):
             raise refuse("invalid filter 'all'", "filter", "omit it: this engine prunes named volumes anyway")
         if values and self.options.flag("all"):
             raise refuse("conflicting options: cannot specify both --all and --filter all=1", "filter", "use only one")
-        if values and (len(values) > 1 or values[0] not in (*_TRUE, *_FALSE)):
+        if values and (len(values) > 1 or values[0] not in TRUE | FALSE):
             raise refuse(f"invalid filter 'all={','.join(values)}'", "filter", "all=true or all=false, once")
         return super().validate(snapshot)
 
@@ -151,14 +150,14 @@ def _undo_remove(request: VolumeRemove, compiled: Compiled, snapshot: Snapshot) 
     return Undo(recreate_volume_request(volume), "data returns only if the volume driver kept it")
 
 
-def recreate_volume_request(volume: Volume, name: str = "") -> VolumeCreate:
+def recreate_volume_request(volume: Volume) -> VolumeCreate:
     """Returns the ``docker volume create`` command for a volume with the same settings as ``volume``."""
     flag_values = {
         "driver": [volume.driver],
         "opt": [f"{key}={value}" for key, value in volume.options.items()],
         "label": [f"{key}={value}" for key, value in volume.labels.items()],
     }
-    return VolumeCreate(name=name or volume.name, options=OptionSet.of(VolumeCreate.flags, flag_values))
+    return VolumeCreate(name=volume.name, options=OptionSet.of(VolumeCreate.flags, flag_values))
 
 
 def _prunes_named(snapshot: Snapshot) -> bool:
@@ -181,7 +180,7 @@ def _unused(request: VolumePrune, snapshot: Snapshot) -> list[Volume]:
 
     Volumes that a container or service uses are left out.
     """
-    named = request.options.flag("all") or _prunes_named(snapshot) or request.filters.get("all", [""])[0] in _TRUE
+    named = request.options.flag("all") or _prunes_named(snapshot) or request.filters.get("all", [""])[0] in TRUE
     unused = (
         volume
         for volume in snapshot.volumes.values()

@@ -14,7 +14,6 @@ from typing import Any
 import pytest
 
 from backends.api import Json
-from backends.change.cli.secrets import HIDDEN, redacted_body
 from backends.change.line import parse_line, redacted_line
 from backends.change.plan import Plan, plan
 from backends.change.request import Request
@@ -25,6 +24,7 @@ from backends.change.run.send import send
 from backends.change.steps import ApiCall
 from backends.errors import ReadOnly
 from backends.model import EngineInfo, Snapshot, SwarmMembership
+from backends.redaction import HIDDEN, redacted_body
 from tests.unit.change.scripted import NoWait, Scripted
 from tests.unit.change.support import StandIn, command_environment
 from tests.unit.change.world import world
