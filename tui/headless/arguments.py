@@ -39,17 +39,17 @@ _ALLOW_HELPER: Option = (
     "",
     "if your user on the node is not root, use a temporary helper container; equivalent to root access there",
 )
+_WITHOUT_JOURNAL: Option = (
+    "--without-journal",
+    "",
+    "",
+    "apply the change even if dnet-tui cannot record it in its journal; prints a warning",
+)
+_ON_NODE: Option = ("--node", "", "NODE", "on this node; required if the name is ambiguous")
 _LIST = (_FILTER, _JSON, _WIDE, _TIMEOUT)
 
 OPTIONS: dict[str, tuple[Option, ...]] = {
-    "nodes": _LIST,
-    "services": _LIST,
-    "networks": _LIST,
-    "stacks": _LIST,
-    "images": _LIST,
-    "volumes": _LIST,
-    "configs": _LIST,
-    "secrets": _LIST,
+    **dict.fromkeys(("nodes", "services", "networks", "stacks", "images", "volumes", "configs", "secrets"), _LIST),
     "ps": (("--all", "-a", "", "include stopped containers"), *_LIST),
     "tasks": (("--all", "-a", "", "include past tasks that the swarm still keeps"), *_LIST),
     "top": (("--follow", "", "", "keep measuring until Ctrl-C"), *_LIST),
@@ -76,7 +76,7 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
         _TIMEOUT,
     ),
     "exec": (
-        ("--node", "", "NODE", "on this node; required if the name is ambiguous"),
+        _ON_NODE,
         ("--interactive", "-i", "", "forward stdin"),
         ("--tty", "-t", "", "allocate a terminal"),
         ("--user", "-u", "USER", "as this user, or user:group"),
@@ -98,7 +98,7 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
     ),
     "compose": (_TIMEOUT,),
     "cp": (
-        ("--node", "", "NODE", "on this node; required if the name is ambiguous"),
+        _ON_NODE,
         ("--follow-link", "-L", "", "if the source is a link, copy what it points to"),
         (
             "--archive",
@@ -117,7 +117,7 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
         _TIMEOUT,
     ),
     "forward": (
-        ("--node", "", "NODE", "on this node; required if the name is ambiguous"),
+        _ON_NODE,
         ("--port", "", "PORT", "the container's port, instead of PORT[:LOCAL]"),
         ("--local", "", "PORT", "the port on this machine"),
         ("--all-users", "", "", "let every user of this machine connect; on Linux only you can by default"),
@@ -143,24 +143,14 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
             "the confirmation word, usually the object's name; required for risky changes in production, "
             "or if quorum would be lost",
         ),
-        (
-            "--without-journal",
-            "",
-            "",
-            "apply the change even if dnet-tui cannot record it in its journal; prints a warning",
-        ),
+        _WITHOUT_JOURNAL,
         ("--json", "", "", "the outcome as one JSON object: outcome, text, seconds, ids"),
         _TIMEOUT,
     ),
     "recover": (
         ("--yes", "-y", "", "do not ask; a context marked production still requires --confirm for risky changes"),
         ("--confirm", "", "NAME", "the confirmation word for production: finish or undo"),
-        (
-            "--without-journal",
-            "",
-            "",
-            "apply the change even if dnet-tui cannot record it in its journal; prints a warning",
-        ),
+        _WITHOUT_JOURNAL,
         _JSON,
         _TIMEOUT,
     ),
@@ -346,20 +336,14 @@ def parse(options: StartOptions) -> Arguments:
             break
         if arg.startswith("-") and arg != "-":
             _option(options, args, arg, rest)
-        elif args.command in DOCKER_LINES:
-            args.positionals = (arg, *rest)
-            break
         elif args.command in _MIXED:
             args.positionals = (*args.positionals, arg)
-        elif args.command != "exec":
+        elif args.command not in ("exec", *DOCKER_LINES):
             filters = f"; use --filter {arg}" if _FILTER in OPTIONS[args.command] else ""
             raise UsageError(f"{args.command} takes no argument {arg}{filters}")
-        elif args.nodes:
-            args.positionals = (arg, *rest)
-            break
-        elif not args.target:
+        elif args.command == "exec" and not (args.nodes or args.target):
             args.target = arg
-        else:
+        else:  # the rest is the command to run
             args.positionals = (arg, *rest)
             break
     cli.check(options)
@@ -468,10 +452,8 @@ def _check(args: Arguments) -> None:
 
 
 def _check_nodes(args: Arguments) -> None:
-    if args.target and not args.positionals:
-        args.target, args.positionals = "", (args.target,)  # all words after `--` are the command
-    elif args.target:
-        args.target, args.positionals = "", (args.target, *args.positionals)
+    if args.target:
+        args.target, args.positionals = "", (args.target, *args.positionals)  # all words after `--` are the command
     if not args.positionals:
         raise UsageError("--nodes needs a command: dnet-tui exec --nodes -- uptime")
     for name in ("all", "interactive", "tty", "user", "workdir", "env", "privileged"):

@@ -26,7 +26,7 @@ _NEED = RequiredData(frozenset({Kind.NODE, *_KINDS}), frozenset({Kind.CONTAINER}
 _MAX_PACKETS = 50_000
 
 
-async def run(connection: ConnectedCluster, args: Arguments, style: plain.Style) -> int:
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Runs ``dnet-tui capture``: captures packets until the user interrupts or the output file is full.
 
     Returns the exit code; raises ``UsageError`` or ``BackendError``.
@@ -53,7 +53,7 @@ async def run(connection: ConnectedCluster, args: Arguments, style: plain.Style)
         return 1
     file = PcapFile(args.write, int(args.size or DEFAULT_FILE_MIB) << 20) if args.write else None
     capture = Capture(cluster, keys, capture_filter, lambda: None if file else printer.print_new(), _MAX_PACKETS)
-    printer = _PacketPrinter(capture, args, style)
+    printer = _PacketPrinter(capture, args, connection.style)
     capture.write_to(file)
     try:
         await capture.run()

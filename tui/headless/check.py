@@ -8,7 +8,7 @@ from __future__ import annotations
 import time
 from dataclasses import replace
 
-from backends.api import Cluster, Interest, Json
+from backends.api import Interest, Json
 from backends.model import Kind, Snapshot
 from backends.state.evaluation import services_health
 from backends.state.findings import Finding, findings
@@ -18,7 +18,7 @@ from tui.frame.interest import MAX_SERVICES
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.load import wait_for_metrics
-from tui.headless.settle import ClusterWatch, RequiredData
+from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
 from tui.text.ago import stamp
 from tui.text.clean import clean
 
@@ -58,11 +58,12 @@ def unknown(why: str, as_json: bool) -> int:
     return _write("UNKNOWN", why, as_json)
 
 
-async def run(cluster: Cluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Runs ``dnet-tui check``: prints the results of the cluster health checks and returns the exit code.
 
     Raises ``BackendError`` if the engine does not respond, or ``UsageError`` for an unknown check.
     """
+    cluster = connection.cluster
     names = tuple(dict.fromkeys(args.positionals)) or tuple(CHECKS)
     if wrong := next((name for name in names if name not in CHECKS), ""):
         raise UsageError(f"unknown check {wrong}; available checks: {', '.join(CHECKS)}")

@@ -7,9 +7,7 @@ import contextlib
 import os
 import sys
 import time
-from pathlib import Path
 
-from backends import folders
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.errors import ReadOnly
@@ -53,8 +51,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 
     try:
         if line.into:
-            path = None if connection.demo else Path(folders.state(), "journal.jsonl")
-            changer = Changer(cluster, Journal(path), connection.context)
+            changer = Changer(cluster, Journal(connection.journal_path), connection.context)
             command = copy_line(changer, container, line.local, line.path, *line.flags)
             options = {"follow_link": line.follow_link, "archive": line.archive}
             work = copy_in(cluster, container, line.local, line.path, progress, confirm, **options)
@@ -98,7 +95,7 @@ async def _confirm(overwrite: Overwrite, name: str, args: Arguments, production:
             raise Declined(f"--confirm must be {name}, because this context is marked production.")
     elif production or (overwrite.risk and not args.yes):
         why = "This context is marked production"
-        if not (os.isatty(0) and os.isatty(2)):
+        if not plain.can_ask():
             need = f"{why}; it needs --confirm {name}" if production else "Cannot ask without a terminal; use --yes"
             raise Declined(f"{loss} {need}.")
         plain.note(loss)

@@ -3,12 +3,8 @@
 from __future__ import annotations
 
 import contextlib
-import os
-import sys
 from dataclasses import replace
-from pathlib import Path
 
-from backends import folders
 from backends.api import Json
 from backends.change.container.run_requests import ContainerRun
 from backends.change.diagnostic import format_diagnostic
@@ -61,10 +57,9 @@ def journal_of(connection: ConnectedCluster, args: Arguments) -> Journal:
         if args.without_journal:
             plain.print_message(f"{error} This change is not recorded in the journal.")
             return True
-        return _is_terminal() and _prompt(f"{error} Send it without a journal entry? [y/N] ") in ("y", "yes")
+        return plain.can_ask() and plain.agrees(f"{error} Send it without a journal entry?")
 
-    path = None if connection.demo else Path(folders.state(), "journal.jsonl")
-    return Journal(path, without_journal)
+    return Journal(connection.journal_path, without_journal)
 
 
 async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> int:
@@ -134,13 +129,13 @@ def _confirm(plan: Plan, args: Arguments, production: bool) -> bool:
         return _confirm_by_name(plan, args)
     if plan.verdict is ConfirmationLevel.DO or args.yes:
         return True
-    if not _is_terminal():
+    if not plain.can_ask():
         message = plan.message[0].lower() + plan.message[1:]
         raise UsageError(f"{plan.title}: {message} Cannot ask without a terminal; use --yes")
     if plan.verdict is ConfirmationLevel.CONFIRM:
         _note_plan(plan)
-        return _prompt(f"{plan.title}? Type yes: ") == "yes"
-    return _prompt(f"{plan.message} Continue? [y/N] ") in ("y", "yes")
+        return plain.ask(f"{plan.title}? Type yes: ").lower() == "yes"
+    return plain.agrees(f"{plan.message} Continue?")
 
 
 def _confirm_by_name(plan: Plan, args: Arguments) -> bool:
@@ -149,29 +144,16 @@ def _confirm_by_name(plan: Plan, args: Arguments) -> bool:
         if args.confirm != plan.confirmation_text:
             raise UsageError(f"--confirm must be {plan.confirmation_text}, because {why}")
         return True
-    if not _is_terminal():
+    if not plain.can_ask():
         instead = ", not --yes" if args.yes else ""
         raise UsageError(f"{plan.title}: {why}; it needs --confirm {plan.confirmation_text}{instead}")
     _note_plan(plan)
-    return (
-        _prompt(f"{why[0].upper()}{why[1:]}. Type {plan.confirmation_text}: ", exactly=True) == plan.confirmation_text
-    )
+    return plain.ask(f"{why[0].upper()}{why[1:]}. Type {plan.confirmation_text}: ") == plan.confirmation_text
 
 
 def _note_plan(plan: Plan) -> None:
     for row in plan_rows(plan):
         plain.note(row)
-
-
-def _is_terminal() -> bool:
-    return os.isatty(0) and os.isatty(2)
-
-
-def _prompt(question: str, *, exactly: bool = False) -> str:
-    sys.stderr.write(clean(question))
-    sys.stderr.flush()
-    answer = sys.stdin.readline().strip()
-    return answer if exactly else answer.lower()
 
 
 def _note_cancelled(batch: Batch) -> None:

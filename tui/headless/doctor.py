@@ -19,7 +19,7 @@ from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 
 
-async def run(connection: ConnectedCluster, args: Arguments, style: plain.Style) -> int:
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Diagnoses the swarm's networks, prints the problems found and returns the exit code.
 
     Raises ``BackendError`` if the engine does not respond.
@@ -36,7 +36,7 @@ async def run(connection: ConnectedCluster, args: Arguments, style: plain.Style)
         if args.json:
             plain.record(record(fault))
         else:
-            _print(fault, style)
+            _print(fault, connection.style)
     # Nodes that are down are already reported as findings.
     reported = {fault.where.node for fault in report.faults if fault.cause is FaultCause.NODE_DOWN}
     missing = inaccessible_nodes((one for name, one in report.nodes.items() if name not in reported), cluster.snapshot)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 
-from backends.api import Cluster, EventLog
+from backends.api import EventLog
 from backends.model import Event, Kind, Snapshot
 from backends.state.feed.listening import HISTORY
 from backends.state.wording import duration
@@ -14,7 +14,7 @@ from tui.details.events import event_object
 from tui.headless import arguments, plain
 from tui.headless.arguments import Arguments
 from tui.headless.lists import filter_of, record_of
-from tui.headless.settle import ClusterWatch, RequiredData
+from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
 from tui.tables.events import EventRow, events_table
 from tui.tables.spec import RenderContext
 from tui.text.fit import fit
@@ -66,13 +66,14 @@ class Printer:
         plain.line(row, self._style)
 
 
-async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Prints events and returns the exit code. With ``--follow`` it runs until cancelled."""
+    cluster = connection.cluster
     now = time.time()
     since = arguments.since(args.since, now) if args.since else (now if args.follow else now - HISTORY)
     if now - since > HISTORY + 1:
         raise UsageError(f"--since can go back at most {duration(HISTORY)}: engines keep only recent events")
-    printer = Printer(cluster.events, args, style)
+    printer = Printer(cluster.events, args, connection.style)
     with ClusterWatch(cluster) as watch:
         result = await watch.settle(_NEED, args.timeout)
         if args.follow:

@@ -8,7 +8,7 @@ import os
 from dataclasses import replace
 from typing import Protocol, runtime_checkable
 
-from backends.api import Cluster, ExecRequest, ExecSession
+from backends.api import ExecRequest, ExecSession
 from backends.engine.exec import NoShell
 from backends.errors import ApiError, BackendError, Disconnected, TimedOut, Unreachable
 from backends.model import Container
@@ -17,7 +17,7 @@ from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import Finder
 from tui.headless.pipes import ThreadedReader, ThreadedWriter
-from tui.headless.settle import ClusterWatch
+from tui.headless.settle import ClusterWatch, ConnectedCluster
 from tui.terminal.handover import hand_over, window
 
 #: Exit codes for a command that cannot be executed, or is not found, as in shells and docker exec.
@@ -94,7 +94,7 @@ def _env(variable: str) -> str:
     return variable if "=" in variable or variable not in os.environ else f"{variable}={os.environ[variable]}"
 
 
-async def run(cluster: Cluster, args: Arguments, tools_image: str = "") -> int:
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Implements ``dnet-tui exec``: runs a command in a container and returns the command's exit code.
 
     With ``--tools``, opens a debug shell in the container's network namespace instead. The shell's programs come from
@@ -102,6 +102,7 @@ async def run(cluster: Cluster, args: Arguments, tools_image: str = "") -> int:
 
     Raises ``UsageError`` and ``BackendError``.
     """
+    cluster, tools_image = connection.cluster, connection.tools_image
     exec_request = build_request(args)
     with ClusterWatch(cluster) as watch:
         finder = Finder(cluster, watch, args.timeout)

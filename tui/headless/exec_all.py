@@ -16,8 +16,9 @@ from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.exec import build_request, exit_code_for, next_bytes
 from tui.headless.find_container import Finder
+from tui.headless.plain import SkippedNode
 from tui.headless.results import AT_ONCE, MAX_OUTPUT, ExecResult, ResultGroup, grouped, worst
-from tui.headless.settle import ClusterWatch
+from tui.headless.settle import ClusterWatch, ConnectedCluster
 from tui.text.ago import size
 from tui.text.clean import clean
 from tui.text.span import Line
@@ -25,11 +26,12 @@ from tui.text.span import Line
 _T = TypeVar("_T")
 
 
-async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Runs the user's command in every replica of a service and prints the results. Returns the exit code.
 
     Raises ``UsageError`` and ``BackendError``.
     """
+    cluster = connection.cluster
     exec_request = replace(build_request(args), stdin=False, tty=False)
     with ClusterWatch(cluster) as watch:
         finder = Finder(cluster, watch, args.timeout)
@@ -43,12 +45,7 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
     results, stopped = await gather_results(
         tasks, [interrupted(ExecResult(n, node, c.id, c.node_id)) for c, n, node in named]
     )
-    print_results(results, args, style)
-    plain.print_skipped(replicas.unreachable, args.json)
-    plain.flush()
-    if stopped:
-        raise asyncio.CancelledError
-    return worst(results, bool(replicas.unreachable))
+    return report(results, replicas.unreachable, args, connection.style, stopped=stopped)
 
 
 async def gather_results(tasks: Sequence[asyncio.Task[_T]], fallbacks: Sequence[_T]) -> tuple[list[_T], bool]:
@@ -72,10 +69,12 @@ def interrupted(blank: ExecResult) -> ExecResult:
     return replace(blank, problem="interrupted; the command may still be running", effective_code=130)
 
 
-def print_results(results: Sequence[ExecResult], args: Arguments, style: plain.Style) -> None:
-    """Prints a command's result for each container or node.
+def report(
+    results: Sequence[ExecResult], skipped: Sequence[SkippedNode], args: Arguments, style: plain.Style, *, stopped: bool
+) -> int:
+    """Prints the results, with identical output only once, and returns the exit code.
 
-    As text, identical results are printed only once. With ``--json``, each result gets its own record.
+    With ``stopped``, raises ``CancelledError`` after printing.
     """
     groups = grouped(results)
     if args.json:
@@ -85,6 +84,11 @@ def print_results(results: Sequence[ExecResult], args: Arguments, style: plain.S
         for group in groups:
             _show(group, groups[0].result, style)
     plain.flush()
+    plain.print_skipped(skipped, args.json)
+    plain.flush()
+    if stopped:
+        raise asyncio.CancelledError
+    return worst(results, bool(skipped))
 
 
 async def run_one(

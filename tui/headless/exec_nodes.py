@@ -7,15 +7,16 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 
-from backends.api import Cluster, Nodes
+from backends.api import Nodes
 from backends.errors import BackendError
 from backends.model import Kind, Node, Snapshot
 from tui.cli import UsageError
-from tui.headless import exec_all, plain
+from tui.headless import exec_all
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import node_id
-from tui.headless.results import AT_ONCE, ExecResult, worst
-from tui.headless.settle import ClusterWatch, RequiredData, SkippedNode
+from tui.headless.plain import SkippedNode
+from tui.headless.results import AT_ONCE, ExecResult
+from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
 
 _NEED = RequiredData(frozenset({Kind.NODE}), frozenset({Kind.NODE}))
 #: Command timeout in seconds; effectively unlimited, as with ssh.
@@ -27,11 +28,12 @@ def line_of(argv: Sequence[str]) -> str:
     return argv[0] if len(argv) == 1 else shlex.join(argv)
 
 
-async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Runs a shell command over SSH on all nodes, or only on ``args.node``, and prints the results.
 
     Returns the exit code. Raises ``UsageError`` and ``BackendError``.
     """
+    cluster = connection.cluster
     machines = cluster.nodes
     if machines is None:
         raise UsageError("--nodes needs SSH to the nodes, which is not available in a demo or when SSH is turned off")
@@ -47,12 +49,7 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
     outcomes, stopped = await exec_all.gather_results(tasks, fallbacks)
     results = [one for one in outcomes if isinstance(one, ExecResult)]
     missing = [one for one in outcomes if isinstance(one, SkippedNode)]
-    exec_all.print_results(results, args, style)
-    plain.print_skipped(missing, args.json)
-    plain.flush()
-    if stopped:
-        raise asyncio.CancelledError
-    return worst(results, bool(missing))
+    return exec_all.report(results, missing, args, connection.style, stopped=stopped)
 
 
 def _chosen(snapshot: Snapshot, name: str) -> list[Node]:

@@ -15,7 +15,8 @@ from tui.actions.objects import all_of, containers_shown_as, find, is_connected,
 from tui.actions.shell import container_for
 from tui.cli import UsageError
 from tui.details.container import container_name
-from tui.headless.settle import ClusterWatch, RequiredData, SkippedNode, skipped_nodes
+from tui.headless.plain import SkippedNode
+from tui.headless.settle import ClusterWatch, RequiredData, skipped_nodes
 
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER})
 _PRIMARY_ONLY = RequiredData(_KINDS, frozenset({Kind.CONTAINER}))

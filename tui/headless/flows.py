@@ -14,7 +14,8 @@ from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.columns import write
 from tui.headless.find_container import resolve_name
-from tui.headless.settle import ClusterWatch, RequiredData, SkippedNode
+from tui.headless.plain import SkippedNode
+from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
 from tui.tables.spec import Record
 
 _NEED = RequiredData(
@@ -27,11 +28,12 @@ _DNS_TIMEOUT = 2.0
 _NAME_KINDS = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE, Kind.NODE)
 
 
-async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Prints the traffic flows between clients and servers, busiest first, and returns the exit code.
 
     Raises ``BackendError`` and ``UsageError``.
     """
+    cluster = connection.cluster
     if len(args.positionals) > 1:
         raise UsageError(f"flows takes one name, not {' and '.join(args.positionals)}")
     with ClusterWatch(cluster) as watch:
@@ -61,7 +63,7 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
         for flow in traffic.flows
         if not own or any(one.key in own or service_of(one.key, snapshot) in own for one in (flow.caller, flow.called))
     ]
-    write(records, "from to port connections via network", args, style)
+    write(records, "from to port connections via network", args, connection.style)
     if traffic.unattributed:
         plain.print_message(
             f"{traffic.unattributed} more connections are not listed: their owners could not be identified."

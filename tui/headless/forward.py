@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
-from backends.api import Cluster
 from backends.forwards import Forwards, is_running
 from tui.actions.forwarding import explicit_ports
 from tui.cli import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import Finder
-from tui.headless.settle import ClusterWatch
+from tui.headless.settle import ClusterWatch, ConnectedCluster
 
 
-async def run(cluster: Cluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Runs ``dnet-tui forward``: forwards local ports to a container until the user presses ctrl-c.
 
     Raises ``UsageError`` or ``BackendError``.
     """
+    cluster = connection.cluster
     if len(args.positionals) < (1 if args.port else 2):
         raise UsageError("forward needs a container and a port: dnet-tui forward web --port 80 --local 8080")
     name, *texts = args.positionals

@@ -17,7 +17,7 @@ from tui.cli import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.columns import write
-from tui.headless.settle import ClusterWatch, RequiredData
+from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
 from tui.locations import Location
 from tui.tables.containers import CONTAINERS
 from tui.tables.networks import NETWORKS
@@ -102,11 +102,12 @@ def ordered(table: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext) -> l
     return [record_of(table, row, ctx) for row in sorted(rows, key=lambda row: rank(table.key(row), row, ctx))]
 
 
-async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Loads and prints the list for a command such as ``dnet-tui ps``, and returns the exit code.
 
     Raises ``BackendError`` and ``UsageError``.
     """
+    cluster = connection.cluster
     command = LISTS[args.command]
     filter = filter_of(args.filter, command.table)  # report filter errors before sending any request
     table = command.table
@@ -137,7 +138,7 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
         for row in command.table.rows(ctx.snapshot, Location(command.table.id))
         if (every or command.current(row)) and (not filter or filter.predicate(row, ctx))
     ]
-    write(ordered(command.table, rows, ctx), command.table.cli_columns, args, style, ctx.now)
+    write(ordered(command.table, rows, ctx), command.table.cli_columns, args, connection.style, ctx.now)
     plain.print_skipped(result.skipped, args.json)
     return 3 if result.skipped else 0
 

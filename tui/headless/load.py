@@ -20,7 +20,8 @@ from tui.headless.arguments import Arguments
 from tui.headless.columns import write
 from tui.headless.find_container import node_id, on_node, resolve_name
 from tui.headless.lists import filter_of, ordered
-from tui.headless.settle import ClusterWatch, RequiredData, SkippedNode
+from tui.headless.plain import SkippedNode
+from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
 from tui.locations import Location
 from tui.tables.spec import RenderContext
 from tui.tables.top import TOP
@@ -32,8 +33,9 @@ _NEED = RequiredData(
 _PAUSE = 1.0
 
 
-async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Prints the resource usage of all running containers or the named ones, busiest first. Returns the exit code."""
+    cluster = connection.cluster
     filter = filter_of(args.filter, TOP)
     if args.command == "stats" and not args.positionals:
         raise UsageError("stats needs the name of a service, task or container; dnet-tui top shows the busiest")
@@ -52,7 +54,7 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
                 for row in TOP.rows(ctx.snapshot, Location("top"))
                 if (named is None or row.key in named) and filter.predicate(row, ctx)
             ]
-            write(ordered(TOP, rows, ctx), TOP.cli_columns, args, style, ctx.now)
+            write(ordered(TOP, rows, ctx), TOP.cli_columns, args, connection.style, ctx.now)
             if not seen:
                 loads = ctx.snapshot.load
                 hidden = {

@@ -14,7 +14,6 @@ from dataclasses import dataclass
 from backends.api import Json
 from backends.errors import BackendError
 from backends.state.wording import listing
-from tui.headless.settle import SkippedNode
 from tui.text.clean import clean
 from tui.text.fit import cut_line, width
 from tui.text.span import Line, Span, plain
@@ -26,6 +25,16 @@ _END = "\x1b[0m"
 _MAX_NAMES = 12
 #: Gap between columns, and the maximum width that a column is padded to.
 _GAP, _MAX_COLUMN_WIDTH = 3, 72
+
+
+@dataclass(frozen=True, slots=True)
+class SkippedNode:
+    """A node whose data is missing or stale. ``node`` and ``node_id`` are empty if even the node list is unknown."""
+
+    node: str
+    node_id: str
+    reason: str
+    hint: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,8 +113,7 @@ def flush() -> None:
 
 def print_message(text: str) -> None:
     """Writes a message to stderr, prefixed with ``dnet-tui:``. Control characters are replaced."""
-    sys.stderr.write(f"dnet-tui: {clean(text)}\n")
-    sys.stderr.flush()
+    note(f"dnet-tui: {text}")
 
 
 def note(text: str) -> None:
@@ -115,6 +123,22 @@ def note(text: str) -> None:
     """
     sys.stderr.write(f"{clean(text)}\n")
     sys.stderr.flush()
+
+
+def can_ask() -> bool:
+    """Returns whether there is a terminal on which to ask a question."""
+    return os.isatty(0) and os.isatty(2)
+
+
+def ask(question: str) -> str:
+    """Prints ``question`` on stderr and returns the line that the user enters."""
+    sys.stderr.write(clean(question))
+    sys.stderr.flush()
+    return sys.stdin.readline().strip()
+
+
+def agrees(question: str) -> bool:
+    return ask(f"{question} [y/N] ").lower() in ("y", "yes")
 
 
 def print_error(error: BackendError) -> None:

@@ -144,7 +144,7 @@ async def _wait_for_connection(connection: ConnectedCluster, limit: float) -> No
             await watch.wait_for_change(0.05)
 
 
-def _print_errors(errors: Sequence[FlagError], argv: Sequence[str]) -> int:
+def _print_errors(errors: Sequence[FlagError], argv: Sequence[str]) -> None:
     line = shlex.join(argv)
     for error in locate_in_words(errors, argv):
         plain.print_message(with_suggestion(error.message.rstrip("."), error.suggestion))
@@ -153,7 +153,6 @@ def _print_errors(errors: Sequence[FlagError], argv: Sequence[str]) -> int:
             _point_at(error.file.text[error.file.line - 1], error.file.column, error.file.column + 1)
         elif error.start >= 0 and "\n" not in line:
             _point_at(line, error.start, error.end)
-    return USAGE_ERROR
 
 
 def _point_at(line: str, start: int, end: int) -> None:

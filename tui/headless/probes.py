@@ -8,7 +8,7 @@ from backends.api import Cluster
 from backends.model import Snapshot
 from backends.probe.probes import NodeAccess
 from tui.headless import plain
-from tui.headless.settle import SkippedNode
+from tui.headless.plain import SkippedNode
 
 _HELPER = "--allow-helper starts a helper container there, which is equivalent to root access."
 

@@ -13,7 +13,8 @@ import os
 import signal
 import sys
 import threading
-from collections.abc import AsyncIterator, Coroutine
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
+from importlib import import_module
 from pathlib import Path
 
 from backends import docker_config, folders, own_container
@@ -33,27 +34,20 @@ from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster
 from tui.text.clean import clean
 
+_Command = Callable[[ConnectedCluster, Arguments], Awaitable[int]]
+
 #: Added to the signal number to form the exit code, as in shells.
 _BY_SIGNAL = 128
 #: Exit code after a closed pipe, like that of ``yes`` in ``yes | head``.
 _PIPE = _BY_SIGNAL + int(signal.SIGPIPE)
 #: Kinds that commands other than lists watch.
 _KINDS = {
-    "top": frozenset({Kind.CONTAINER, Kind.TASK}),
-    "stats": frozenset({Kind.CONTAINER, Kind.TASK}),
-    "flows": frozenset({Kind.CONTAINER, Kind.NETWORK, Kind.TASK}),
+    **dict.fromkeys(("top", "stats"), frozenset({Kind.CONTAINER, Kind.TASK})),
+    **dict.fromkeys(("flows", "capture"), frozenset({Kind.CONTAINER, Kind.NETWORK, Kind.TASK})),
+    **dict.fromkeys(("events", "exec", "cp", "forward"), frozenset({Kind.CONTAINER})),
+    **dict.fromkeys(("check", "plan", "do", "recover", "compose"), frozenset[Kind]()),
     "trace": frozenset({Kind.TASK, Kind.NETWORK}),
-    "capture": frozenset({Kind.CONTAINER, Kind.NETWORK, Kind.TASK}),
-    "check": frozenset[Kind](),
     "doctor": frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK}),
-    "events": frozenset({Kind.CONTAINER}),
-    "exec": frozenset({Kind.CONTAINER}),
-    "cp": frozenset({Kind.CONTAINER}),
-    "forward": frozenset({Kind.CONTAINER}),
-    "plan": frozenset[Kind](),
-    "do": frozenset[Kind](),
-    "recover": frozenset[Kind](),
-    "compose": frozenset[Kind](),
 }
 #: Errors from a full or failing file or device.
 _FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)
@@ -141,77 +135,19 @@ async def _with_signal_handlers(work: Coroutine[None, None, int], caught: list[i
 
 
 async def _run(options: StartOptions, config: Settings, args: Arguments) -> int:
-    style = plain.Style.detect(os.environ, no_color=options.no_color or config.color == "none", wide=args.wide)
     async with _connected(options, config, args) as connection:
-        cluster = connection.cluster
-        match args.command:
-            case "plan":
-                from tui.headless import plan
+        # Each module is imported only when its command runs, to keep start-up fast.
+        run_command: _Command = import_module(f"tui.headless.{_module(args)}").run
+        return await run_command(connection, args)
 
-                return await plan.run(connection, args)
-            case "do":
-                from tui.headless import do
 
-                return await do.run(connection, args)
-            case "recover":
-                from tui.headless import recover
-
-                return await recover.run(connection, args)
-            case "exec" if args.nodes:
-                from tui.headless import exec_nodes
-
-                return await exec_nodes.run(cluster, args, style)
-            case "exec" if args.all:
-                from tui.headless import exec_all
-
-                return await exec_all.run(cluster, args, style)
-            case "exec":
-                from tui.headless import exec
-
-                return await exec.run(cluster, args, config.tools_image)
-            case "compose":
-                from tui.headless import compose
-
-                return await compose.run(connection, args)
-            case "cp":
-                from tui.headless import cp
-
-                return await cp.run(connection, args)
-            case "forward":
-                from tui.headless import forward
-
-                return await forward.run(cluster, args)
-            case "top" | "stats":
-                from tui.headless import load
-
-                return await load.run(cluster, args, style)
-            case "flows":
-                from tui.headless import flows
-
-                return await flows.run(cluster, args, style)
-            case "trace":
-                from tui.headless import trace
-
-                return await trace.run(cluster, args)
-            case "capture":
-                from tui.headless import capture
-
-                return await capture.run(connection, args, style)
-            case "check":
-                from tui.headless import check
-
-                return await check.run(cluster, args)
-            case "doctor":
-                from tui.headless import doctor
-
-                return await doctor.run(connection, args, style)
-            case "events":
-                from tui.headless import events
-
-                return await events.run(cluster, args, style)
-        from tui.headless import lists
-
-        return await lists.run(cluster, args, style)
+def _module(args: Arguments) -> str:
+    """Returns the name of the module in this package whose ``run`` function implements the command."""
+    if args.command == "exec" and (args.nodes or args.all):
+        return "exec_nodes" if args.nodes else "exec_all"
+    if args.command in ("top", "stats"):
+        return "load"
+    return args.command if args.command in _KINDS else "lists"
 
 
 @contextlib.asynccontextmanager
@@ -253,7 +189,9 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
         await cluster.start()
         if args.allow_helper:
             cluster.inside.helpers = True
-        connection = ConnectedCluster(cluster, context, readonly, marks.mark == "production", demo)
+        style = plain.Style.detect(os.environ, no_color=options.no_color or config.color == "none", wide=args.wide)
+        production = marks.mark == "production"
+        connection = ConnectedCluster(cluster, context, readonly, production, demo, style, config.tools_image)
         if args.command not in ("recover", "exec", "check"):
             stack.callback(_mention_unfinished, connection, args)
         yield connection
@@ -288,11 +226,11 @@ def _confirm_without_config(args: Arguments) -> None:
     if args.yes:
         plain.print_message(own_container.NO_GUARDS)
         return
-    if not (os.isatty(0) and os.isatty(2)):
+    if not plain.can_ask():
         raise UsageError(f"{own_container.NO_GUARDS} {own_container.CONFIG_HINT} Use --yes to continue anyway.")
-    sys.stderr.write(f"{own_container.NO_GUARDS}\n{own_container.CONFIG_HINT}\nContinue without safeguards? [y/N] ")
-    sys.stderr.flush()
-    if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+    plain.note(own_container.NO_GUARDS)
+    plain.note(own_container.CONFIG_HINT)
+    if not plain.agrees("Continue without safeguards?"):
         raise UsageError("cancelled; nothing was changed")
 
 

@@ -6,13 +6,16 @@ import asyncio
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Self
 
+from backends import folders
 from backends.api import Cluster
 from backends.errors import BackendError, NotManager, TimedOut, Unreachable
-from backends.model import Changes, Kind, Link, LinkState, Node, Snapshot
+from backends.model import Changes, Kind, LinkState, Node, Snapshot
 from backends.quoting import command_line
 from backends.state.fold.inputs import LOCAL_KINDS, SWARM_KINDS
+from tui.headless.plain import SkippedNode, Style
 
 _GONE = frozenset({LinkState.UNREACHABLE, LinkState.DENIED})
 #: Kinds whose rows depend on tasks, which a node that is down does not report.
@@ -34,16 +37,6 @@ class RequiredData:
     """If set, wait only for the engine of the node with this ID."""
     services: frozenset[str] = frozenset()
     """IDs of the services whose tasks must be loaded."""
-
-
-@dataclass(frozen=True, slots=True)
-class SkippedNode:
-    """A node whose data is missing or stale. ``node`` and ``node_id`` are empty if even the node list is unknown."""
-
-    node: str
-    node_id: str
-    reason: str
-    hint: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -149,9 +142,10 @@ def skipped_nodes(
         elif link is None:
             skipped.append(SkippedNode(node.name, node.id, _no_link(node, ssh)))
         elif link.state in _NOT_LIVE:
-            skipped.append(SkippedNode(node.name, node.id, _problem(link), link.hint))
+            skipped.append(SkippedNode(node.name, node.id, link.problem or "no response", link.hint))
     if need.everywhere and snapshot.in_swarm and snapshot.manager_problem:
-        skipped.append(SkippedNode("", "", _unknown_nodes_reason(snapshot), _manager_hint(snapshot)))
+        reason = f"other nodes may be missing: {snapshot.manager_problem}"
+        skipped.append(SkippedNode("", "", reason, _manager_hint(snapshot)))
     return skipped
 
 
@@ -161,17 +155,9 @@ def _no_link(node: Node, ssh: bool) -> str:
     return "not connected" if ssh else "not connected, SSH is off"
 
 
-def _problem(link: Link) -> str:
-    return link.problem or "no response"
-
-
-def _unknown_nodes_reason(snapshot: Snapshot) -> str:
-    return f"other nodes may be missing: {snapshot.manager_problem}"
-
-
 @dataclass(frozen=True, slots=True)
 class ConnectedCluster:
-    """The cluster that a CLI command operates on, with the settings of its docker context.
+    """The cluster that a CLI command operates on, with the settings of its docker context and its output.
 
     The connection may not be established yet.
     """
@@ -182,6 +168,12 @@ class ConnectedCluster:
     readonly: bool | str = False
     production: bool = False
     demo: bool = False
+    style: Style = field(default_factory=Style)
+    tools_image: str = ""
+
+    @property
+    def journal_path(self) -> Path | None:
+        return None if self.demo else Path(folders.state(), "journal.jsonl")
 
 
 class ClusterWatch:
@@ -222,22 +214,17 @@ class ClusterWatch:
         Remote nodes that have not responded after ``limit`` seconds are skipped. Raises ``BackendError`` if the engine
         that dnet-tui connects to directly is unreachable, times out, or cannot provide the data.
         """
-        deadline, ssh = clock() + limit, self._cluster.nodes is not None
+        deadline, ssh, expired = clock() + limit, self._cluster.nodes is not None, False
         while True:
             self._changed.clear()
             snapshot = self._cluster.snapshot
             progress = settle_progress(snapshot, need)
             if progress.failed is not None:
                 raise progress.failed
-            if progress.complete:
-                return Settled(snapshot, tuple(skipped_nodes(snapshot, need, ssh=ssh)))
-            left = deadline - clock()
-            if left <= 0 or not await self.wait_for_change(left):
+            if progress.complete or expired:
                 break
-        snapshot = self._cluster.snapshot
-        progress = settle_progress(snapshot, need)
-        if progress.failed is not None:
-            raise progress.failed
+            left = deadline - clock()
+            expired = left <= 0 or not await self.wait_for_change(left)
         if progress.waiting:
             raise TimedOut(
                 _timeout_message(snapshot, progress, limit),

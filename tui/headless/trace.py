@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from backends.api import Cluster, Interest
+from backends.api import Interest
 from backends.errors import BackendError, NotFound
 from backends.model import Kind
 from backends.ssh.names import is_address
@@ -16,7 +16,7 @@ from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import resolve_name
 from tui.headless.probes import inaccessible_nodes
-from tui.headless.settle import ClusterWatch, RequiredData
+from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
 from tui.text.clean import clean
 
 CODES = {TraceVerdict.REACHED: 0, TraceVerdict.BLOCKED: 1, TraceVerdict.UNKNOWN: 3}
@@ -24,11 +24,12 @@ _NEED = RequiredData(frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK
 _SYMBOLS = {"pass": "ok", "fail": "FAILS", "unknown": "?"}
 
 
-async def run(cluster: Cluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Traces the network path from a source to a destination, prints the report and returns the exit code.
 
     Raises ``UsageError``.
     """
+    cluster = connection.cluster
     if len(args.positionals) != 2 or not all(map(str.strip, args.positionals)):
         raise UsageError("trace takes a source and a destination: dnet-tui trace web db:5432")
     a, b = args.positionals

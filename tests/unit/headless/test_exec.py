@@ -18,6 +18,7 @@ from tui.cli import UsageError
 from tui.headless import exec
 from tui.headless.arguments import Arguments
 from tui.headless.pipes import ThreadedReader, ThreadedWriter
+from tui.headless.settle import ConnectedCluster
 
 
 @dataclass
@@ -105,7 +106,7 @@ async def test_all_bytes_pass_and_streams_stay_apart(capfdbinary: pytest.Capture
     every = bytes(range(256)) * 64
     session = StubSession(every, err=every[::-1], code=9)
     # WHEN it is run
-    code = await exec.run(Swarm({"web.1": session}).cluster, exec_args())
+    code = await exec.run(ConnectedCluster(Swarm({"web.1": session}).cluster), exec_args())
     # THEN they come out as they are, each on its own stream
     captured = capfdbinary.readouterr()
     assert (code, captured.out, captured.err) == (9, every, every[::-1])
@@ -117,7 +118,9 @@ async def test_env_without_value_is_inherited(monkeypatch: pytest.MonkeyPatch) -
     monkeypatch.delenv("NOPE", raising=False)
     swarm = Swarm({"web.1": StubSession()})
     # WHEN variables are given with and without values
-    await exec.run(swarm.cluster, exec_args(env=("A=1", "LANG", "NOPE"), user="u", workdir="/w", privileged=True))
+    await exec.run(
+        ConnectedCluster(swarm.cluster), exec_args(env=("A=1", "LANG", "NOPE"), user="u", workdir="/w", privileged=True)
+    )
     # THEN the engine gets them as docker exec sends them
     (request,) = swarm.requests
     assert request.env == ("A=1", "LANG=C.UTF-8", "NOPE")
@@ -138,13 +141,13 @@ async def test_env_without_value_is_inherited(monkeypatch: pytest.MonkeyPatch) -
 async def test_start_failure_uses_shell_exit_codes(
     error: BackendError, code: int, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    assert await exec.run(Swarm({"web.1": error}).cluster, exec_args()) == code
+    assert await exec.run(ConnectedCluster(Swarm({"web.1": error}).cluster), exec_args()) == code
     assert capfd.readouterr().err == f"dnet-tui: {error}\n"
 
 
 async def test_env_without_a_name_is_refused() -> None:
     with pytest.raises(UsageError, match="-e takes NAME=VALUE"):
-        await exec.run(Swarm({"web.1": StubSession()}).cluster, exec_args(env=("=x",)))
+        await exec.run(ConnectedCluster(Swarm({"web.1": StubSession()}).cluster), exec_args(env=("=x",)))
 
 
 async def test_closed_pipe_raises_broken_pipe() -> None:
@@ -190,4 +193,4 @@ async def test_missing_exit_code_means_lost_connection() -> None:
 
     # WHEN it is run THEN the error names the connection, and warns that the command may still be running
     with pytest.raises(Disconnected, match=r"The connection to web\.1 on mgr was lost: x may still be running there"):
-        await exec.run(Swarm({"web.1": Cut(b"half")}).cluster, exec_args())
+        await exec.run(ConnectedCluster(Swarm({"web.1": Cut(b"half")}).cluster), exec_args())

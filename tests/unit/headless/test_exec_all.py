@@ -7,8 +7,8 @@ import pytest
 from tests.unit.headless.test_exec import StubSession, Swarm
 from tui.headless import exec_all, results
 from tui.headless.arguments import Arguments
-from tui.headless.plain import Style
 from tui.headless.results import ExecResult, grouped, worst
+from tui.headless.settle import ConnectedCluster
 
 
 def result(name: str, out: bytes, code: int = 0, err: bytes = b"") -> ExecResult:
@@ -44,7 +44,9 @@ async def test_lines_that_differ_are_marked(capfd: pytest.CaptureFixture[str]) -
         }
     )
     # WHEN a command is run on all
-    code = await exec_all.run(swarm.cluster, Arguments("exec", target="web", all=True, positionals=("x",)), Style())
+    code = await exec_all.run(
+        ConnectedCluster(swarm.cluster), Arguments("exec", target="web", all=True, positionals=("x",))
+    )
     # THEN equal output is printed once, and differences are marked
     assert code == 4
     assert capfd.readouterr().out == (
@@ -56,7 +58,7 @@ async def test_long_output_is_truncated_with_a_note(capfd: pytest.CaptureFixture
     # GIVEN a replica that writes more than is kept
     swarm = Swarm({"web.1": StubSession(b"x" * (results.MAX_OUTPUT + 2048))})
     # WHEN its output is shown
-    await exec_all.run(swarm.cluster, Arguments("exec", target="web", all=True, positionals=("x",)), Style())
+    await exec_all.run(ConnectedCluster(swarm.cluster), Arguments("exec", target="web", all=True, positionals=("x",)))
     out = capfd.readouterr().out
     # THEN the rest is counted
     assert out.endswith("  2 KiB more omitted\n")
@@ -65,6 +67,8 @@ async def test_long_output_is_truncated_with_a_note(capfd: pytest.CaptureFixture
 
 async def test_binary_output_is_base64(capfd: pytest.CaptureFixture[str]) -> None:
     swarm = Swarm({"web.1": StubSession(b"\xff\x00")})
-    await exec_all.run(swarm.cluster, Arguments("exec", target="web", all=True, json=True, positionals=("x",)), Style())
+    await exec_all.run(
+        ConnectedCluster(swarm.cluster), Arguments("exec", target="web", all=True, json=True, positionals=("x",))
+    )
     out = capfd.readouterr().out
     assert '"encoding":"base64","stdout":"/wA="' in out

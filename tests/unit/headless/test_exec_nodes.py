@@ -16,7 +16,7 @@ from tui import cli
 from tui.cli import UsageError
 from tui.headless import arguments, exec_nodes
 from tui.headless.arguments import Arguments
-from tui.headless.plain import Style
+from tui.headless.settle import ConnectedCluster
 
 
 class Machines:
@@ -57,7 +57,7 @@ async def run_on_nodes(results: dict[str, Completed | Exception], args: Argument
     await cluster.start()
     try:
         await clock.advance(1.0)
-        return await exec_nodes.run(cast(Cluster, cluster), args, Style()), cluster.machines
+        return await exec_nodes.run(ConnectedCluster(cast(Cluster, cluster)), args), cluster.machines
     finally:
         await cluster.aclose()
 

@@ -15,6 +15,7 @@ from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on, until
 from tui.headless import forward
 from tui.headless.arguments import Arguments
+from tui.headless.settle import ConnectedCluster
 
 
 async def test_stopped_container_is_reported_once_and_not_dialled(
@@ -29,7 +30,9 @@ async def test_stopped_container_is_reported_once_and_not_dialled(
 
     async with FakeServer("demo") as server, cluster_on(server, Kind.CONTAINER, Kind.NODE, Kind.SERVICE) as cluster:
         container = next(c for c in cluster.snapshot.containers.values() if c.name == "toolbox")
-        running = asyncio.ensure_future(forward.run(cluster, Arguments("forward", positionals=("toolbox", "80"))))
+        running = asyncio.ensure_future(
+            forward.run(ConnectedCluster(cluster), Arguments("forward", positionals=("toolbox", "80")))
+        )
         await until(lambda: running.done() or printed("ctrl-c to stop"), "the port")
         port = int(re.findall(r"127\.0\.0\.1:(\d+)", stderr)[0])
         engine = await cluster.engine_at(container.node_id)
@@ -37,7 +40,7 @@ async def test_stopped_container_is_reported_once_and_not_dialled(
         await engine.call("POST", f"/containers/{container.id}/kill")
         await until(lambda: printed("toolbox has stopped"), "the stop message")
         with pytest.raises(BackendError, match=r"^toolbox is exited; forwarding needs a running container\.$"):
-            await forward.run(cluster, Arguments("forward", positionals=("toolbox", "80")))
+            await forward.run(ConnectedCluster(cluster), Arguments("forward", positionals=("toolbox", "80")))
         # THEN connections are closed without trying its old address, which may not even refuse them
         dialled: list[ForwardRoute] = []
         monkeypatch.setattr(Dialer, "_connect_via", lambda _, route: dialled.append(route))

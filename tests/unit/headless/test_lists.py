@@ -10,6 +10,7 @@ import pytest
 from tui.cli import UsageError
 from tui.headless.arguments import Arguments
 from tui.headless.lists import run
+from tui.headless.settle import ConnectedCluster
 
 
 @pytest.mark.parametrize(
@@ -20,4 +21,4 @@ async def test_load_filter_is_refused_and_suggests_top(command: str, text: str, 
     # WHEN a filter uses load THEN it is refused before any request: all rows would appear idle
     message = f"{command} cannot filter by {part}; use dnet-tui top for container metrics"
     with pytest.raises(UsageError, match=re.escape(message)):
-        await run(cast(Any, None), Arguments(command, filter=text), cast(Any, None))
+        await run(ConnectedCluster(cast(Any, None), style=cast(Any, None)), Arguments(command, filter=text))
