@@ -52,7 +52,7 @@ async def _pull_progress(api: Api, name: str, tag: str) -> AsyncIterator[bytes]:
 @route("POST", "/images/{image}/tag")
 def tag(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     name = request.query.get("repo", "").removeprefix("docker.io/").removeprefix("library/")
-    target, new = _find(api.host, ref), f"{name}:{request.query.get('tag') or 'latest'}"
+    target, new = find_image(api.host, ref), f"{name}:{request.query.get('tag') or 'latest'}"
     for image in api.host.images.values():
         image["RepoTags"] = [one for one in image["RepoTags"] if one != new]
     target["RepoTags"].append(new)
@@ -63,7 +63,7 @@ def tag(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 @route("DELETE", "/images/{image}")
 def remove(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     """Untags an image. The image is deleted if that was its last tag, or if ``ref`` is an ID."""
-    image = _find(api.host, ref)
+    image = find_image(api.host, ref)
     tag = next((tag for tag in image["RepoTags"] if tag in (ref, f"{ref}:latest")), "")
     if tag and len(image["RepoTags"]) > 1:
         image["RepoTags"].remove(tag)
@@ -84,19 +84,6 @@ def remove(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     return json_response([*({"Untagged": tag} for tag in image["RepoTags"]), {"Deleted": image["Id"]}])
 
 
-@route("POST", "/images/prune")
-def prune(api: Api, request: HttpRequest) -> HttpResponse:
-    """Removes images that no container uses; only untagged ones unless ``dangling=false`` is set."""
-    every = "false" in request.filters().get("dangling", ())
-    used = {c["Image"] for c in api.host.containers.values()}
-    removed = [i for i in api.host.images.values() if i["Id"] not in used and (every or not i["RepoTags"])]
-    for image in removed:
-        del api.host.images[image["Id"]]
-        api.world.emit(api.host, "image", "delete", image["Id"], name=image["Id"])
-    deleted = [{"Deleted": found["Id"]} for found in removed]
-    return json_response({"ImagesDeleted": deleted or None, "SpaceReclaimed": sum(found["Size"] for found in removed)})
-
-
 @route("POST", "/build/prune")
 def prune_builds(api: Api, request: HttpRequest) -> HttpResponse:
     gone, api.host.build_steps = max(0, api.host.build_steps - 4), min(4, api.host.build_steps)
@@ -109,7 +96,7 @@ def login(api: Api, request: HttpRequest) -> HttpResponse:
     raise HttpError(401, "unauthorized: the simulated registries need no login")
 
 
-def _find(host: FakeHost, ref: str) -> Obj:
+def find_image(host: FakeHost, ref: str) -> Obj:
     """Finds an image by tag or ID. Raises ``HttpError`` 404."""
     for image in host.images.values():
         if ref in (image["Id"], *image["RepoTags"]) or f"{ref}:latest" in image["RepoTags"]:
