@@ -17,10 +17,10 @@ os.environ["TZ"] = "UTC"
 time.tzset()
 
 from backends.engine.client import SdkEngine  # noqa: E402 - the time zone must be set first
-from backends.fake import ThreadedFakeServer  # noqa: E402
 from backends.fake.demo_routes import DemoRoutes  # noqa: E402
 from backends.fake.joining import demo_host_connector  # noqa: E402
 from screenshots.cells import fonts, save_png  # noqa: E402
+from tests.fake import ThreadedFakeServer  # noqa: E402
 from tui.actions.keys.keymap import Keymap  # noqa: E402
 from tui.actions.line.history import CommandHistory  # noqa: E402
 from tui.actions.registry import ACTIONS  # noqa: E402

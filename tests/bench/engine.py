@@ -33,7 +33,7 @@ class BenchEngine:
         self.socket = str(Path(self.folder) / "engine.sock")
         self._process = subprocess.Popen(
             [
-                *(sys.executable, "-m", "backends.fake", "--socket", self.socket),
+                *(sys.executable, "-m", "tests.fake", "--socket", self.socket),
                 *("--scenario", scenario, "-n", str(count), "--rate", str(rate)),
             ],
             stdout=subprocess.PIPE,

@@ -184,9 +184,9 @@ def aging_program(folder: str) -> None:
 
 
 async def _day(folder: str, hours: int) -> str:
-    from backends.fake.scenario import open_scene
-    from backends.fake.server import FakeServer
     from tests.bench.client import listed
+    from tests.fake import FakeServer
+    from tests.fake.scenario import open_scene
 
     Path(folder, "minutes").write_bytes(bytes(16))
     minutes, census = _minutes(folder), Path(folder, "census")

@@ -28,12 +28,12 @@ from backends.fake.make.container import add_container
 from backends.fake.make.network import add_builtin_networks, add_network
 from backends.fake.make.node import add_node
 from backends.fake.scenario import Scene
-from backends.fake.server import FakeServer
 from backends.fake.world import World
 from backends.ssh import library
 from backends.watcher.program import TITLE
 from backends.watcher.reports import ID_LENGTH, ContainerCounters, Hello, LoadReport, NodeCounters, WatcherMessage
 from tests.bench.terminal import TerminalProgram
+from tests.fake import FakeServer
 
 with warnings.catch_warnings(action="ignore"):  # about deprecated key types
     import asyncssh

@@ -75,7 +75,7 @@ async def target(request: pytest.FixtureRequest) -> AsyncIterator[Target]:
 @contextlib.asynccontextmanager
 async def simulated(api: str = "") -> AsyncIterator[str]:
     """The simulated Engine on a socket of its own; ``api`` is the highest version that it speaks."""
-    from backends.fake.server import FakeServer
+    from tests.fake import FakeServer
 
     async with FakeServer("demo", api=api) as server:
         yield server.socket_path

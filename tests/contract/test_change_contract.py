@@ -25,9 +25,9 @@ from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.engine.limits import Timeouts
-from backends.fake import FakeServer
 from backends.model import Kind
 from backends.transport.base import transport_for
+from tests.fake import FakeServer
 
 KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK, Kind.CONTAINER})
 ENVIRONMENT = CommandEnvironment(environ={})

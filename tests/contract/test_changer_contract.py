@@ -31,9 +31,9 @@ from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.engine.limits import Timeouts
 from backends.errors import ReadOnly
-from backends.fake import FakeServer, ThreadedFakeServer
 from backends.model import EMPTY, Key, Kind, Snapshot
 from backends.transport.base import transport_for
+from tests.fake import FakeServer, ThreadedFakeServer
 
 ENVIRONMENT = CommandEnvironment(environ={})
 SERVICES = frozenset({Kind.NODE, Kind.SERVICE})

@@ -13,8 +13,8 @@ from backends.change.run.report import ChangeResult
 from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
-from backends.fake import FakeServer
 from backends.transport.base import transport_for
+from tests.fake import FakeServer
 
 
 def _request(line: str) -> Request:

@@ -10,11 +10,11 @@ import pytest
 from backends.engine.client import SdkEngine
 from backends.engine.limits import Timeouts
 from backends.errors import ApiError, BackendError, BadResponse, Disconnected, NoQuorum, NotManager, TimedOut
-from backends.fake.faults import FaultKind
-from backends.fake.server import FakeServer
 from backends.model import Kind
 from tests.contract.conftest import connectable
 from tests.contract.support import gather_events
+from tests.fake import FakeServer
+from tests.fake.faults import FaultKind
 
 
 @pytest.fixture

@@ -19,7 +19,7 @@ from typing import Any
 
 import pytest
 
-from backends.fake import ThreadedFakeServer
+from tests.fake import ThreadedFakeServer
 
 DEADLINE = 60.0
 

@@ -17,15 +17,15 @@ from backends.api import Interest
 from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
-from backends.fake import FakeServer
-from backends.fake.scenario import open_scene
 from backends.model import Kind
 from backends.transport.base import transport_for
+from tests.fake import FakeServer
+from tests.fake.scenario import open_scene
 from tests.unit.cluster.test_on_fake import until
 from tui.cli import UsageError
 from tui.headless import events, exec, exec_all, lists
 from tui.headless.arguments import Arguments
-from tui.headless.plain import Style
+from tui.headless.settle import ConnectedCluster
 
 #: Nodes of webapp1 and mysql in the demo.
 NODES = ("worker-1", "worker-2", "manager-2")
@@ -75,7 +75,7 @@ def json_rows(capture: pytest.CaptureFixture[str]) -> list[dict[str, Any]]:
 
 async def test_ps_lists_containers_of_all_connected_nodes(swarm: Swarm, capfd: pytest.CaptureFixture[str]) -> None:
     # WHEN containers are listed
-    code = await lists.run(swarm.cluster, json_arguments("ps"), Style())
+    code = await lists.run(ConnectedCluster(swarm.cluster), json_arguments("ps"))
     # THEN those of each connected node are there, and the others named as missing
     *rows, last = json_rows(capfd)
     assert {str(row["node"]) for row in rows} == {"manager-1", *NODES}
@@ -88,7 +88,7 @@ async def test_lost_node_is_reported_with_its_reason(swarm: Swarm, capfd: pytest
     await swarm.servers["worker-2"].stop()
     await until(lambda: swarm.cluster.snapshot.links[swarm.id("worker-2")].state.value != "live", "the loss")
     # WHEN nodes are listed
-    await lists.run(swarm.cluster, json_arguments("nodes"), Style())
+    await lists.run(ConnectedCluster(swarm.cluster), json_arguments("nodes"))
     *rows, last = json_rows(capfd)
     # THEN each node shows how it is reached, and the lost one its error
     reached = {str(row["name"]): str(row["reached"]) for row in rows}
@@ -100,7 +100,7 @@ async def test_lost_node_is_reported_with_its_reason(swarm: Swarm, capfd: pytest
 async def test_exec_runs_on_the_node_of_the_service(swarm: Swarm, capfd: pytest.CaptureFixture[str]) -> None:
     # WHEN a service that runs on a worker is entered by its name
     arguments = Arguments("exec", target="mysql", positionals=("sh", "-c", "hostname; exit 6"), timeout=60.0)
-    code = await exec.run(swarm.cluster, arguments)
+    code = await exec.run(ConnectedCluster(swarm.cluster), arguments)
     # THEN the command ran in its container there
     container = next(c for c in swarm.cluster.snapshot.containers.values() if c.service_name == "mysql")
     assert (code, container.node_id) == (6, swarm.id("worker-1"))
@@ -109,7 +109,7 @@ async def test_exec_runs_on_the_node_of_the_service(swarm: Swarm, capfd: pytest.
 
 async def test_exec_accepts_a_task_name(swarm: Swarm, capfd: pytest.CaptureFixture[str]) -> None:
     arguments = Arguments("exec", target="mysql.1", positionals=("hostname",), timeout=60.0)
-    assert await exec.run(swarm.cluster, arguments) == 0
+    assert await exec.run(ConnectedCluster(swarm.cluster), arguments) == 0
 
 
 async def test_ambiguous_container_name_requires_a_node(swarm: Swarm, capfd: pytest.CaptureFixture[str]) -> None:
@@ -121,22 +121,21 @@ async def test_ambiguous_container_name_requires_a_node(swarm: Swarm, capfd: pyt
     arguments = Arguments("exec", target="registry-cache", positionals=("hostname",), timeout=60.0)
     # WHEN it is entered by name, THEN both are named
     with pytest.raises(UsageError) as caught:
-        await exec.run(swarm.cluster, arguments)
+        await exec.run(ConnectedCluster(swarm.cluster), arguments)
     assert "on manager-1" in str(caught.value)
     assert "on worker-1" in str(caught.value)
     assert "or --node" in str(caught.value)
     # WHEN the node is specified THEN its container is used
     arguments.node = "worker-1"
-    assert await exec.run(swarm.cluster, arguments) == 0
+    assert await exec.run(ConnectedCluster(swarm.cluster), arguments) == 0
     assert capfd.readouterr().out == f"{remote['Config']['Hostname']}\n"
 
 
 async def test_exec_all_runs_in_every_replica(swarm: Swarm, capfd: pytest.CaptureFixture[str]) -> None:
     # GIVEN a service with three replicas WHEN a command with different output in each is run on all
     code = await exec_all.run(
-        swarm.cluster,
+        ConnectedCluster(swarm.cluster),
         json_arguments("exec", target="webapp1", all=True, positionals=("sh", "-c", "hostname; exit 2")),
-        Style(),
     )
     rows = json_rows(capfd)
     ran = [row for row in rows if "unasked" not in row]
@@ -163,7 +162,7 @@ async def test_events_are_ordered_despite_clock_skew(swarm: Swarm, capfd: pytest
         await until(lambda n=number: any(f"step {n}" in e.action for e in swarm.cluster.events.tail(99)), "it")  # type: ignore[misc]
         await asyncio.sleep(error)
     # THEN they are printed in order, by our clock, with the engine's own timestamp as well
-    await events.run(swarm.cluster, json_arguments("events", since="1m"), Style())
+    await events.run(ConnectedCluster(swarm.cluster), json_arguments("events", since="1m"))
     rows = [row for row in json_rows(capfd) if "step" in str(row.get("action"))]
     assert [str(row["action"])[-1] for row in rows] == [str(number) for number in range(8)]
     assert [row["time"] for row in rows] == sorted(row["time"] for row in rows)

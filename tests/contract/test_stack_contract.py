@@ -24,8 +24,8 @@ from backends.change.run.journal import Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.stack.export import compose_file
 from backends.change.steps import Recorder
-from backends.fake import FakeServer
 from backends.model import Kind
+from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on
 
 pytestmark = pytest.mark.skipif(shutil.which("docker") is None, reason="needs the docker CLI")

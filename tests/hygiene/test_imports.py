@@ -86,7 +86,7 @@ def test_backends_import_no_ui(module: str) -> None:
 _FIRST_LIST = """
 import asyncio, sys
 from dataclasses import replace
-from backends.fake import FakeServer
+from tests.fake import FakeServer
 
 HEAVY = set({heavy!r})
 

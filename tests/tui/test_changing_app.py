@@ -21,9 +21,9 @@ from backends.change.run.outcome import Outcome, OutcomeState
 from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
-from backends.fake import FakeServer
 from backends.model import Kind
 from backends.transport.base import transport_for
+from tests.fake import FakeServer
 from tests.tui.stage import FakeSessionFactory, screen_text
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for

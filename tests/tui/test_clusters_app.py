@@ -14,9 +14,9 @@ from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.errors import Unreachable
-from backends.fake.server import FakeServer
 from backends.model import EMPTY, Changes, Kind, LinkState
 from backends.transport.base import transport_for
+from tests.fake import FakeServer
 from tests.tui.stage import FakeSessionFactory, cluster_of, make_app, screen_text
 from tests.tui.test_changing_app import Stage
 from tui.actions.keys.keymap import Keymap

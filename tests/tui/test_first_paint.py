@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from backends.fake.threaded import ThreadedFakeServer
 from tests.bench.terminal import TerminalProgram, screen
+from tests.fake import ThreadedFakeServer
 from tests.unit.terminal.test_screen_memory import cells_of
 
 MODULES = Path(__file__).with_name("first_paint_modules.txt")

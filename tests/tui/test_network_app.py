@@ -15,10 +15,10 @@ from textual.pilot import Pilot
 from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
-from backends.fake import FakeServer
 from backends.fake.demo_routes import DemoRoutes
 from backends.model import LinkState
 from backends.transport.base import transport_for
+from tests.fake import FakeServer
 from tests.tui.stage import FakeSessionFactory, screen_text
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for

@@ -14,11 +14,11 @@ import pytest
 from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
-from backends.fake import FakeServer
 from backends.fake.demo_routes import DemoRoutes
 from backends.fake.joining import FakeHostConnector, demo_host_connector
 from backends.ssh.questions import Question, QuestionKind
 from backends.transport.base import transport_for
+from tests.fake import FakeServer
 from tests.tui.stage import FakeSessionFactory, screen_text
 from tests.tui.test_changing_app import Stage
 from tui.actions.keys.keymap import Keymap

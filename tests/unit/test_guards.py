@@ -11,7 +11,7 @@ import pytest
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.errors import ReadOnly
-from backends.fake import ThreadedFakeServer
+from tests.fake import ThreadedFakeServer
 from tui.bootstrap import Composition
 from tui.cli import parse
 from tui.config import load

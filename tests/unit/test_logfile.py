@@ -53,7 +53,7 @@ def test_a_full_disk_does_not_write_over_the_screen(capfd: pytest.CaptureFixture
 )
 def test_unwritable_state_folder_is_reported(tmp_path: Path, args: tuple[str, ...], code: int, suffix: str) -> None:
     # GIVEN a file in place of the state folder, and an engine reached through -H rather than --demo
-    from backends.fake import ThreadedFakeServer
+    from tests.fake import ThreadedFakeServer
 
     (tmp_path / "state").write_text("")
     environ = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "XDG_STATE_HOME": str(tmp_path / "state")}

@@ -15,7 +15,6 @@ from backends.api import ExecRequest
 from backends.contexts import resolve
 from backends.engine.client import SdkEngine
 from backends.errors import Unreachable
-from backends.fake import FakeServer, ThreadedFakeServer
 from backends.forwards import Forwards
 from backends.local_machine import LocalMachine
 from backends.model import Key, Kind
@@ -23,6 +22,7 @@ from backends.own_container import HostResource
 from backends.routes import RouteCache
 from backends.swarm import SwarmCluster, open_swarm
 from backends.transport.local import explain
+from tests.fake import FakeServer, ThreadedFakeServer
 from tui.actions.line.paths import is_local_engine
 
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 import json
 from collections.abc import Sequence
 
-from backends.change.cli.secrets import redacted_body
 from backends.change.diagnostic import Severity, format_diagnostic
 from backends.change.node.drain import DisplacedTasks, Drain
 from backends.change.node.quorum import ManagerCounts, QuorumChange
@@ -17,6 +16,7 @@ from backends.change.plan_summary import ChangedValue, DeployAction, Effect, Ser
 from backends.change.predict.effects import PredictedEffect
 from backends.change.predict.summary import lost_volumes, mounted_at, when_deleted
 from backends.change.steps import ApiCall
+from backends.redaction import redacted_body
 from backends.state.wording import image_change, listing, plural, truncate_at_difference
 from tui.details.sheet import grid, hanging_rows
 from tui.look.symbols import sym

@@ -16,8 +16,9 @@ from pathlib import Path
 import msgspec
 
 from backends import folders
-from backends.change.cli.secrets import HIDDEN, without_secret
+from backends.change.cli.secrets import without_secret
 from backends.model import Key
+from backends.redaction import HIDDEN
 from tui.forms.fields import all_fields
 from tui.forms.model import Form
 from tui.forms.spec import Values

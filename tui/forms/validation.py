@@ -8,11 +8,11 @@ from dataclasses import dataclass, replace
 from backends.change.cli.environment import requires_newer_api
 from backends.change.cli.flag_error import BadCommand, BadValue, FlagError
 from backends.change.cli.pflags import value_error
-from backends.change.cli.secrets import HIDDEN
 from backends.change.diagnostic import Diagnostic, Severity, as_diagnostic
 from backends.change.line import render
 from backends.change.plan import check
 from backends.change.request import Request, RequestSequence
+from backends.redaction import HIDDEN
 from tui.forms.fields import Field, InputType, all_fields
 from tui.forms.spec import FormView, Values
 from tui.forms.values import BuildResult, build

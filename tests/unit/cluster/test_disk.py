@@ -9,8 +9,8 @@ import pytest
 
 from backends.change.clean_up import CleanUp
 from backends.disk_usage import disk_use, query_all
-from backends.fake import FakeServer
 from backends.model import Kind, Snapshot
+from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on
 
 GIB = 1 << 30

@@ -14,9 +14,9 @@ import pytest
 from backends import forwards as module
 from backends import peers
 from backends.errors import TimedOut, Unreachable
-from backends.fake import FakeServer
 from backends.forwards import Dialer, Forward, Forwards, PortsSwapped
 from backends.model import EMPTY, Container, Kind
+from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on
 from tui.actions.forwarding import explicit_ports
 

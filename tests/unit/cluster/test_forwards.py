@@ -9,9 +9,9 @@ import pytest
 from msgspec.structs import replace as changed
 
 from backends.errors import Unreachable
-from backends.fake import FakeServer
 from backends.forwards import Forwards, listeners, successor
 from backends.model import Container, Kind, Snapshot
+from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on, until
 from tui.actions.forwarding import parse_ports
 

@@ -16,9 +16,9 @@ from backends.api import Interest
 from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
-from backends.fake import FakeServer
 from backends.model import Event, EventSource, Kind, LinkState
 from backends.transport.base import transport_for
+from tests.fake import FakeServer
 
 DEADLINE = 60.0
 

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+import tests.fake  # noqa: F401  it registers the test scenes
 from backends.doctor.examine import DoctorReport
 from backends.doctor.history import first_seen, load_runs, save_run
 from backends.faults.fault import FaultCause, NetworkFault

@@ -12,13 +12,13 @@ import pytest
 
 from backends.change.run.journal import Journal
 from backends.errors import BackendError, Unreachable
-from backends.fake import FakeServer
 from backends.fake.joining import FakeHostConnector, demo_host_connector
 from backends.joining.checks import CheckState
 from backends.joining.join import STEPS, JoinPhase
 from backends.joining.join_queue import JoinCandidate, JoinQueue
 from backends.joining.sender import RemoteChangeSender
 from backends.model import EMPTY, Kind
+from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on, until
 from tui.details.machines.join_progress import joining_rows
 from tui.tables.spec import RenderContext

@@ -15,7 +15,6 @@ from backends.api import Interest
 from backends.cluster import EngineCluster
 from backends.engine.client import SdkEngine
 from backends.errors import Unreachable
-from backends.fake import FakeServer
 from backends.model import EventSource, Kind, LinkState
 from backends.ssh.exchange import IdleTracker, classify_request
 from backends.ssh.pool import SshPool
@@ -27,6 +26,7 @@ from backends.state.feed import watchdog
 from backends.state.feed.fetcher import Fetcher
 from backends.state.feed.watchdog import EngineWatchdog
 from backends.transport.ssh import SshTransport
+from tests.fake import FakeServer
 from tests.unit.cluster.scripted import ManualClock, ScriptedEngine
 from tests.unit.ssh.ssh_double import Rules, SshHost, dial_stdio, ssh_host, until
 

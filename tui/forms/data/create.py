@@ -10,13 +10,13 @@ from backends.api import Cluster, Json
 from backends.change.cli import value_types as types
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flags import Flag, Section
-from backends.change.cli.secrets import HIDDEN
 from backends.change.data.verbs import LIMITS, ConfigCreate, DataCreate, SecretCreate, content_of
 from backends.change.diagnostic import Diagnostic, error
 from backends.change.request import Request
 from backends.change.spec import nested
 from backends.change.verbs import verb_for
 from backends.model import Key
+from backends.redaction import HIDDEN
 from backends.wire.decode import config_content
 from tui.forms.lines import free_hint, heading, quiet, wrapped
 from tui.forms.spec import ExtraFields, FieldSpec, FormData, FormSpec, FormView, Values
