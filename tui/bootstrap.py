@@ -16,10 +16,10 @@ from backends import docker_config, folders, own_container
 from backends.contexts import EndpointSpec, engine_label, list_contexts, resolve
 from backends.errors import BackendError
 from tui import logfile
-from tui.cli import StartOptions, UsageError
 from tui.frame.questions import QuestionQueue
 from tui.frame.session import ContextRow, Session
 from tui.no_engine import FailingTransport
+from tui.options import StartOptions, UsageError
 from tui.start.first_requests import FirstRequests, first_kinds
 from tui.start.settings import banner_of, choose_theme
 from tui.start.startup import Startup

@@ -21,7 +21,7 @@ from msgspec import Struct
 
 from backends.api import Cluster
 from backends.model import Changes, Kind
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 
 _log = logging.getLogger(__name__)
 #: Default seconds between two frames.

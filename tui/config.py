@@ -21,7 +21,7 @@ from backends import folders
 from backends.state.alarms import CHANNELS, RULES, Rule
 from tui.actions.keys.names import parse_key
 from tui.actions.keys.presets import PRESETS
-from tui.actions.line.spelling import nearest
+from tui.text.spelling import nearest
 
 Theme = Literal["auto", "dark", "light", "ansi"]
 Color = Literal["auto", "truecolor", "256", "16", "none"]

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 
 from backends import folders
 from backends.redaction import redacted_text
-from tui.cli import log_path
+from tui.options import log_path
 
 if TYPE_CHECKING:
-    from tui.cli import StartOptions
+    from tui.options import StartOptions
 
 #: Size in bytes at which the log is rotated, and the number of old files kept; ``dnet-tui.log.1`` is the newest.
 MAX_BYTES, BACKUP_COUNT = 10_000_000, 9

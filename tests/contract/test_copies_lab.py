@@ -25,10 +25,10 @@ from tests.contract.conftest import connectable
 from tests.lab.images import BOX, DISTROLESS
 from tests.lab.lab import Lab
 from tests.lab.node import CommandError, LabNode
-from tui.cli import UsageError
 from tui.headless import cp
 from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster
+from tui.options import UsageError
 
 pytestmark = pytest.mark.lab
 #: All containers share a 2 MB volume at /data. ``box`` holds the files to compare, and is used to inspect results.

@@ -22,10 +22,10 @@ from backends.transport.base import transport_for
 from tests.fake import FakeServer
 from tests.fake.scenario import open_scene
 from tests.unit.cluster.test_on_fake import until
-from tui.cli import UsageError
 from tui.headless import events, exec, exec_all, lists
 from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster
+from tui.options import UsageError
 
 #: Nodes of webapp1 and mysql in the demo.
 NODES = ("worker-1", "worker-2", "manager-2")

@@ -94,7 +94,7 @@ async def main():
     # On a busy machine the start takes longer than what was fetched beforehand is fresh, and than the SDK is held back.
     from backends.engine import client, prefetch
     prefetch.MAX_AGE = client.FIRST_PAINT_TIMEOUT = 600.0
-    from tui.cli import parse
+    from tui.options import parse
     from tui.bootstrap import Composition
     from tui.config import Settings, keymap_of
     from tui.app.app import DnetApp

@@ -23,9 +23,9 @@ from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
 from tui.app import workspace as workspaces
 from tui.app.app import DnetApp
-from tui.cli import parse
 from tui.frame.session import ContextRow, Session
 from tui.locations import Location
+from tui.options import parse
 from tui.screens.yes_no import YesNo
 from tui.tables.registry import TABLES
 

@@ -26,7 +26,7 @@ from tui.forms.registry import form, form_location
 from tui.locations import Location
 from tui.screens.form.page import FormPage
 from tui.screens.helper_consent import HelperConsentDialog
-from tui.screens.pages.trace import TracePage
+from tui.screens.pages.network.trace import TracePage
 from tui.tables.registry import TABLES
 
 

@@ -8,7 +8,7 @@ from tests.tui.stage import NOW, FakeCluster, live
 from tui.frame.header import header
 from tui.frame.session import Session
 from tui.frame.tally import Counts
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.bar import BarItem, place_items
 from tui.text.span import plain
 

@@ -14,18 +14,17 @@ from backends.state.wording import count_of
 from tests.tui.stage import FakeCluster, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.unit.tables.tables_world import NOW, render_context, world
-from tui.details.blocks import Block, side_by_side
-from tui.details.findings import FINDINGS
-from tui.details.overview.overview import overview
-from tui.details.overview.swarm import flow
-from tui.frame import tabs
+from tui import tabs
+from tui.details.blocks import Block, flow, side_by_side
 from tui.frame.header import header, tab_items
 from tui.frame.layout import layout, overview_areas
 from tui.frame.session import Session
 from tui.frame.tally import Counts
 from tui.locations import Location
+from tui.overview.overview import overview
 from tui.tables.cells import text_column
 from tui.tables.custom_columns import with_columns
+from tui.tables.findings import FINDINGS
 from tui.tables.spec import TableSpec
 from tui.text.bar import bar_line, place_items
 from tui.text.exact import exact_line

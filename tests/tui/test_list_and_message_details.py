@@ -26,7 +26,6 @@ from tests.unit.details.test_prompt_details import rows as scale_text
 from tests.unit.forms.support import make
 from tests.unit.state.test_fold import N, event, listing, snapshot_of
 from tui.actions.line.filter import compile_filter
-from tui.details.overview.swarm import compact_summary
 from tui.details.prompts import scale_rows
 from tui.details.why import why
 from tui.forms.draw import field_rows
@@ -34,9 +33,10 @@ from tui.locations import Location
 from tui.logs.buffer import LogBuffer
 from tui.logs.feed import LogFeed
 from tui.logs.render import labels
+from tui.overview.swarm import compact_summary
+from tui.render import RenderContext
 from tui.tables.containers import CONTAINERS
 from tui.tables.ranking import ranker
-from tui.tables.spec import RenderContext
 from tui.text.span import joined
 
 WEB = Key(Kind.SERVICE, "svc-web")

@@ -8,12 +8,13 @@ from hypothesis import strategies as st
 
 from backends.model import Key, Kind
 from tests.unit.actions.support import WEB, swarm
-from tui.frame import tabs, titles
+from tui import tabs
+from tui.frame import titles
 from tui.frame.history import LIMIT, History
 from tui.frame.layout import DETAIL_SIZES, layout, list_areas
-from tui.frame.line_edit import LineEdit
 from tui.locations import Location
 from tui.screens.panes import regions_of
+from tui.text.line_edit import LineEdit
 from tui.text.span import plain
 
 TASKS = Location("tasks", (WEB,))

@@ -18,7 +18,7 @@ from tui.frame.header import Header, header
 from tui.frame.session import Session
 from tui.frame.states import ScreenState, state_of
 from tui.frame.tally import Tally
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.span import joined, plain
 
 SOCKET = "unix:///var/run/docker.sock"

@@ -25,10 +25,10 @@ from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
 from tui.app.app import DnetApp
 from tui.bootstrap import Composition
-from tui.cli import parse
 from tui.config import Settings
 from tui.frame.session import Session
 from tui.locations import Location
+from tui.options import parse
 from tui.screens.join.page import JoinPage
 from tui.screens.join.tokens import TokensPage
 from tui.tables.registry import TABLES

@@ -11,7 +11,7 @@ import pytest
 from backends.api import Cluster
 from backends.model import EMPTY, Changes, Key, Kind
 from tui.bridge import BURST, DEBOUNCE, FLOOD, INTERVAL, STORM_INTERVAL, Bridge, Frame
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 
 
 class Handle:

@@ -7,8 +7,9 @@ import sys
 
 import pytest
 
-from tui import cli
-from tui.frame import tabs
+from tui import tabs
+from tui.headless.failure import report_crash
+from tui.options import OPTIONS, StartOptions, UsageError, log_path, parse
 
 
 def run(*arguments: str, **environ: str) -> subprocess.CompletedProcess[str]:
@@ -22,12 +23,12 @@ def test_all_docker_option_spellings_are_accepted() -> None:
     # GIVEN four spellings of one option
     spellings = (["-H", "unix:///a"], ["-Hunix:///a"], ["--host", "unix:///a"], ["--host=unix:///a"])
     # WHEN each is parsed, THEN they mean the same
-    assert {cli.parse(spelling).host for spelling in spellings} == {"unix:///a"}
+    assert {parse(spelling).host for spelling in spellings} == {"unix:///a"}
 
 
 def test_switches_and_valued_options_combine() -> None:
     # WHEN several are given
-    options = cli.parse(["--demo", "--view", "services", "--readonly", "--theme=light", "--ascii"])
+    options = parse(["--demo", "--view", "services", "--readonly", "--theme=light", "--ascii"])
     # THEN all are there
     assert (options.demo, options.view, options.readonly, options.theme, options.ascii) == (
         True,
@@ -55,8 +56,8 @@ def test_switches_and_valued_options_combine() -> None:
 )
 def test_invalid_arguments_raise_usage_errors(arguments: list[str], message: str) -> None:
     # WHEN it is parsed, THEN the message says what is wrong
-    with pytest.raises(cli.UsageError, match=message):
-        cli.parse(arguments)
+    with pytest.raises(UsageError, match=message):
+        parse(arguments)
 
 
 def test_an_unknown_view_names_the_valid_ones() -> None:
@@ -82,7 +83,7 @@ def test_help_names_every_option_that_is_not_hidden() -> None:
     done = run("--help")
     # THEN every option is there but the one for development
     assert done.returncode == 0
-    shown = {option for option, _, _, text in cli.OPTIONS if text}
+    shown = {option for option, _, _, text in OPTIONS if text}
     assert all(option in done.stdout for option in shown)
     assert "--scene" not in done.stdout
     assert max(len(line) for line in done.stdout.splitlines()) <= 110
@@ -100,17 +101,17 @@ def test_version_is_that_of_the_package() -> None:
 
 def test_crash_prints_one_line_and_logs_the_traceback(tmp_path: object, capsys: pytest.CaptureFixture[str]) -> None:
     # GIVEN an uncaught exception
-    options = cli.StartOptions()
+    options = StartOptions()
     try:
         raise RuntimeError("the roof is off\nand more")
     except RuntimeError as error:
         # WHEN it ends the program
-        code = cli.report_crash(options, error)
+        code = report_crash(options, error)
     # THEN stderr has one line, and the log has the traceback
     stderr = capsys.readouterr().err
     assert (code, stderr.count("\n")) == (1, 1)
     assert "the roof is off" in stderr
-    with open(cli.log_path()) as log:
+    with open(log_path()) as log:
         assert "Traceback" in log.read()
 
 

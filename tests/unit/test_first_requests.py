@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tui.frame.interest import ALWAYS
 from tui.start.first_requests import first_kinds
+from tui.tables.interest import ALWAYS
 from tui.tables.registry import TABLES
 
 

@@ -13,8 +13,8 @@ from backends.change.run.journal import Journal
 from backends.errors import ReadOnly
 from tests.fake import ThreadedFakeServer
 from tui.bootstrap import Composition
-from tui.cli import parse
 from tui.config import load
+from tui.options import parse
 
 WRONG = '[contexts.default]\nmark = "production"\nread-only = true\n'
 

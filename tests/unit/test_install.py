@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from backends import folders
-from tui.cli import VERSION
+from tui.options import VERSION
 
 ROOT = Path(__file__).parents[2]
 #: What pip writes for the command.

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 from rich.color import ColorSystem
 
-from tui.cli import StartOptions, parse
 from tui.look.detection import wants_ascii
 from tui.look.tokens import ColorMode, Depth, detect, palette
+from tui.options import StartOptions, parse
 from tui.start.skeleton import Skeleton, _SgrStyler, frame, read_appearance
 
 UTF8 = {"LANG": "C.UTF-8", "TERM": "xterm-256color"}

@@ -17,8 +17,8 @@ from backends.model import RUNNING, Container, Key, Kind, Mode, Service, Snapsho
 from backends.state.relations import relations
 from backends.state.wording import listing, short_image
 from tui.actions.handlers import ChangeHandler, Prompts, can_change_row
-from tui.actions.objects import find, format_kinds, get, name_of
 from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines, LineBuilder
+from tui.details.objects import find, format_kinds, get, name_of
 
 if TYPE_CHECKING:
     from backends.change.cli.flag_error import FlagError

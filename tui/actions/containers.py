@@ -11,11 +11,11 @@ from backends.model import RUNNING, Container, Ipam, Key, Kind, Network, Volume
 from tui.actions.changing import lines_of, removal_lines
 from tui.actions.exec_targets import exec_targets
 from tui.actions.handlers import ChangeHandler
-from tui.actions.objects import find, get
 from tui.actions.opening import GoTo
 from tui.actions.shell import connects_on_demand, container_for
 from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines, LineBuilder
 from tui.actions.views import LIST_IDS
+from tui.details.objects import find, get
 from tui.locations import Location
 
 _CONTAINER = frozenset({Kind.CONTAINER})

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from backends.model import Key, Kind, Snapshot
 from backends.quoting import command_line
-from tui.actions.objects import get, name_of
+from tui.details.objects import get, name_of
 
 #: Arguments of ``:copy``.
 COPIES: tuple[str, ...] = ("name", "id", "command")

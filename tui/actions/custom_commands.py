@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from backends.model import Key, Snapshot
-from tui.actions.objects import get, name_of
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import VIEWS
+from tui.details.objects import get, name_of
 
 _FIELD = re.compile(r"\{(\w+)\}")
 #: Row fields that an argument can reference as ``{name}``.

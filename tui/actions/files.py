@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-from backends.model import Key, Kind, Snapshot
+from backends.model import Key, Kind
 from backends.quoting import command_line
 from backends.state.relations import relations
 from tui.actions.copy_line import CopyLine, parse_copy
 from tui.actions.exec_targets import EXEC_KINDS, exec_targets
 from tui.actions.handlers import page_action
-from tui.actions.objects import find, name_of
 from tui.actions.shell import LOOKUP_ORDER, connects_on_demand
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS
-from tui.details.container import container_name
+from tui.details.objects import find, name_of, short_name
 from tui.locations import Location
 
 _VIEW = frozenset({"files"})
@@ -56,12 +55,6 @@ def _open(context: ActionContext) -> None:
     location = files_location(context, context.target) if context.target is not None else ""
     if isinstance(location, Location):
         context.ui.go(location)
-
-
-def short_name(snapshot: Snapshot, key: Key) -> str:
-    """Returns a container's short name, such as ``web.1``."""
-    container = snapshot.containers.get(key.id)
-    return container_name(container, snapshot) if container is not None else name_of(snapshot, key)
 
 
 def _parse_arguments(context: ActionContext) -> tuple[Key, str, CopyLine]:

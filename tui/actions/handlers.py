@@ -8,8 +8,8 @@ from __future__ import annotations
 from msgspec import Struct
 
 from backends.model import Kind
-from tui.actions.objects import get
 from tui.actions.spec import ActionContext, ActionSpec, Applies, LineBuilder
+from tui.details.objects import get
 from tui.locations import Location
 
 

@@ -6,10 +6,10 @@ from backends.model import Key, Kind, Snapshot, Task
 from backends.state.relations import relations
 from tui.actions.copying import COPIES, copy_text
 from tui.actions.handlers import CallHandler, page_action
-from tui.actions.objects import name_of
 from tui.actions.opening import GoTo, scope_with
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS, PAGE_IDS, TEXT_IDS
+from tui.details.objects import name_of
 from tui.details.task import other_tasks_in_slot
 from tui.locations import Location
 

@@ -13,9 +13,9 @@ from backends.model import Container, Key, Kind, LinkState, Mode, Snapshot, Task
 from backends.state.evaluation import listed_tasks
 from backends.state.relations import relations
 from backends.state.service_health import restarts_immediately, wanted_tasks
-from tui.actions.objects import get, name_of
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS, VIEWS
+from tui.details.objects import get, name_of
 from tui.locations import Location
 
 

@@ -4,21 +4,23 @@ from __future__ import annotations
 
 from tui.actions.alarms import ALARMS
 from tui.actions.arrange import ARRANGE, Tables, sort_actions
-from tui.actions.capturing import CAPTURING
 from tui.actions.changing import CHANGING
 from tui.actions.containers import CONTAINERS
-from tui.actions.doctor import DOCTOR_ACTIONS
 from tui.actions.files import FILES
 from tui.actions.forms import FORM_ACTIONS
-from tui.actions.forwarding import FORWARDING
 from tui.actions.handlers import CallHandler
 from tui.actions.inspection import INSPECTION, PAGE_KEYS
 from tui.actions.journal import JOURNAL
 from tui.actions.keys.form_keys import FORM_KEYS
 from tui.actions.keys.page_keys import PAGE_MODE_KEYS
-from tui.actions.names import NAMES
 from tui.actions.navigate import EVERYWHERE, MOVES, PANES, VIEW_ACTIONS
-from tui.actions.networks import NETWORKS
+from tui.actions.network.capturing import CAPTURING
+from tui.actions.network.doctor import DOCTOR_ACTIONS
+from tui.actions.network.forwarding import FORWARDING
+from tui.actions.network.names import NAMES
+from tui.actions.network.networks import NETWORKS
+from tui.actions.network.trace import TRACE
+from tui.actions.network.traffic import TRAFFIC
 from tui.actions.opening import OPENING
 from tui.actions.program import PROGRAM
 from tui.actions.projects import PROJECTS
@@ -29,8 +31,6 @@ from tui.actions.ssh import SSH_ACTIONS
 from tui.actions.stacks import STACKS
 from tui.actions.storage import STORAGE
 from tui.actions.swarm import SWARM
-from tui.actions.trace import TRACE
-from tui.actions.traffic import TRAFFIC
 
 #: All actions except the sort actions, which are generated from the tables.
 ACTIONS: tuple[ActionSpec, ...] = (

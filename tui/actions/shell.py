@@ -11,9 +11,9 @@ from backends import own_container
 from backends.api import ExecRequest
 from backends.model import Container, Key, Kind, LinkState, Snapshot
 from tui.actions.exec_targets import EXEC_KINDS, exec_targets, tasks_unlisted, unreachable_reason
-from tui.actions.objects import find
 from tui.actions.spec import ActionContext, ActionSpec, Applies, Ui
 from tui.actions.views import LIST_IDS
+from tui.details.objects import find
 from tui.locations import Location
 
 #: Name lookup order.

@@ -76,6 +76,9 @@ class Ui(Protocol):
         Raises ``LookupError`` if there is no such dialog.
         """
 
+    def is_edit_form(self, name: str) -> bool:
+        """Returns whether the form ``name`` edits an existing object."""
+
     def edit_filter(self) -> None:
         """Focuses the filter of the current list."""
 

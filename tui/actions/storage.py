@@ -9,9 +9,9 @@ from backends.model import Image, Key, Kind, LinkState, Snapshot, Volume
 from tui.actions.changing import format_error, removal_lines
 from tui.actions.containers import prefill_command
 from tui.actions.handlers import ChangeHandler, OpenHandler, Prompts, page_action
-from tui.actions.objects import get
 from tui.actions.opening import GoTo
 from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines
+from tui.details.objects import get
 from tui.locations import Location
 
 _IMAGE = frozenset({Kind.IMAGE})

@@ -8,8 +8,8 @@ from tui.actions.changing import removal_lines
 from tui.actions.forms import opens_form
 from tui.actions.handlers import OpenHandler, OpensForm, can_change_row
 from tui.actions.spec import ActionContext, ActionSpec, Applies
-from tui.frame.tabs import NEEDS_MANAGER
 from tui.locations import Location
+from tui.tabs import NEEDS_MANAGER
 
 _NODE = frozenset({Kind.NODE})
 

@@ -3,7 +3,7 @@
 Each view has an ID and the commands that open it from the ``:`` command line. It also names the kinds of object that it
 lists.
 
-Tab titles, shortcut keys and tab order are in ``tui.frame.tabs``. The startup screen needs them too, and that module is
+Tab titles, shortcut keys and tab order are in ``tui.tabs``. The startup screen needs them too, and that module is
 quick to import.
 """
 
@@ -14,8 +14,8 @@ from types import MappingProxyType
 from msgspec import Struct
 
 from backends.model import Kind
-from tui.frame.tabs import MORE, TABS
-from tui.frame.tabs import title as _title
+from tui.tabs import MORE, TABS
+from tui.tabs import title as _title
 
 #: Kinds of real objects. Rows with other keys (events, ports) represent only themselves.
 ALL_KINDS = frozenset(Kind) - {Kind.SWARM, Kind.ENGINE}

@@ -20,8 +20,8 @@ from backends import folders
 from backends.model import Changes, Key, Kind, LinkState
 from backends.state.alarms import CHANNELS, Alarm, Alarms, advance
 from backends.state.wording import listing
-from tui.actions.objects import get
 from tui.config_nodes import mute_alarm
+from tui.details.objects import get
 from tui.locations import Location
 from tui.terminal.notice import notification_sequence
 from tui.text.ago import stamp

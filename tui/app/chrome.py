@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from backends.model import Kind, Snapshot
-from backends.state.projects import is_standalone
-from tui.actions.keys.footer import footer
+from backends.model import Kind
+from tui.actions.keys.footer import footer, only_kind
 from tui.actions.views import VIEWS
 from tui.bridge import Frame
-from tui.frame import states, titles
+from tui.frame import states
 from tui.frame.header import folded_events, header, tab_items
 from tui.frame.states import ScreenState
-from tui.look.symbols import sym
+from tui.text import hints
 from tui.text.bar import BarItem
 from tui.text.fit import line_width
 from tui.text.span import Line, line
+from tui.text.symbols import sym
 from tui.widgets.bar import Bar
 
 if TYPE_CHECKING:
@@ -131,7 +131,7 @@ class Chrome:
         first: Line = ()
         if states.state_of(workspace.ctx.snapshot) is ScreenState.STALE:
             # The reconnect key comes first; the other keys keep working on cached data.
-            first = line(" ", titles.keys((workspace.keymap.key("refresh"), "retry now")), "  ")
+            first = line(" ", hints.keys((workspace.keymap.key("refresh"), "retry now")), "  ")
             width -= sum(len(text) for text, _ in first)
         row = footer(workspace.keymap, context, width, kind=kind, pane=page.pane)
         self.footer_bar.show(_clickable((*first, *row)), base="on_surf")
@@ -155,14 +155,6 @@ def _list_of(form: str) -> str:
     """
     noun = form.partition("-")[0]
     return f"{noun}s" if f"{noun}s" in VIEWS else "nodes"
-
-
-def only_kind(view: str, snapshot: Snapshot) -> Kind | None:
-    """Returns the kind of object that a view lists, or ``None`` if it does not list exactly one kind."""
-    if view == "stacks":
-        return Kind.PROJECT if is_standalone(snapshot) else Kind.STACK
-    kinds = VIEWS[view].kinds if view in VIEWS else frozenset()
-    return next(iter(kinds)) if len(kinds) == 1 else None
 
 
 def _clickable(row: Line) -> list[BarItem]:

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 from backends.model import Key, Kind
 from backends.state.wording import listing
 from tui.actions.keys.keymap import availability
-from tui.actions.objects import name_of
 from tui.actions.registry import CALLED
 from tui.actions.spec import ActionContext, ActionSpec
+from tui.details.objects import name_of
 from tui.frame.input_guard import KEY_ORIGIN, KeyOrigin
 
 if TYPE_CHECKING:

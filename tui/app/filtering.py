@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 from textual import events
 
-from tui.frame import titles
-from tui.frame.line_edit import LineEdit
+from tui.text import hints
+from tui.text.line_edit import LineEdit
 from tui.text.span import Line, line
 
 if TYPE_CHECKING:
@@ -117,7 +117,7 @@ class FilterInput:
         if searches:
             key = self._workspace.keymap.key
             pairs.append((f"{key('page.next')} {key('page.previous')}".strip(), "next/previous match"))
-        return line(" ", titles.keys(*pairs))
+        return line(" ", hints.keys(*pairs))
 
     def _enter(self) -> None:
         """Applies the typed search or filter.

@@ -9,13 +9,13 @@ from textual.app import ComposeResult
 from textual.widget import Widget
 
 from backends import own_container
+from tui import tabs
 from tui.actions.keys.keymap import Keymap
 from tui.actions.keys.names import display
 from tui.actions.keys.remapped import remapped
 from tui.actions.views import VIEWS
 from tui.app.chrome import Chrome
 from tui.app.toast import Toast
-from tui.frame import tabs
 from tui.frame.input_guard import KEY_ORIGIN, InputGuard, KeyOrigin
 from tui.frame.layout import DETAIL_SIZES, layout
 from tui.locations import Location

@@ -17,8 +17,8 @@ from backends.state.wording import plural
 from tui.actions.keys.keymap import availability
 from tui.actions.keys.names import display
 from tui.actions.line.command import NAMED, LineContext, ParsedCommand, parse
-from tui.actions.objects import get, name_of, names
 from tui.actions.spec import ActionContext, ActionSpec
+from tui.details.objects import get, name_of, names
 from tui.tables.registry import TABLES
 from tui.text.clean import clean
 
@@ -37,7 +37,7 @@ class PaletteProvider(Provider):
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
-        self._context = self._workspace.context()
+        self._context: ActionContext = self._workspace.context()
         """Action context from when the palette was opened, including the selected row."""
 
     @property

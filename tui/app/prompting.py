@@ -16,9 +16,9 @@ from msgspec import Struct
 from tui.details.machines.access import question_of
 from tui.frame.input_guard import KEY_ORIGIN, KeyOrigin
 from tui.frame.questions import QuestionQueue
+from tui.render import RenderContext
 from tui.screens.dialog import Dialog
 from tui.screens.prompt import Prompt
-from tui.tables.spec import RenderContext
 
 if TYPE_CHECKING:
     from backends.ssh.questions import Question

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 from backends.errors import HostKeyChanged
 from backends.model import Node
 from tui.details import ssh_prompts
-from tui.frame.line_edit import LineEdit
+from tui.render import RenderContext
 from tui.screens.dialog import Button, Dialog
-from tui.tables.spec import RenderContext
+from tui.text.line_edit import LineEdit
 from tui.text.span import Line
 
 if TYPE_CHECKING:

@@ -6,11 +6,11 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from backends.state.wording import plural
-from tui.look.symbols import sym
+from tui.render import RenderContext
 from tui.screens.yes_no import YesNo
-from tui.tables.spec import RenderContext
 from tui.text.fit import wrap
 from tui.text.span import Line
+from tui.text.symbols import sym
 
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace

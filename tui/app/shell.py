@@ -14,8 +14,8 @@ from textual.app import SuspendNotSupported
 from backends.api import ExecRequest, ExecSession
 from backends.errors import BackendError, Disconnected, TimedOut, Unreachable
 from backends.model import Key, Kind, Snapshot
-from tui.actions.objects import is_connected, name_of
 from tui.details.container import container_name
+from tui.details.objects import is_connected, name_of
 from tui.terminal.handover import HandoverEnd, discard_input, hand_over, raw, wait_for_enter, window
 from tui.text.clean import clean
 

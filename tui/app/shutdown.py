@@ -8,11 +8,11 @@ import threading
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from tui.cli import report_crash
+from tui.headless.failure import report_crash
 
 if TYPE_CHECKING:
     from tui.app.app import DnetApp
-    from tui.cli import StartOptions
+    from tui.options import StartOptions
     from tui.start.skeleton import Skeleton
 
 _log = logging.getLogger(__name__)

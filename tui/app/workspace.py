@@ -30,11 +30,11 @@ from tui.frame.layout import Layout
 from tui.frame.session import Session
 from tui.frame.tally import Tally
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.screens.change.active import ActiveChanges
 from tui.screens.dialog import DialogWidget
 from tui.screens.page import Page
 from tui.screens.prompt import PromptPane
-from tui.tables.spec import RenderContext
 from tui.terminal.clipboard import copy_and_report
 from tui.textual_internals.painting import paint_now
 from tui.textual_internals.typeahead import TypedAhead
@@ -389,6 +389,11 @@ class Workspace:
     def edit_command(self, text: str, *, refused: str = "") -> None:
         self.filter_input.end()
         self.command.open(text, refused=refused)
+
+    def is_edit_form(self, name: str) -> bool:
+        from tui.forms.registry import form
+
+        return form(name).edits
 
     def edit_filter(self) -> None:
         if self.page.filterable:

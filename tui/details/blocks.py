@@ -6,8 +6,9 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
+from tui.details.sheet import spaced
 from tui.text.fit import cut_line, fit, line_width
-from tui.text.span import BLANK, Line
+from tui.text.span import BLANK, Line, line
 
 
 class Block(Struct, frozen=True):
@@ -129,3 +130,23 @@ def clip_rows(rows: Sequence[Line | Block], height: int) -> Sequence[Line | Bloc
     if height < 1:
         return ()
     return (*rows[: height - 1], ((f"{len(rows) - height + 1} more", "faint"),))
+
+
+def flow(items: Sequence[Line], cells: int, rows: int) -> list[Line]:
+    """Packs ``items`` side by side into at most ``rows`` rows, each ``cells`` columns wide.
+
+    If some items do not fit, the last row ends with their count, such as ``4 more``.
+    """
+    out: list[list[Line]] = [[]]
+    for index, item in enumerate(items):
+        if out[-1] and line_width(spaced(*out[-1], item)) > cells:
+            if len(out) == rows:
+                hidden = len(items) - index
+                while out[-1] and line_width(spaced(*out[-1], f"{hidden} more")) > cells:
+                    out[-1].pop()
+                    hidden += 1
+                out[-1].append(line((f"{hidden} more", "faint")))
+                break
+            out.append([])
+        out[-1].append(cut_line(item, cells, "m"))
+    return [spaced(*row) for row in out]

@@ -16,11 +16,11 @@ from tui.details.machines.access import access_line
 from tui.details.sheet import Sheet, host, labelled, one_row, spaced
 from tui.details.spec_text import capabilities, format_resources, mount_line
 from tui.details.task import explain_error
-from tui.look.symbols import health_state, state, sym
-from tui.tables.spec import Detail, RenderContext
+from tui.render import Detail, RenderContext
 from tui.text.ago import age, ago, clock, duration, plural
 from tui.text.fit import image_line, wrap
 from tui.text.span import Line, line
+from tui.text.symbols import health_state, state, sym
 
 
 def container_name(container: Container, snapshot: Snapshot) -> str:

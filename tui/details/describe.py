@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from backends.model import Container, ContainerDetail, Key, Kind
-from tui.actions.objects import get
 from tui.details.container import container_detail
 from tui.details.network.network import network_detail
 from tui.details.node import node_detail
+from tui.details.objects import get
 from tui.details.project import project_detail
 from tui.details.service import service_detail
 from tui.details.stack import stack_detail
 from tui.details.storage import data_detail, image_detail, volume_detail
 from tui.details.task import task_detail
-from tui.tables.spec import Detail, RenderContext
+from tui.render import Detail, RenderContext
 
 #: Maximum text width; longer lines are hard to read.
 MAX_TEXT_WIDTH = 110

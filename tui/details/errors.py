@@ -5,12 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 
-from msgspec import Struct
-
 from backends.model import Key, Kind, Snapshot, Task
 from backends.state.relations import relations
 from tui.details.sheet import Sheet, one_row, spaced
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.ago import clock
 from tui.text.span import Line, line
 
@@ -21,14 +19,6 @@ _IDS = re.compile(r"\b[0-9a-f]{12,}\b")
 _MAX_ERRORS = 3
 #: Log lines fetched for a failed task, and how many of them a pane shows.
 LOG_LINES, _LOG_ROWS = 20, 6
-
-
-class LastLogLines(Struct, frozen=True):
-    """The last lines of a task's log. If they could not be fetched, ``problem`` contains the reason."""
-
-    lines: tuple[str, ...] = ()
-    problem: str = ""
-    loading: bool = False
 
 
 def error_text(task: Task) -> str:

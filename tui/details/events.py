@@ -6,12 +6,12 @@ from itertools import islice
 
 from backends.api import EventLog
 from backends.model import Event, EventSource, Key, Kind, Snapshot
-from tui.look.symbols import sym
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.ago import clock, duration
 from tui.text.clean import clean
 from tui.text.fit import cut_line, fit, line_width
 from tui.text.span import Line, line
+from tui.text.symbols import sym
 
 #: Routine engine actions that end something; they get the "ended" symbol.
 _ENDS = frozenset(

@@ -13,11 +13,11 @@ from backends.state.wording import listing
 from tui.details.blocks import Block, side_by_side, text_cells
 from tui.details.sheet import Sheet, labelled, spaced
 from tui.details.warnings import UnusualSetting, unusual_settings
-from tui.look.symbols import state, sym
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.ago import duration, number, plural, size
 from tui.text.fit import fit, width, wrap_line
 from tui.text.span import BLANK, Line, line
+from tui.text.symbols import state, sym
 
 #: Minimum widths for the three- and two-column layouts.
 THREE_COLUMN_WIDTH, TWO_COLUMN_WIDTH = 150, 100

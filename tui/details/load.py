@@ -11,10 +11,10 @@ from backends.state.relations import relations
 from backends.watcher.history import STEP
 from tui.details.sheet import Sheet, one_row, spaced
 from tui.details.spec_text import format_resources
-from tui.look.symbols import histogram, sym
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.ago import plural, size, span
 from tui.text.span import Line, line
+from tui.text.symbols import histogram, sym
 
 #: Why network metrics of containers are unavailable.
 HIDDEN = "/proc is mounted with hidepid on the node, so only root can read them"

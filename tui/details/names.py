@@ -15,9 +15,9 @@ from backends.state.relations import relations
 from backends.state.wording import listing, plural
 from tui.details.command import command_lines
 from tui.details.sheet import Sheet
-from tui.look.symbols import sym
-from tui.tables.spec import Detail, RenderContext
+from tui.render import Detail, RenderContext
 from tui.text.span import Line, Span, line
+from tui.text.symbols import sym
 
 SIGNS = {
     NameState.WRONG: ("fail", "err"),

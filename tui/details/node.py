@@ -15,10 +15,10 @@ from tui.details.load import load_block, load_row
 from tui.details.machines.access import access_block, access_line
 from tui.details.sheet import Sheet, labelled, one_row, spaced
 from tui.details.task import task_state
-from tui.look.symbols import gauge, health_state, sym
-from tui.tables.spec import Detail, RenderContext
+from tui.render import Detail, RenderContext
 from tui.text.ago import age, ago, duration, size
 from tui.text.span import Line, line
+from tui.text.symbols import gauge, health_state, sym
 
 #: Tasks shown in a pane; the describe page shows all.
 _TASKS = 12

@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from difflib import SequenceMatcher
 
+from backends.exec_results import ExecResult, ResultGroup, grouped
 from tui.details.sheet import grid
-from tui.headless.results import ExecResult, ResultGroup, grouped
-from tui.look.symbols import state
 from tui.text.ago import plural, size
 from tui.text.clean import clean
 from tui.text.fit import cut_line, fit, wrap
 from tui.text.span import BLANK, Line, line
+from tui.text.symbols import state
 
 #: Minimum column width in cells.
 MIN_COLUMN_WIDTH = 36

@@ -19,9 +19,9 @@ from backends.change.steps import ApiCall
 from backends.redaction import redacted_body
 from backends.state.wording import image_change, listing, plural, truncate_at_difference
 from tui.details.sheet import grid, hanging_rows
-from tui.look.symbols import sym
 from tui.text.fit import cut_line, line_width, wrap
 from tui.text.span import BLANK, Line, line
+from tui.text.symbols import sym
 
 #: Width of the label column, in cells.
 LABEL_WIDTH = 12

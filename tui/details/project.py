@@ -9,7 +9,7 @@ from backends.state.projects import Project, service_of
 from backends.state.wording import listing, short_image
 from tui.details.container import container_state_line, container_status
 from tui.details.sheet import Sheet, tally
-from tui.tables.spec import Detail, RenderContext
+from tui.render import Detail, RenderContext
 from tui.text.span import Line, line
 
 

@@ -12,11 +12,11 @@ from backends.state.evaluation import listed_tasks
 from backends.state.placement import Limit, capacity
 from backends.state.relations import relations
 from backends.state.wording import listing, plural, short_image
-from tui.look.symbols import sym
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.ago import ago, duration
 from tui.text.fit import cut_line, wrap
 from tui.text.span import Line, Span, line
+from tui.text.symbols import sym
 
 #: Cells from the start of a label to its value.
 LABEL = 10

@@ -27,11 +27,11 @@ from tui.details.spec_text import (
     replica_noun,
 )
 from tui.details.task import task_state
-from tui.look.symbols import health_state, sym
-from tui.tables.spec import Detail, RenderContext
+from tui.render import Detail, RenderContext
 from tui.text.ago import age, ago, duration, plural
 from tui.text.fit import image_line, width, wrap
 from tui.text.span import Line, line
+from tui.text.symbols import health_state, sym
 
 #: Replicas shown in a pane; the describe page shows all.
 _REPLICAS = 12

@@ -9,11 +9,11 @@ from backends.redaction import redacted_value
 from backends.state.severity import rank
 from backends.state.wording import listing
 from tui.details.command import command_lines
-from tui.look.symbols import health_state
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.fit import cut_line, fit, line_width, wrap, wrap_line
 from tui.text.fit import width as text_width
 from tui.text.span import BLANK, Line, Span, line
+from tui.text.symbols import health_state
 
 #: Cells from the start of a label to its value.
 LABEL = 11

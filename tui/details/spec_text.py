@@ -15,9 +15,9 @@ from backends.model import (
     Service,
 )
 from tui.details.command import check_line
-from tui.look.symbols import sym
 from tui.text.ago import cpu, duration, size
 from tui.text.span import Line, line
+from tui.text.symbols import sym
 
 
 def format_update_config(config: RolloutConfig | None) -> str:

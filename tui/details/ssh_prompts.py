@@ -12,12 +12,12 @@ from backends.quoting import command_line
 from backends.state.wording import listing
 from tui.details.machines.access import address, host_label, question_of
 from tui.details.sheet import Sheet
-from tui.frame.line_edit import LineEdit
-from tui.look.symbols import sym
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.ago import duration
 from tui.text.fit import wrap
+from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, line
+from tui.text.symbols import sym
 
 if TYPE_CHECKING:
     from backends.ssh.questions import Question

@@ -13,10 +13,10 @@ from backends.state.service_health import ServiceHealth
 from backends.state.wording import count_of, image_change, listing, short_image
 from tui.details.network.network import addresses, used_line
 from tui.details.sheet import Sheet, one_row, spaced, tally
-from tui.look.symbols import health_state, state
-from tui.tables.spec import Detail, RenderContext
+from tui.render import Detail, RenderContext
 from tui.text.ago import age, ago
 from tui.text.span import Line, line
+from tui.text.symbols import health_state, state
 
 #: Label in which ``docker stack deploy`` records the image from the Compose file.
 _IMAGE_LABEL = "com.docker.stack.image"

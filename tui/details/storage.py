@@ -10,10 +10,10 @@ from backends.state.relations import relations
 from backends.state.wording import listing
 from tui.details.container import container_name, container_state_line
 from tui.details.sheet import Sheet, labelled, one_row, spaced
-from tui.look.symbols import state
-from tui.tables.spec import Detail, RenderContext
+from tui.render import Detail, RenderContext
 from tui.text.ago import ago, plural, size
 from tui.text.span import BLANK, Line, line
+from tui.text.symbols import state
 
 #: Users shown in a pane; the describe page shows all.
 _USERS = 12

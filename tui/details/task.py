@@ -13,11 +13,11 @@ from tui.details.errors import error_text, fingerprint, last_log_block, last_log
 from tui.details.load import load_block, load_row
 from tui.details.sheet import Sheet, host, labelled, one_row, spaced
 from tui.details.spec_text import format_restart_policy
-from tui.look.symbols import health_state
-from tui.tables.spec import Detail, RenderContext
+from tui.render import Detail, RenderContext
 from tui.text.ago import age, ago, clock, duration
 from tui.text.fit import image_line, wrap
 from tui.text.span import Line, line
+from tui.text.symbols import health_state
 
 #: Past tasks of the slot shown in a pane.
 _PAST = 6

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from backends.state.wording import listing, plural
 from backends.trace.report import HopResult, TracedPath, TraceHop, TraceReport, TraceVerdict
 from tui.details.sheet import Sheet, spaced
-from tui.look.symbols import sym
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.fit import cut_line, fit, line_width, width, wrap
 from tui.text.span import Line, line
+from tui.text.symbols import sym
 
 _SIGNS = {HopResult.PASS: ("ok", "ok"), HopResult.FAIL: ("fail", "err"), HopResult.UNKNOWN: ("unknown", "muted")}
 _VERDICTS = {

@@ -16,14 +16,14 @@ from backends.state.relations import relations
 from backends.state.wording import listing
 from backends.traffic.flow import Flow, FlowEndpoint, ListeningPort, Traffic, Via
 from backends.traffic.unused import UnusedDependency, is_up, unused
+from tui.details.blocks import flow as on_rows
 from tui.details.container import container_name
-from tui.details.overview.swarm import flow as on_rows
 from tui.details.sheet import LABEL, Sheet, one_row, spaced
-from tui.look.symbols import sym
-from tui.tables.spec import Detail, RenderContext
+from tui.render import Detail, RenderContext
 from tui.text.ago import clock, plural
 from tui.text.fit import cut_line
 from tui.text.span import Line, line
+from tui.text.symbols import sym
 
 #: Labels for how a connection reached its target.
 _VIA_LABELS = {

@@ -16,11 +16,11 @@ from backends.state.wording import listing, short_image
 from tui.details.errors import error_block, error_text, last_log_block, state_time
 from tui.details.sheet import Sheet, spaced
 from tui.details.task import explain_failure, previous_image_note
-from tui.look.symbols import health_state, sym
-from tui.tables.spec import Detail, RenderContext
+from tui.render import Detail, RenderContext
 from tui.text.ago import ago, clock, duration
 from tui.text.fit import fit, width
 from tui.text.span import Line, Span, line
+from tui.text.symbols import health_state, sym
 
 _TITLES = {"availability": "AVAIL"}
 #: Minimum and maximum width of a test's column.

@@ -16,11 +16,11 @@ from tui.forms.fields import Field, FieldGroup, InputType, all_fields, groups_of
 from tui.forms.lines import bad, wrapped
 from tui.forms.model import Form, Suggestions
 from tui.forms.registry import sent_as
-from tui.frame.line_edit import LineEdit
-from tui.look.symbols import sym
 from tui.text.clean import clean
 from tui.text.fit import cut_line, cut_text, fit, head, line_width, tail, width, wrap_line
+from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, Span, line
+from tui.text.symbols import sym
 
 #: Two assignments in one value (``A=1,B=2``, ``A=1 B=2``); long forms (``type=bind,…``) start in lower case.
 _TWO_IN_ONE = re.compile(r"[A-Z_][A-Z0-9_]*=[^, ]*[, ][A-Z_][A-Z0-9_]*=").match

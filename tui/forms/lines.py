@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from backends.state.wording import plural
 from tui.forms.spec import FieldHint, FormView
-from tui.look.symbols import sym
 from tui.text.fit import cut_line, fit, line_width, wrap
 from tui.text.span import Line, line
+from tui.text.symbols import sym
 
 
 def good(text: str) -> Line:

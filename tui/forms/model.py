@@ -25,8 +25,8 @@ from tui.forms.fields import Field, FieldGroup, InputType, ListItem, all_fields,
 from tui.forms.spec import FieldOffer, FormData, FormSpec, FormView, Original, Values
 from tui.forms.validation import Validation, field_name, validate
 from tui.forms.values import cleaned, values_of
-from tui.frame.line_edit import LineEdit
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
+from tui.text.line_edit import LineEdit
 
 _KEYS = ModeKeys(FORM_KEYS)
 #: Maximum length of a field: more than the kernel allows for one environment variable.

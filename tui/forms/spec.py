@@ -19,7 +19,7 @@ from backends.change.verbs import AnyVerb
 from backends.errors import BackendError
 from backends.model import Key, Snapshot
 from tui.locations import Location
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.span import Line
 
 if TYPE_CHECKING:

@@ -10,16 +10,17 @@ from msgspec import Struct
 from backends.model import Kind, Link, LinkState, Snapshot
 from backends.state.findings import findings
 from backends.state.health import quorum
+from tui import tabs
 from tui.details.machines.access import logins_waiting
-from tui.frame import states, tabs
+from tui.frame import states
 from tui.frame.states import ScreenState, state_of
 from tui.frame.tally import Counts, by_class
-from tui.look.symbols import sym
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.ago import duration, ordinal, plural
 from tui.text.bar import BarItem
 from tui.text.fit import cut_text, line_width
 from tui.text.span import Line, Span, line
+from tui.text.symbols import sym
 
 if TYPE_CHECKING:
     from tui.frame.session import Mark, Session

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from tui.actions.views import PAGE_IDS
-from tui.frame.tabs import MORE, TABS
 from tui.locations import Location
+from tui.tabs import MORE, TABS
 
 _TABS = frozenset(view[0] for view in (*TABS, *MORE))
 

@@ -13,12 +13,12 @@ from msgspec import Struct
 
 from backends.model import Kind, LinkState, Node, Snapshot
 from backends.quoting import command_line
-from tui.frame import tabs, titles
-from tui.look.symbols import sym
-from tui.tables.spec import RenderContext
+from tui import tabs
+from tui.render import RenderContext
 from tui.text.ago import clock, duration, plural
 from tui.text.fit import line_width, wrap, wrap_line
 from tui.text.span import BLANK, Line, Span, line
+from tui.text.symbols import sym
 
 if TYPE_CHECKING:
     from tui.frame.session import Session
@@ -211,7 +211,7 @@ def not_a_manager(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]
     hints: tuple[tuple[str, str], ...] = (("6", "containers"), ("5", "networks"), (":ctx", "switch context"))
     if not snapshot.in_swarm or engine.swarm.state == "locked":
         hints = ((ctx.hint("^n"), "start a swarm" if not snapshot.in_swarm else "unlock"), *hints)
-    lines += [BLANK, line("    ", titles.keys(*hints))]
+    lines += [BLANK, line("    ", hints.keys(*hints))]
     return tuple(lines)
 
 

@@ -5,15 +5,16 @@ from __future__ import annotations
 from typing import Any
 
 from backends.model import Key, Kind, Snapshot
-from tui.actions.objects import name_of
+from tui import tabs
 from tui.details.container import container_name
-from tui.frame import tabs
-from tui.frame.line_edit import LineEdit
+from tui.details.objects import name_of
 from tui.locations import Location
-from tui.look.symbols import sym
-from tui.tables.spec import RenderContext, TableSpec
+from tui.render import RenderContext
+from tui.tables.spec import TableSpec
 from tui.text.ago import clock, plural
+from tui.text.line_edit import LineEdit
 from tui.text.span import Line, Span, line
+from tui.text.symbols import sym
 
 _LIST_OF = {kind: f"{kind.value}s" for kind in Kind}
 
@@ -117,15 +118,3 @@ def stream_ended(ctx: RenderContext) -> Line:
     """Returns the ``events stopped`` status shown in the events pane's title while the engine is disconnected."""
     when = clock(ctx.snapshot.link.since, ctx.now)
     return line((f"{sym('look')} events stopped {when}; waiting to reconnect", "warn"))
-
-
-def keys(*pairs: tuple[str, str]) -> Line:
-    """Formats key hints such as ``d describe  y yaml``, with bold keys and muted labels."""
-    out: list[Span] = []
-    for key, label in pairs:
-        if not key:
-            continue
-        if out:
-            out.append(("  ", "muted"))
-        out += [(key, "strong bold"), (f" {label}", "muted")]
-    return tuple(out)

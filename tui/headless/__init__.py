@@ -1,6 +1,6 @@
 """Non-interactive subcommands for scripts, such as ``ps``, ``services``, ``exec`` and ``events``.
 
-``tui.cli.COMMANDS`` lists them all. They share their backend code and messages with the interactive UI, but import
+``tui.options.COMMANDS`` lists them all. They share their backend code and messages with the interactive UI, but import
 neither Textual nor Rich's console.
 
 Scripts rely on the exit codes: see ``docs/headless.md``.
@@ -8,23 +8,20 @@ Scripts rely on the exit codes: see ``docs/headless.md``.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from tui.cli import StartOptions
+from tui.headless.failure import report_failure
+from tui.options import VERSION, StartOptions, UsageError, show
 
 
 def main(options: StartOptions) -> int:
     """Runs the sub-command given in ``options`` and returns the exit code."""
-    from tui import cli
     from tui.headless import arguments
 
     try:
         args = arguments.parse(options)
         if options.help:
-            return cli.show(arguments.help_text(options.command))
+            return show(arguments.help_text(options.command))
         if options.version:
-            return cli.show(f"dnet-tui {cli.VERSION}\n")
+            return show(f"dnet-tui {VERSION}\n")
         # These two need neither the configuration nor a cluster.
         if options.command == "completion":
             from tui.headless import completion
@@ -33,9 +30,9 @@ def main(options: StartOptions) -> int:
         if options.command == "man":
             from tui.headless import man
 
-            return cli.show(man.page())
-    except cli.UsageError as problem:
-        return cli.report_failure(options.command, options.args, f"dnet-tui: {problem}", 2)
+            return show(man.page())
+    except UsageError as problem:
+        return report_failure(options.command, options.args, f"dnet-tui: {problem}", 2)
     from tui.headless.program import run
 
     return run(options, args)

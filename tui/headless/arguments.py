@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from tui import cli
-from tui.cli import Option, StartOptions, UsageError
+from tui.options import COMMANDS, SHARED, Option, StartOptions, UsageError, option_rows, parse_option, shared_rows
+from tui.options import check as check_options
 
 _YES: Option = (
     "--yes",
@@ -346,7 +346,7 @@ def parse(options: StartOptions) -> Arguments:
         else:  # the rest is the command to run
             args.positionals = (arg, *rest)
             break
-    cli.check(options)
+    check_options(options)
     if not options.help and not options.version:
         _check(args)
     return args
@@ -378,7 +378,7 @@ def _option(options: StartOptions, args: Arguments, arg: str, rest: list[str]) -
                 raise UsageError(f"{name} takes no value")
             _set(args, row, value if equals else None, rest)
             return
-    cli.parse_option(options, arg, rest, cli.SHARED)
+    parse_option(options, arg, rest, SHARED)
 
 
 def _short_options(args: Arguments, rows: tuple[Option, ...], arg: str, rest: list[str]) -> bool:
@@ -502,11 +502,11 @@ def notes(command: str) -> str:
 
 def help_text(command: str) -> str:
     """Text of ``dnet-tui COMMAND --help``."""
-    about = dict(cli.COMMANDS)[command]
-    own = cli.option_rows(OPTIONS[command])
+    about = dict(COMMANDS)[command]
+    own = option_rows(OPTIONS[command])
     return (
         f"usage: dnet-tui {command} {usage(command)}\n\n"
         f"{about[0].upper()}{about[1:]}.\n\n"
         + (own and f"{own}\n\n")
-        + f"global options:\n{cli.shared_rows()}\n\n{notes(command)}"
+        + f"global options:\n{shared_rows()}\n\n{notes(command)}"
     )

@@ -10,13 +10,13 @@ from backends.capture.packet_log import DeliveryStatus, Packet
 from backends.capture.pcap import PcapFile
 from backends.errors import BackendError
 from backends.model import Kind
-from tui.cli import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import resolve_name
 from tui.headless.probes import start_probes
 from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
-from tui.tables.capture import format_endpoint, time_of
+from tui.options import UsageError
+from tui.tables.network.capture import format_endpoint, time_of
 from tui.text.ago import stamp
 from tui.text.span import line
 

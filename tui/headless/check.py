@@ -13,12 +13,12 @@ from backends.model import Kind, Snapshot
 from backends.state.evaluation import services_health
 from backends.state.findings import Finding, findings
 from backends.state.wording import listing
-from tui.cli import UsageError
-from tui.frame.interest import MAX_SERVICES
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.load import wait_for_metrics
 from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
+from tui.options import UsageError
+from tui.tables.interest import MAX_SERVICES
 from tui.text.ago import stamp
 from tui.text.clean import clean
 

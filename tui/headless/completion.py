@@ -18,11 +18,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from backends import folders, quoting
-from tui import cli
-from tui.cli import Option, StartOptions, UsageError
-from tui.frame import tabs
+from tui import tabs
 from tui.headless import arguments
 from tui.headless.arguments import Arguments
+from tui.options import COMMANDS, SHARED, THEMES, Option, StartOptions, UsageError, parse_option, show
+from tui.options import OPTIONS as GLOBAL_OPTIONS
 from tui.text.clean import clean
 
 if TYPE_CHECKING:
@@ -54,10 +54,10 @@ def run(args: Arguments) -> int:
     if args.line:
         line = sys.stdin.buffer.read(_MAX_LINE_LENGTH + 1).decode(errors="replace").removesuffix("\n")
         candidates = completions(line) if len(line) <= _MAX_LINE_LENGTH else []
-        return cli.show("".join(f"{word}\t{clean(about)}\n" for word, about in candidates))
+        return show("".join(f"{word}\t{clean(about)}\n" for word, about in candidates))
     if len(args.positionals) != 1 or args.positionals[0] not in SHELLS:
         raise UsageError("completion needs one shell: bash, zsh or fish")
-    return cli.show(files("tui.headless").joinpath(f"completion.{args.positionals[0]}").read_text(encoding="utf-8"))
+    return show(files("tui.headless").joinpath(f"completion.{args.positionals[0]}").read_text(encoding="utf-8"))
 
 
 def completions(line: str) -> list[_Completion]:
@@ -84,7 +84,7 @@ class _TypedCommand:
 
     def __init__(self, words: list[str]) -> None:
         self._options = StartOptions()
-        self._rows = cli.OPTIONS
+        self._rows = GLOBAL_OPTIONS
         self._arguments: list[str] = []
         self._pending_option: Option | None = None
         self._ended = False
@@ -100,7 +100,7 @@ class _TypedCommand:
         elif self._ended or not word.startswith("-"):
             if not command and word in arguments.OPTIONS:
                 self._options.command = word
-                self._rows = (*arguments.OPTIONS[word], *(row for row in cli.OPTIONS if row[0] in cli.SHARED))
+                self._rows = (*arguments.OPTIONS[word], *(row for row in GLOBAL_OPTIONS if row[0] in SHARED))
             else:
                 self._arguments.append(word)
                 self._ended |= command in arguments.DOCKER_LINES or (command == "exec" and len(self._arguments) > 1)
@@ -116,15 +116,15 @@ class _TypedCommand:
                 self._set(row, value)
             else:
                 with contextlib.suppress(UsageError):
-                    cli.parse_option(self._options, word, [])  # -HURL
+                    parse_option(self._options, word, [])  # -HURL
 
     def _row(self, name: str) -> Option | None:
         return next((row for row in self._rows if name in row[:2]), None)
 
     def _set(self, row: Option, value: str) -> None:
-        if row in cli.OPTIONS:
+        if row in GLOBAL_OPTIONS:
             with contextlib.suppress(UsageError):
-                cli.parse_option(self._options, row[0], [value])
+                parse_option(self._options, row[0], [value])
         if row[0] == "--nodes":
             self._arguments.append(row[0])  # it takes the place of exec's target
 
@@ -144,7 +144,7 @@ class _TypedCommand:
             values = self._values(row) if row is not None else ()
             return (one if one == _PATHS else (f"{name}={one[0]}", one[1]) for one in values)
         if not command:
-            return () if self._arguments else cli.COMMANDS
+            return () if self._arguments else COMMANDS
         if command in arguments.DOCKER_LINES:
             return self._docker(typed)
         if command == "cp":
@@ -167,7 +167,7 @@ class _TypedCommand:
             case "--view":
                 return ((name, "") for name in tabs.names())
             case "--theme":
-                return ((name, "") for name in cli.THEMES)
+                return ((name, "") for name in THEMES)
             case "--context":
                 from backends.contexts import list_contexts
 

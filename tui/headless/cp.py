@@ -16,11 +16,11 @@ from backends.files.journaling import copy_line, journaled
 from backends.files.tree import CopyProgress
 from backends.files.writing import Declined, Overwrite
 from tui.actions.copy_line import parse_copy
-from tui.cli import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import Finder
 from tui.headless.settle import ClusterWatch, ConnectedCluster
+from tui.options import UsageError
 from tui.text.ago import size
 from tui.text.clean import clean
 

@@ -16,11 +16,11 @@ from backends.change.run.outcome import Outcome
 from backends.change.run.report import ChangeResult
 from backends.change.run.watch import Goal, interest_for
 from backends.change.verbs import verb_of
-from tui.cli import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.plan import USAGE_ERROR, plan_rows, prepare, print_usage
 from tui.headless.settle import ConnectedCluster
+from tui.options import UsageError
 from tui.text.clean import clean
 
 #: Exit codes: refused or failed; outcome unknown.

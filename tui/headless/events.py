@@ -9,14 +9,14 @@ from backends.api import EventLog
 from backends.model import Event, Kind, Snapshot
 from backends.state.feed.listening import HISTORY
 from backends.state.wording import duration
-from tui.cli import UsageError
 from tui.details.events import event_object
 from tui.headless import arguments, plain
 from tui.headless.arguments import Arguments
 from tui.headless.lists import filter_of, record_of
 from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
+from tui.options import UsageError
+from tui.render import RenderContext
 from tui.tables.events import EventRow, events_table
-from tui.tables.spec import RenderContext
 from tui.text.fit import fit
 from tui.text.span import line
 

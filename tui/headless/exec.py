@@ -6,55 +6,21 @@ import asyncio
 import contextlib
 import os
 from dataclasses import replace
-from typing import Protocol, runtime_checkable
 
 from backends.api import ExecRequest, ExecSession
-from backends.engine.exec import NoShell
-from backends.errors import ApiError, BackendError, Disconnected, TimedOut, Unreachable
+from backends.errors import BackendError, Disconnected, TimedOut, Unreachable
+from backends.exec_results import exit_code_for, next_bytes
 from backends.model import Container
-from tui.cli import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import Finder
 from tui.headless.pipes import ThreadedReader, ThreadedWriter
 from tui.headless.settle import ClusterWatch, ConnectedCluster
+from tui.options import UsageError
 from tui.terminal.handover import hand_over, window
 
-#: Exit codes for a command that cannot be executed, or is not found, as in shells and docker exec.
-NOT_EXECUTABLE, NOT_FOUND = 126, 127
 #: Exit code after the detach key or the loss of the terminal, both of which send SIGHUP.
 HUNG_UP = 129
-_ABSENT = ("executable file not found", "no such file or directory")
-_FORBIDDEN = ("permission denied", "exec format error", "is a directory")
-
-
-@runtime_checkable
-class DemuxedSession(Protocol):
-    """An exec session with separate stdout and stderr, which Docker provides when no TTY is allocated."""
-
-    async def read_stream(self) -> tuple[str, bytes]:
-        """Returns the stream name (``stdout`` or ``stderr``) and the next chunk, which is empty at EOF."""
-        ...
-
-
-async def next_bytes(session: ExecSession) -> tuple[str, bytes]:
-    """Reads a command's next output chunk. Returns (``stdout`` or ``stderr``, data); the data is empty at EOF."""
-    if isinstance(session, DemuxedSession):
-        return await session.read_stream()
-    return "stdout", await session.read()
-
-
-def exit_code_for(error: BackendError) -> int:
-    """Returns the exit code for a command that failed to start: 127 if not found, 126 if not executable, else 1."""
-    text = error.original.lower()
-    if isinstance(error, NoShell):
-        return NOT_FOUND
-    if isinstance(error, ApiError):
-        if any(phrase in text for phrase in _ABSENT):
-            return NOT_FOUND
-        if any(phrase in text for phrase in _FORBIDDEN):
-            return NOT_EXECUTABLE
-    return 1
 
 
 def build_request(args: Arguments) -> ExecRequest:

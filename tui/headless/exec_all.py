@@ -9,15 +9,20 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import TypeVar
 
-from backends.api import Cluster, ExecRequest, Json
-from backends.errors import BackendError
-from backends.model import Key
+from backends.api import Json
+from backends.exec_results import (
+    AT_ONCE,
+    ExecResult,
+    ResultGroup,
+    grouped,
+    run_one,
+    worst,
+)
 from tui.headless import plain
 from tui.headless.arguments import Arguments
-from tui.headless.exec import build_request, exit_code_for, next_bytes
+from tui.headless.exec import build_request
 from tui.headless.find_container import Finder
 from tui.headless.plain import SkippedNode
-from tui.headless.results import AT_ONCE, MAX_OUTPUT, ExecResult, ResultGroup, grouped, worst
 from tui.headless.settle import ClusterWatch, ConnectedCluster
 from tui.text.ago import size
 from tui.text.clean import clean
@@ -89,45 +94,6 @@ def report(
     if stopped:
         raise asyncio.CancelledError
     return worst(results, bool(skipped))
-
-
-async def run_one(
-    cluster: Cluster, key: Key, blank: ExecResult, exec_request: ExecRequest, gate: asyncio.Semaphore
-) -> ExecResult:
-    """Runs a command in one container and returns its output and exit code.
-
-    ``blank`` is a result with only the container and node filled in.
-    """
-    async with gate:
-        try:
-            session = await cluster.exec(key, exec_request)
-        except BackendError as error:
-            return replace(blank, problem=str(error), effective_code=exit_code_for(error))
-        output = {"stdout": bytearray(), "stderr": bytearray()}
-        skipped = 0
-        problem, code = "", None
-        try:
-            while True:
-                stream, data = await next_bytes(session)
-                if not data:
-                    break
-                remaining = MAX_OUTPUT - len(output[stream])
-                output[stream] += data[:remaining]
-                skipped += max(0, len(data) - remaining)
-            code = await session.wait()
-        except BackendError as error:
-            problem = str(error)
-        finally:
-            await session.close()
-    return replace(
-        blank,
-        code=code,
-        stdout=bytes(output["stdout"]),
-        stderr=bytes(output["stderr"]),
-        skipped=skipped,
-        problem=problem,
-        effective_code=1 if code is None else code,
-    )
 
 
 def _record(result: ExecResult, differs: bool) -> dict[str, Json]:

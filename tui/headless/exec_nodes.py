@@ -9,14 +9,14 @@ from dataclasses import replace
 
 from backends.api import Nodes
 from backends.errors import BackendError
+from backends.exec_results import AT_ONCE, ExecResult
 from backends.model import Kind, Node, Snapshot
-from tui.cli import UsageError
 from tui.headless import exec_all
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import node_id
 from tui.headless.plain import SkippedNode
-from tui.headless.results import AT_ONCE, ExecResult
 from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
+from tui.options import UsageError
 
 _NEED = RequiredData(frozenset({Kind.NODE}), frozenset({Kind.NODE}))
 #: Command timeout in seconds; effectively unlimited, as with ssh.

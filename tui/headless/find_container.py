@@ -11,12 +11,12 @@ from backends.errors import BackendError, NotFound
 from backends.model import Container, Key, Kind, Snapshot, Task
 from backends.state.relations import relations
 from backends.state.wording import listing
-from tui.actions.objects import all_of, containers_shown_as, find, is_connected, keys_named, name_of
 from tui.actions.shell import container_for
-from tui.cli import UsageError
 from tui.details.container import container_name
+from tui.details.objects import all_of, containers_shown_as, find, is_connected, keys_named, name_of
 from tui.headless.plain import SkippedNode
 from tui.headless.settle import ClusterWatch, RequiredData, skipped_nodes
+from tui.options import UsageError
 
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER})
 _PRIMARY_ONLY = RequiredData(_KINDS, frozenset({Kind.CONTAINER}))

@@ -8,7 +8,6 @@ from backends.api import Cluster, Interest
 from backends.model import Kind
 from backends.state.load import monitored_nodes
 from backends.traffic.flow import Traffic
-from tui.cli import UsageError
 from tui.details.traffic import service_of, sides_of
 from tui.headless import plain
 from tui.headless.arguments import Arguments
@@ -16,6 +15,7 @@ from tui.headless.columns import write
 from tui.headless.find_container import resolve_name
 from tui.headless.plain import SkippedNode
 from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
+from tui.options import UsageError
 from tui.tables.spec import Record
 
 _NEED = RequiredData(

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from backends.forwards import Forwards, is_running
-from tui.actions.forwarding import explicit_ports
-from tui.cli import UsageError
+from tui.actions.network.forwarding import explicit_ports
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import Finder
 from tui.headless.settle import ClusterWatch, ConnectedCluster
+from tui.options import UsageError
 
 
 async def run(connection: ConnectedCluster, args: Arguments) -> int:

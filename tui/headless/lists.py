@@ -13,18 +13,19 @@ from backends.model import RUNNING, Kind, Snapshot
 from backends.state.service_health import wanted_tasks
 from backends.state.wording import listing
 from tui.actions.line.filter import Filter, compile_filter
-from tui.cli import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.columns import write
 from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
 from tui.locations import Location
+from tui.options import UsageError
+from tui.render import RenderContext
 from tui.tables.containers import CONTAINERS
-from tui.tables.networks import NETWORKS
+from tui.tables.network.networks import NETWORKS
 from tui.tables.nodes import NODES
 from tui.tables.ranking import ranker
 from tui.tables.services import SERVICES
-from tui.tables.spec import Record, RenderContext, TableSpec
+from tui.tables.spec import Record, TableSpec
 from tui.tables.stacks import STACKS
 from tui.tables.storage import CONFIGS, IMAGES, SECRETS, VOLUMES
 from tui.tables.tasks import TASKS

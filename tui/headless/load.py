@@ -12,9 +12,8 @@ from backends.model import Container, Key, Kind, LinkState, Snapshot, Task
 from backends.state.load import monitored_nodes
 from backends.state.relations import relations
 from backends.state.wording import listing
-from tui.actions.objects import get
-from tui.cli import UsageError
 from tui.details.load import HIDDEN
+from tui.details.objects import get
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.columns import write
@@ -23,7 +22,8 @@ from tui.headless.lists import filter_of, ordered
 from tui.headless.plain import SkippedNode
 from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
 from tui.locations import Location
-from tui.tables.spec import RenderContext
+from tui.options import UsageError
+from tui.render import RenderContext
 from tui.tables.top import TOP
 
 _NEED = RequiredData(

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from tui import cli
-from tui.cli import Option
 from tui.headless import arguments
+from tui.options import COMMANDS, NOTES, OPTIONS, PURPOSE, SHARED, VERSION, Option
 
 _ABOUT = (
     "Shows a whole Docker Swarm live, changes it, opens a shell in any container on any node, and finds out why A "
@@ -35,16 +34,16 @@ def page() -> str:
 
 
 def _lines() -> Iterator[str]:
-    yield f'.TH DNET-TUI 1 "" "dnet-tui {cli.VERSION}" "User Commands"'
-    yield from (".nh", ".ad l", ".SH NAME", f"dnet-tui \\- {cli.PURPOSE}")
+    yield f'.TH DNET-TUI 1 "" "dnet-tui {VERSION}" "User Commands"'
+    yield from (".nh", ".ad l", ".SH NAME", f"dnet-tui \\- {PURPOSE}")
     yield from (".SH SYNOPSIS", ".B dnet\\-tui", "[options] [COMMAND ...]")
     yield from (".SH DESCRIPTION", _text(_ABOUT))
-    yield from _paragraphs(cli.NOTES)
+    yield from _paragraphs(NOTES)
     yield ".SH OPTIONS"
-    yield from _options(cli.OPTIONS)
-    shared = ", ".join(row[0] for row in cli.OPTIONS if row[0] in cli.SHARED and row[3])
+    yield from _options(OPTIONS)
+    shared = ", ".join(row[0] for row in OPTIONS if row[0] in SHARED and row[3])
     yield from (".SH COMMANDS", _text(f"All commands accept {shared}."))
-    for command, about in cli.COMMANDS:
+    for command, about in COMMANDS:
         yield f".SS {command}"
         for usage in f"dnet-tui {command} {arguments.usage(command)}".splitlines():
             yield from (f"\\fB{_text(usage.strip())}\\fR", ".br")

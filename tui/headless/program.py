@@ -26,12 +26,12 @@ from backends.engine.client import SdkEngine
 from backends.errors import BackendError, ReadOnly
 from backends.model import Kind
 from backends.swarm import open_swarm
-from tui import cli
-from tui.cli import StartOptions, UsageError
 from tui.config import ContextSettings, Settings, load_user_config
 from tui.headless import plain
 from tui.headless.arguments import Arguments
+from tui.headless.failure import report_failure
 from tui.headless.settle import ConnectedCluster
+from tui.options import StartOptions, UsageError
 from tui.text.clean import clean
 
 _Command = Callable[[ConnectedCluster, Arguments], Awaitable[int]]
@@ -76,19 +76,19 @@ def run(options: StartOptions, args: Arguments) -> int:
     except (asyncio.CancelledError, KeyboardInterrupt):
         code = _BY_SIGNAL + (caught[0] if caught else int(signal.SIGINT))
         if args.command == "check":
-            return cli.report_failure(args.command, options.args, "interrupted before a result was available", code)
+            return report_failure(args.command, options.args, "interrupted before a result was available", code)
         return code
     except UsageError as problem:
-        return cli.report_failure(args.command, options.args, f"dnet-tui: {clean(str(problem))}", 2)
+        return report_failure(args.command, options.args, f"dnet-tui: {clean(str(problem))}", 2)
     except BackendError as error:
-        return cli.report_failure(args.command, options.args, f"dnet-tui: {clean(f'{error} {error.hint}'.strip())}", 1)
+        return report_failure(args.command, options.args, f"dnet-tui: {clean(f'{error} {error.hint}'.strip())}", 1)
     except BrokenPipeError:
         return _PIPE
     except OSError as error:
         if error.errno not in _FULL:
             raise
         text = f"dnet-tui: the output cannot be written: {error.strerror}"
-        return cli.report_failure(args.command, options.args, text, 1)
+        return report_failure(args.command, options.args, text, 1)
     finally:
         _flush_stdout()
 

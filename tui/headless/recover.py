@@ -9,11 +9,11 @@ from backends.change.run.recovery import RecoveryPlan, Unfinished, discard, find
 from backends.change.run.unfinished import InUse, abandoned, folder_of
 from backends.model import Kind
 from backends.state.wording import listing
-from tui.cli import UsageError
 from tui.headless import do, plain
 from tui.headless.arguments import Arguments
 from tui.headless.plan import plan_rows
 from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
+from tui.options import UsageError
 from tui.text.ago import stamp
 from tui.text.clean import clean
 

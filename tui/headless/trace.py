@@ -10,13 +10,13 @@ from backends.model import Kind
 from backends.ssh.names import is_address
 from backends.trace.report import TraceReport, TraceVerdict
 from backends.trace.run import trace
-from tui.actions.trace_endpoints import KINDS, parse_endpoint, target
-from tui.cli import UsageError
+from tui.actions.network.trace_endpoints import KINDS, parse_endpoint, target
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import resolve_name
 from tui.headless.probes import inaccessible_nodes
 from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
+from tui.options import UsageError
 from tui.text.clean import clean
 
 CODES = {TraceVerdict.REACHED: 0, TraceVerdict.BLOCKED: 1, TraceVerdict.UNKNOWN: 3}

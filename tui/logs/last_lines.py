@@ -11,10 +11,11 @@ from types import MappingProxyType
 from backends.api import ENGINE, Cluster, LogBatch, LogOptions
 from backends.errors import BackendError, NotFound
 from backends.model import Key, Kind, Task
-from tui.details.errors import LOG_LINES, LastLogLines
+from tui.details.errors import LOG_LINES
 from tui.logs.ansi import last_state, strip
 from tui.logs.fields import readable
 from tui.logs.unreadable import unreadable
+from tui.render import LastLogLines
 from tui.text.span import plain
 
 #: Read timeout in seconds, and the maximum number of cached logs.

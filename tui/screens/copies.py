@@ -16,11 +16,11 @@ from backends.files.writing import Declined
 from backends.forwards import container_at
 from backends.model import Key
 from backends.state.wording import listing
-from tui.look.symbols import sym
 from tui.screens.overwrite import confirm_on
 from tui.text.ago import size
 from tui.text.fit import cut_line
 from tui.text.span import Line, line
+from tui.text.symbols import sym
 
 if TYPE_CHECKING:
     from tui.actions.copy_line import CopyLine

@@ -9,12 +9,12 @@ from textual import events
 from textual.strip import Strip
 from textual.widget import Widget
 
-from tui.frame.titles import keys as key_line
+from tui.render import RenderContext
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import RenderContext
 from tui.text.bar import BarItem
 from tui.text.fit import cut_line, cut_text, fit, line_width
 from tui.text.fit import width as width_of
+from tui.text.hints import keys as key_line
 from tui.text.span import BLANK, Line, Span, line
 from tui.widgets.bar import Bar
 from tui.widgets.paint import painter_of

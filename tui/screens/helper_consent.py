@@ -16,12 +16,12 @@ from backends.probe.probes import NodeAccess, PrivilegeMethod
 from backends.state.wording import listing, plural
 from tui.details.sheet import Sheet
 from tui.frame.input_guard import KEY_ORIGIN, KeyOrigin
-from tui.look.symbols import sym
+from tui.render import RenderContext
 from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import RenderContext
 from tui.text.fit import cut_text
 from tui.text.span import BLANK, Line
+from tui.text.symbols import sym
 
 #: Cells from the start of a label to its value.
 _LABEL = 12

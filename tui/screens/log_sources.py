@@ -6,15 +6,15 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from backends.model import Snapshot
-from tui.details.picker import highlight_row
 from tui.details.sheet import grid
 from tui.details.task import task_state_line
 from tui.logs.render import label as label_of
-from tui.look.symbols import state, sym
+from tui.render import RenderContext
 from tui.screens.dialog import Dialog
+from tui.screens.picker_rows import highlight_row
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import RenderContext
 from tui.text.span import Line, line
+from tui.text.symbols import state, sym
 
 if TYPE_CHECKING:
     from tui.screens.pages.logs import LogsPage

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from backends.files.writing import Confirm, Declined, Overwrite
+from tui.render import RenderContext
 from tui.screens.change.plan_dialog import TypedWord
 from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import RenderContext
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line
 

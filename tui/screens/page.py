@@ -18,11 +18,11 @@ from backends.api import Interest
 from backends.model import Key
 from tui.bridge import Frame
 from tui.frame.layout import Layout
-from tui.frame.line_edit import LineEdit
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.screens.panes import LayoutPlan, PlannedLayout
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import RenderContext
+from tui.text.line_edit import LineEdit
 from tui.text.span import Line
 
 if TYPE_CHECKING:

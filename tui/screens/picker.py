@@ -7,11 +7,11 @@ from collections.abc import Callable, Sequence
 from backends.api import ExecRequest
 from backends.model import Key, Kind, Snapshot
 from tui.actions.exec_targets import ExecTarget, exec_targets, skipped_replicas, tasks_unlisted
-from tui.actions.objects import name_of
-from tui.details.picker import equivalent_command_rows, picker_rows
+from tui.details.objects import name_of
+from tui.render import RenderContext
 from tui.screens.dialog import Button, Dialog
+from tui.screens.picker_rows import equivalent_command_rows, picker_rows
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import RenderContext
 from tui.text.ago import plural
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line

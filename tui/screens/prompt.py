@@ -9,14 +9,14 @@ from collections.abc import Sequence
 
 from textual import events
 
-from tui.frame.titles import keys as key_line
-from tui.look.symbols import sym
 from tui.screens.dialog import Dialog, button_row, handle_key, titled
 from tui.screens.footer_popup import FooterPopup
 from tui.screens.protocol import ScreenUi
 from tui.text.bar import BarItem
 from tui.text.fit import line_width
+from tui.text.hints import keys as key_line
 from tui.text.span import Line, line
+from tui.text.symbols import sym
 from tui.widgets.bar import Bar
 
 

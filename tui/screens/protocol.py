@@ -23,13 +23,14 @@ if TYPE_CHECKING:
     from tui.frame.layout import Layout
     from tui.frame.session import Session, SessionFactory
     from tui.locations import Location
+    from tui.render import RenderContext
     from tui.screens.change.flow import ChangeFlow
     from tui.screens.copies import Copies
     from tui.screens.dialog import Dialog, DialogWidget
     from tui.screens.form.create_and_return import CreateAndReturn
     from tui.screens.page import Page
     from tui.screens.prompt import PromptPane
-    from tui.tables.spec import RenderContext, TableSpec
+    from tui.tables.spec import TableSpec
 
 
 class Prompts(Protocol):

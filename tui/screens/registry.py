@@ -18,12 +18,12 @@ if TYPE_CHECKING:
 #: View id to ``module:class``; every view that is not here is a list.
 PAGES: dict[str, str] = {
     "overview": "tui.screens.pages.overview:OverviewPage",
-    "topology": "tui.screens.pages.topology:TopologyPage",
-    "traffic": "tui.screens.pages.traffic:TrafficPage",
-    "capture": "tui.screens.pages.capture:CapturePage",
-    "names": "tui.screens.pages.names:NamesPage",
+    "topology": "tui.screens.pages.network.topology:TopologyPage",
+    "traffic": "tui.screens.pages.network.traffic:TrafficPage",
+    "capture": "tui.screens.pages.network.capture:CapturePage",
+    "names": "tui.screens.pages.network.names:NamesPage",
     "describe": "tui.screens.pages.describe:DescribePage",
-    "trace": "tui.screens.pages.trace:TracePage",
+    "trace": "tui.screens.pages.network.trace:TracePage",
     "why": "tui.screens.pages.why:WhyPage",
     "inside": "tui.screens.pages.processes:ContainerProcessesPage",
     "layers": "tui.screens.pages.layers:LayersPage",
@@ -39,11 +39,11 @@ PAGES: dict[str, str] = {
     "form": "tui.screens.form.page:FormPage",
     "files": "tui.screens.pages.files:FilesPage",
     "alarms": "tui.screens.pages.alarms:AlarmsPage",
-    "forwards": "tui.screens.pages.forwards:ForwardsPage",
+    "forwards": "tui.screens.pages.network.forwards:ForwardsPage",
     "disk": "tui.screens.pages.disk:DiskPage",
-    "doctor": "tui.screens.pages.doctor:DoctorPage",
+    "doctor": "tui.screens.pages.network.doctor:DoctorPage",
     "journal": "tui.screens.pages.journal:JournalPage",
-    "drivers": "tui.screens.pages.drivers:DriversPage",
+    "drivers": "tui.screens.pages.network.drivers:DriversPage",
     "rollout": "tui.screens.pages.rollout:RolloutPage",
 }
 

@@ -13,16 +13,16 @@ from backends.quoting import command_line
 from backends.state.mentions import mentioned
 from backends.state.relations import relations
 from backends.state.wording import listing
-from tui.actions.objects import find, name_of
+from tui.actions.network.trace_endpoints import KINDS, parse_endpoint, target
 from tui.actions.opening import scope_with
-from tui.actions.trace_endpoints import KINDS, parse_endpoint, target
-from tui.frame.line_edit import LineEdit
+from tui.details.objects import find, name_of
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.screens.pages.list import ListPage
 from tui.screens.prompt import Prompt
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import RenderContext
 from tui.text.fit import cut_line, width
+from tui.text.line_edit import LineEdit
 from tui.text.span import Line, line
 
 #: Maximum number of suggestions shown at once.

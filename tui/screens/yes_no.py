@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from tui.render import RenderContext
 from tui.screens.dialog import Button
 from tui.screens.prompt import Prompt
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import RenderContext
 from tui.text.fit import wrap
 from tui.text.span import Line
 

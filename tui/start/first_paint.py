@@ -16,7 +16,8 @@ from tui.frame.layout import WIDE, Area, Layout, junctions, layout, list_areas, 
 from tui.frame.tally import Tally
 from tui.locations import Location
 from tui.look.tokens import Palette
-from tui.tables.spec import Detail, RenderContext, TableSpec
+from tui.render import Detail, RenderContext
+from tui.tables.spec import TableSpec
 from tui.text.bar import bar_line, place_items
 from tui.text.exact import exact_line
 from tui.text.rule import rule_line
@@ -76,7 +77,7 @@ def _page(
     rows, cursor = table.model.rows, table.model.cursor
     summary: tuple[Line, ...] = ()
     if location.view == "overview":
-        from tui.details.overview.overview import overview
+        from tui.overview.overview import overview
 
         findings = lines_needed(spec, rows.values(), ctx, width)
         body = overview_areas(width, height, findings, shape).get("body")

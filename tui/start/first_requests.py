@@ -10,7 +10,7 @@ from backends.contexts import EndpointSpec, resolve
 from backends.engine.listings import INFO, LISTINGS, SWARM, VERSION
 from backends.engine.prefetch import Prefetch, prefetch
 from backends.errors import BackendError
-from tui.cli import StartOptions
+from tui.options import StartOptions
 
 #: An engine and its in-flight responses.
 FirstRequests = tuple[EndpointSpec, Prefetch]

@@ -5,11 +5,11 @@ from __future__ import annotations
 import os
 
 from backends.contexts import EndpointSpec
-from tui.cli import StartOptions
 from tui.config import Settings
 from tui.frame.header import Banner
 from tui.look.detection import requested_color
 from tui.look.tokens import ColorMode, detect
+from tui.options import StartOptions
 
 
 def choose_theme(theme: str, config: Settings, options: StartOptions) -> ColorMode:

@@ -9,13 +9,13 @@ from __future__ import annotations
 import os
 
 from backends import folders
-from tui.frame import tabs
+from tui import tabs
 from tui.look.colors import ANSI, THEMED
 from tui.look.detection import color_depth, is_dark, requested_color, wants_ascii
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from tui.cli import StartOptions
+    from tui.options import StartOptions
 
 #: SGR attributes that replace a foreground colour on a terminal with 16 colours.
 _ATTRIBUTES = {"muted": "2", "strong": "1"}

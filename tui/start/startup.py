@@ -11,18 +11,18 @@ from backends.engine.prefetch import Prefetch
 from backends.first_snapshot import first_snapshot
 from backends.model import Kind, Snapshot
 from backends.state.projects import is_standalone
-from tui.cli import StartOptions
 from tui.config import Settings, keymap_of, load_user_config
 from tui.locations import Location
 from tui.look.detection import wants_ascii
 from tui.look.tokens import palette, prepare
+from tui.options import StartOptions
+from tui.render import RenderContext
 from tui.screens.registry import page_id
 from tui.start.first_paint import render_first_paint
 from tui.start.first_requests import FirstRequests, first_kinds
 from tui.start.settings import banner_of, choose_theme
 from tui.start.skeleton import Skeleton, terminal_size, write
 from tui.tables.registry import table_of
-from tui.tables.spec import RenderContext
 from tui.terminal.keyboard import Keyboard
 from tui.terminal.memory import ScreenMemory
 from tui.terminal.pen import erases_in_colour

@@ -10,12 +10,13 @@ from backends.quoting import command_line
 from backends.state.alarms import CHANNELS, Alarm, Alarms, Rule
 from backends.state.wording import times
 from tui.details.sheet import Sheet, grid, labelled, one_row, spaced
-from tui.look.symbols import sym
+from tui.render import Detail, RenderContext
 from tui.tables.cells import muted, text_column
-from tui.tables.spec import Column, Detail, RenderContext, TableSpec
+from tui.tables.spec import Column, TableSpec
 from tui.text.ago import clock, duration, span
 from tui.text.fit import line_width, wrap_line
 from tui.text.span import BLANK, Line, line, plain
+from tui.text.symbols import sym
 
 #: Minimum width for showing the rules as a table.
 _RULES_TABLE_WIDTH = 90

@@ -6,7 +6,8 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import TypedDict, TypeVar, Unpack
 
 from backends.state.severity import rank
-from tui.tables.spec import Column, RenderContext
+from tui.render import RenderContext
+from tui.tables.spec import Column
 from tui.text.ago import age
 from tui.text.fit import image_line
 from tui.text.span import Align, Line, Truncation

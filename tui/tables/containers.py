@@ -11,7 +11,7 @@ from backends.state.relations import relations
 from backends.state.severity import severity
 from tui.details.container import container_name, container_pane, container_state_line, container_status, is_past
 from tui.locations import Location
-from tui.look.symbols import sym
+from tui.render import RenderContext
 from tui.tables.cells import (
     age_column,
     image_column,
@@ -22,10 +22,11 @@ from tui.tables.cells import (
     text_column,
 )
 from tui.tables.load import load_measures, metric_columns
-from tui.tables.spec import Column, Record, RenderContext, TableSpec
+from tui.tables.spec import Column, Record, TableSpec
 from tui.tables.unconnected import coverage_note, unconnected_rows
 from tui.text.ago import age, stamp
 from tui.text.span import Line
+from tui.text.symbols import sym
 
 
 class ContainerRow(Value, frozen=True, kw_only=True):

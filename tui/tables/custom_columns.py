@@ -7,9 +7,10 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from tui.actions.line.spelling import nearest
+from tui.render import RenderContext
 from tui.tables.cells import text_column
-from tui.tables.spec import Column, RenderContext, TableSpec
+from tui.tables.spec import Column, TableSpec
+from tui.text.spelling import nearest
 
 #: Default width of a column that shows a filter field or a label.
 _WIDTH = 16

@@ -8,12 +8,13 @@ from typing import TYPE_CHECKING
 from backends.model import Kind
 from backends.state.wording import listing
 from tui.details.sheet import Sheet, one_row
-from tui.look.symbols import gauge, sym
+from tui.render import Detail, RenderContext
 from tui.tables.cells import text_column
-from tui.tables.spec import Column, Detail, RenderContext, TableSpec
+from tui.tables.spec import Column, TableSpec
 from tui.text.ago import plural, size
 from tui.text.fit import wrap
 from tui.text.span import Line, line
+from tui.text.symbols import gauge, sym
 
 if TYPE_CHECKING:
     # Imported on first use, to keep startup fast.

@@ -10,11 +10,12 @@ from backends.quoting import command_line
 from tui.details.events import event_action, event_key, event_node, event_object, event_time, format_clock_skew
 from tui.details.sheet import Sheet, one_row
 from tui.locations import Location
-from tui.look.symbols import sym
+from tui.render import Detail, RenderContext
 from tui.tables.cells import muted, text_column
-from tui.tables.spec import Column, Detail, Record, RenderContext, TableSpec
+from tui.tables.spec import Column, Record, TableSpec
 from tui.text.ago import clock, stamp
 from tui.text.span import Line, line, plain
+from tui.text.symbols import sym
 
 #: Maximum number of events listed.
 LIMIT = 5000

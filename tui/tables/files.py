@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING
 
 from backends.model import Key, Kind
 from tui.details.sheet import Sheet, one_row
+from tui.render import Detail, RenderContext
 from tui.tables.cells import muted, text_column
-from tui.tables.spec import Column, Detail, RenderContext, TableSpec
+from tui.tables.spec import Column, TableSpec
 from tui.text.ago import clock, size
 from tui.text.span import Line, line
 

@@ -9,11 +9,12 @@ from msgspec.structs import replace
 from backends.model import Kind, Node
 from backends.state.relations import relations
 from backends.state.service_health import task_word
-from tui.look.symbols import state_of
+from tui.render import RenderContext
 from tui.tables.nodes import NODES
-from tui.tables.spec import RenderContext, TableSpec
+from tui.tables.spec import TableSpec
 from tui.text.fit import cut_line, line_width
 from tui.text.span import Line, Span
+from tui.text.symbols import state_of
 
 #: Columns taken from the nodes table.
 _COLUMN_IDS = ("name", "role", "state", "availability", "tasks", "cpu", "memory")

@@ -10,12 +10,13 @@ from backends.model import Key, Kind, Snapshot
 from tui.details.command import command_lines
 from tui.details.sheet import Sheet, one_row
 from tui.locations import Location
-from tui.look.symbols import sym
+from tui.render import Detail, RenderContext
 from tui.tables.cells import muted, text_column
-from tui.tables.spec import Column, Detail, RenderContext, TableSpec
+from tui.tables.spec import Column, TableSpec
 from tui.text.ago import clock
 from tui.text.fit import cut_line
 from tui.text.span import Line, line
+from tui.text.symbols import sym
 
 if TYPE_CHECKING:
     # Imported on first use, to keep startup fast.

@@ -9,7 +9,8 @@ from backends.model import Key
 from backends.model.load import Load
 from backends.state.load import load_of
 from tui.details.load import cpu_line, memory_line, rate_line
-from tui.tables.spec import Column, RenderContext
+from tui.render import RenderContext
+from tui.tables.spec import Column
 from tui.text.span import Line
 
 R = TypeVar("R")

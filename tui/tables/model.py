@@ -13,8 +13,9 @@ from msgspec import Struct, field
 
 from backends.model import Changes, Key, Snapshot
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.tables.ranking import Rank, ranker
-from tui.tables.spec import RenderContext, TableSpec
+from tui.tables.spec import TableSpec
 
 R = TypeVar("R")
 Predicate = Callable[[Any, RenderContext], bool]

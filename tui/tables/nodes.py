@@ -12,9 +12,10 @@ from tui.details.load import metric_line
 from tui.details.machines.access import access_line, access_text
 from tui.details.node import availability_line, node_detail, node_state_line, role_line, running_on, tasks_known
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.tables.cells import count_column, labels_text, muted, state_column, text_column
 from tui.tables.load import LOAD, load_measures, metric_columns
-from tui.tables.spec import Column, Record, RenderContext, TableSpec
+from tui.tables.spec import Column, Record, TableSpec
 from tui.text.ago import size
 from tui.text.span import Line, plain
 

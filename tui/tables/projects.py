@@ -6,8 +6,9 @@ from backends.model import Kind
 from backends.state.projects import Project, projects
 from backends.state.severity import rank, severity
 from tui.details.project import project_detail, project_state_counts, project_state_line
+from tui.render import RenderContext
 from tui.tables.cells import age_column, count_column, text_column
-from tui.tables.spec import Column, RenderContext, TableSpec
+from tui.tables.spec import Column, TableSpec
 from tui.text.span import Line
 
 

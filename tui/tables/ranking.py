@@ -8,7 +8,8 @@ from functools import lru_cache
 from typing import Any, TypeVar
 
 from backends.model import Key
-from tui.tables.spec import Column, RenderContext, TableSpec
+from tui.render import RenderContext
+from tui.tables.spec import Column, TableSpec
 
 R = TypeVar("R")
 

@@ -15,12 +15,13 @@ if TYPE_CHECKING:
 
 #: The ``tui.tables`` module of each view; it defines the table under the view's name in upper case.
 _MODULES = {
-    **{
-        view: view for view in ("nodes", "services", "tasks", "networks", "containers", "stacks", "events", "endpoints")
-    },
+    **{view: view for view in ("nodes", "services", "tasks", "containers", "stacks", "events", "rollouts", "rollout")},
+    **{view: view for view in ("journal", "alarms", "files", "tree", "grid", "top", "disk")},
     **dict.fromkeys(("volumes", "images", "configs", "secrets"), "storage"),
-    **{view: view for view in ("ports", "rollouts", "rollout", "journal", "alarms", "forwards", "files", "names")},
-    **{view: view for view in ("tree", "grid", "top", "disk", "doctor", "traffic", "capture")},
+    **{
+        view: f"network.{view}"
+        for view in ("networks", "endpoints", "ports", "forwards", "names", "doctor", "traffic", "capture")
+    },
 }
 
 
@@ -71,7 +72,7 @@ def table_of(
 
         return events_table(log)
     if location.view == "overview":
-        from tui.details.findings import FINDINGS
+        from tui.tables.findings import FINDINGS
 
         return FINDINGS
     return TABLES[location.view]

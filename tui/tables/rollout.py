@@ -10,11 +10,12 @@ from backends.state.wording import short_image
 from tui.details.errors import error_text, fingerprint
 from tui.details.task import note, task_state, task_state_line
 from tui.locations import Location
-from tui.look.symbols import state
+from tui.render import Detail, RenderContext
 from tui.tables.cells import age_cell, muted, node_column
-from tui.tables.spec import Column, Detail, RenderContext, TableSpec
+from tui.tables.spec import Column, TableSpec
 from tui.text.fit import line_width, wrap
 from tui.text.span import Line
+from tui.text.symbols import state
 
 if TYPE_CHECKING:
     # Imported on first use, to keep startup fast.

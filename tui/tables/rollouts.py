@@ -10,11 +10,12 @@ from backends.rollouts.recent import is_recent, recent
 from backends.state.grouping import Memo
 from backends.state.wording import count_of
 from tui.locations import Location
-from tui.look.symbols import gauge
+from tui.render import Detail, RenderContext
 from tui.tables.cells import age_cell, stack_name
 from tui.tables.services import affected_services
-from tui.tables.spec import Column, Detail, RenderContext, TableSpec
+from tui.tables.spec import Column, TableSpec
 from tui.text.span import Line, line, plain
+from tui.text.symbols import gauge
 
 if TYPE_CHECKING:
     # Imported on first use, to keep startup fast.

@@ -11,12 +11,13 @@ from backends.state.service_health import ServiceHealth, service_health
 from backends.state.severity import severity
 from tui.details.service import service_detail
 from tui.locations import Location
-from tui.look.symbols import health_state
+from tui.render import RenderContext
 from tui.tables.cells import age_column, image_column, labels_text, stack_name, state_column, text_column
 from tui.tables.load import load_measures, metric_columns
-from tui.tables.spec import Column, Record, RenderContext, TableSpec
+from tui.tables.spec import Column, Record, TableSpec
 from tui.text.ago import stamp
 from tui.text.span import Line
+from tui.text.symbols import health_state
 
 #: Abbreviations of ``--mode`` values that fit the column.
 MODES = {Mode.REPLICATED: "repl", Mode.GLOBAL: "global", Mode.REPLICATED_JOB: "job", Mode.GLOBAL_JOB: "gl job"}

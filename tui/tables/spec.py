@@ -7,7 +7,6 @@ The same definition serves the interactive UI and the command-line output, so th
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
 from operator import attrgetter
 from typing import TYPE_CHECKING, Generic, TypeVar
 
@@ -15,60 +14,18 @@ import msgspec
 from msgspec import Struct
 
 from backends.model import Changes, Key, Kind, Snapshot
-from backends.model.load import Load
 from tui.locations import Location
+from tui.render import Detail, RenderContext
 from tui.text.span import Align, Line, Truncation
 
 if TYPE_CHECKING:
     from backends.api import Json
-    from backends.ssh.questions import Question
-    from backends.ssh.report import NodeAccessStatus
-    from backends.traffic.flow import Traffic
-    from tui.details.errors import LastLogLines
 
 R = TypeVar("R")
 #: A JSON object.
 Record = dict[str, "Json"]
 #: A sortable value: a string, a number, or a tuple of these.
 SortKey = str | float | int | tuple["SortKey", ...]
-
-
-@dataclass(frozen=True, slots=True)
-class RenderContext:
-    """The inputs for rendering a table row or page: the cluster snapshot, the time and the display settings.
-
-    They are passed in rather than read from globals, so that tests are deterministic.
-    """
-
-    snapshot: Snapshot
-    now: float
-    """Seconds since the epoch."""
-    ascii: bool = False
-    """Whether output is limited to ASCII; pass this to ``tui.look.symbols``."""
-    keys: Mapping[str, str] = field(default_factory=dict)
-    """Maps default keys to the user's remapped keys, for key hints: ``{"l": "L"}``."""
-    ssh_enabled: bool = False
-    """Whether other nodes can be reached over SSH."""
-    access_status: Mapping[str, NodeAccessStatus] = field(default_factory=dict)
-    """SSH state of other nodes, by node ID; absent until a node is first needed."""
-    ssh_prompts: tuple[tuple[Question, int], ...] = ()
-    """Open SSH prompts, each with the number of logins waiting on it."""
-    history: Callable[[str], Sequence[Load]] = lambda _: ()
-    """Returns the recent resource usage samples of a node or container, given its node ID or short container ID."""
-    joining: tuple[str, ...] = ()
-    """Hosts that are still joining the swarm."""
-    pending_confirmations: tuple[str, ...] = ()
-    """Titles of the deferred confirmation prompts that are waiting for the user to open them."""
-    traffic: Callable[[bool], Traffic | None] = lambda _: None
-    """Returns the latest traffic sample by service, or by task if passed true; ``None`` if there is none yet."""
-    last_logs: Mapping[str, LastLogLines] = field(default_factory=dict)
-    """The last log lines fetched so far for failed tasks, by task ID."""
-    commands: Mapping[Key, tuple[str, str]] = field(default_factory=dict)
-    """Maps an object's key to the Docker command that recreates it, without secrets, and a note on omitted settings."""
-
-    def hint(self, key: str) -> str:
-        """Returns the key to show in a key hint: the default ``key``, or the key that the user has bound instead."""
-        return self.keys.get(key, key)
 
 
 class Column(Struct, Generic[R], frozen=True):
@@ -106,19 +63,6 @@ class Column(Struct, Generic[R], frozen=True):
     wraps: bool = False
     """Whether text that does not fit continues below the row. Requires ``truncate="w"`` and ``TableSpec.extra_lines``.
     """
-
-
-class Detail(Struct, frozen=True):
-    """Content of the detail pane for a row: a readable description, not JSON."""
-
-    title: str
-    lines: tuple[Line, ...]
-    compact: tuple[Line, ...] = ()
-    """A version of at most six rows, for 80x24 terminals. If empty, the first rows of ``lines`` are used."""
-    command: str = ""
-    """The equivalent ``docker`` command; ``c`` copies it."""
-    recreates: Key | None = None
-    """Key of the object that ``command`` recreates. If set, the object must be inspected to build the command."""
 
 
 class TableSpec(Struct, Generic[R], frozen=True):

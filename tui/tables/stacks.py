@@ -6,9 +6,10 @@ from backends.model import STACK_LABEL, Changes, Key, Kind, Snapshot, Stack
 from backends.state.severity import rank, severity
 from tui.details.stack import stack_detail, stack_services, stack_state_counts, stack_state_line, stack_tasks
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.tables.cells import age_column, count_column, text_column
 from tui.tables.load import load_measures, metric_columns
-from tui.tables.spec import Column, Record, RenderContext, TableSpec
+from tui.tables.spec import Column, Record, TableSpec
 from tui.text.ago import stamp
 from tui.text.span import Line
 

@@ -9,6 +9,7 @@ from backends.model import Changes, Config, Image, Key, Kind, Secret, Snapshot, 
 from backends.state.relations import relations
 from tui.details.storage import data_detail, image_detail, user_names, volume_detail
 from tui.locations import Location
+from tui.render import Detail, RenderContext
 from tui.tables.cells import (
     age_column,
     count_column,
@@ -19,7 +20,7 @@ from tui.tables.cells import (
     node_column,
     text_column,
 )
-from tui.tables.spec import Column, Detail, Record, RenderContext, TableSpec
+from tui.tables.spec import Column, Record, TableSpec
 from tui.tables.unconnected import coverage_note, stale_style, unconnected_rows
 from tui.text.ago import size, stamp
 from tui.text.fit import image_line

@@ -13,6 +13,7 @@ from backends.state.wording import short_image
 from tui.details.errors import error_text, fingerprint, state_time
 from tui.details.task import note, task_detail, task_state, task_state_line
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.tables.cells import (
     age_column,
     image_column,
@@ -23,7 +24,7 @@ from tui.tables.cells import (
     text_column,
 )
 from tui.tables.load import load_measures, metric_columns
-from tui.tables.spec import Column, Record, RenderContext, TableSpec
+from tui.tables.spec import Column, Record, TableSpec
 from tui.text.ago import stamp
 from tui.text.fit import width, wrap
 from tui.text.span import Line

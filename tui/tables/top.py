@@ -13,15 +13,16 @@ from backends.state.relations import relations
 from tui.details.load import metric_line, percent, sampling_summary
 from tui.details.task import task_detail
 from tui.locations import Location
-from tui.look.symbols import gauge, histogram, sym
+from tui.render import Detail, RenderContext
 from tui.tables.cells import node_column, text_column
 from tui.tables.containers import CONTAINERS, ContainerRow
 from tui.tables.load import LOAD
-from tui.tables.spec import Column, Detail, Record, RenderContext
+from tui.tables.spec import Column, Record
 from tui.tables.unconnected import unconnected_rows
 from tui.text.ago import size
 from tui.text.fit import fit
 from tui.text.span import Line, line
+from tui.text.symbols import gauge, histogram, sym
 
 #: Cells of a graph and of a gauge.
 _GRAPH = 10

@@ -6,11 +6,12 @@ from collections.abc import Iterable, Iterator
 
 from backends.model import Changes, Key, Kind, Service, Snapshot, Value
 from backends.state.relations import relations
-from tui.actions.objects import get, name_of
 from tui.details.describe import describe
+from tui.details.objects import get, name_of
 from tui.locations import Location
+from tui.render import Detail, RenderContext
 from tui.tables.cells import text_column
-from tui.tables.spec import Column, Detail, RenderContext, TableSpec
+from tui.tables.spec import Column, TableSpec
 from tui.text.span import Line, plain
 
 _KINDS = frozenset(

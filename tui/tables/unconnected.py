@@ -11,7 +11,7 @@ from backends.model import Kind, LinkState, Snapshot
 from backends.state.relations import relations
 from tui.details.machines.access import is_stale, missing_line
 from tui.locations import Location
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.ago import plural
 from tui.text.fit import cut_line, fit, line_width
 from tui.text.span import Line

@@ -6,9 +6,9 @@ import unicodedata
 
 from rich.cells import get_character_cell_size
 
-from tui.look.symbols import ASCII
 from tui.text.fit import fit, width
 from tui.text.span import Line, Span
+from tui.text.symbols import ASCII
 
 
 class _AsciiTable(dict[int, str]):

@@ -17,8 +17,9 @@ from backends.model import Changes, Key, Kind
 from tui.frame.layout import WIDE
 from tui.locations import Location
 from tui.look.tokens import Depth
+from tui.render import RenderContext
 from tui.tables.model import Delta, Predicate
-from tui.tables.spec import RenderContext, TableSpec
+from tui.tables.spec import TableSpec
 from tui.text.span import Line
 from tui.widgets.paint import painter_of
 from tui.widgets.rows import PlacedColumn

@@ -10,10 +10,11 @@ from typing import Any
 from msgspec import Struct
 
 from backends.model import Key
-from tui.actions.objects import name_of
+from tui.details.objects import name_of
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.tables.model import Delta, TableModel
-from tui.tables.spec import RenderContext, TableSpec
+from tui.tables.spec import TableSpec
 from tui.text.fit import cut_line, line_width, wrap_line
 from tui.text.span import Line, Span, plain, restyle
 from tui.widgets import rows

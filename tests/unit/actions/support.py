@@ -29,8 +29,10 @@ from backends.model import (
 )
 from tui.actions.exec_targets import ExecTarget
 from tui.actions.spec import ActionContext
+from tui.forms.registry import form
 from tui.locations import Location
-from tui.tables.spec import Column, RenderContext, TableSpec
+from tui.render import RenderContext
+from tui.tables.spec import Column, TableSpec
 
 T = TypeVar("T")
 
@@ -117,6 +119,9 @@ class FakeUi:
     @property
     def cluster(self) -> Cluster:
         return cast(Cluster, _Cluster())
+
+    def is_edit_form(self, name: str) -> bool:
+        return form(name).edits
 
     def go(self, location: Location, *, replace: bool = False) -> None:
         self.calls.append(("go", location, replace))

@@ -28,13 +28,13 @@ from tui.actions.changing import removal_lines
 from tui.actions.copying import copy_text
 from tui.actions.inspection import previous_task
 from tui.actions.keys.keymap import Keymap, availability
-from tui.actions.objects import find, name_of
 from tui.actions.opening import owner_of
 from tui.actions.program import size
 from tui.actions.registry import ACTIONS, actions_for
 from tui.actions.shell import container_for, parse_exec
 from tui.actions.spec import ActionContext
 from tui.actions.views import LISTS
+from tui.details.objects import find, name_of
 from tui.locations import Location
 
 KEYMAP = Keymap(actions_for({"services": services_table()}))

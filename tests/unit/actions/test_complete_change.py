@@ -18,10 +18,10 @@ from tests.unit.actions.test_command import known
 from tests.unit.change.world import world
 from tui.actions.line.complete import Suggestion, complete, complete_change_line
 from tui.actions.line.history import is_safe_to_store
-from tui.actions.line.line_form import form_location_of, has_form
 from tui.actions.line.paths import is_local_engine, paths
 from tui.app.command.pane import line_after_accept
 from tui.app.command.rows import CommandLineState, marker_row, pane_rows
+from tui.forms.line_form import form_location_of, has_form
 from tui.locations import Location
 from tui.text.fit import line_width
 from tui.text.span import plain

@@ -14,8 +14,8 @@ from backends.model.load import Load, NodeLoad
 from tests.unit.actions.support import render_context, services_table, swarm
 from tests.unit.tables import tables_world
 from tui.actions.line.filter import available_values, compile_filter, fields
-from tui.frame.interest import interest_of
 from tui.locations import Location
+from tui.tables.interest import interest_of
 from tui.tables.registry import TABLES
 
 SNAPSHOT = swarm()

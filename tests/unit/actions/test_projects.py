@@ -13,9 +13,9 @@ from tests.unit.actions.support import FakeUi, by_id, on, swarm
 from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.registry import ACTIONS
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.tables.containers import CONTAINERS
 from tui.tables.projects import PROJECTS
-from tui.tables.spec import RenderContext
 from tui.text.span import plain
 
 BLOG = Key(Kind.PROJECT, "blog")

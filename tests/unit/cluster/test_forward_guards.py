@@ -18,7 +18,7 @@ from backends.forwards import Dialer, Forward, Forwards, PortsSwapped
 from backends.model import EMPTY, Container, Kind
 from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on
-from tui.actions.forwarding import explicit_ports
+from tui.actions.network.forwarding import explicit_ports
 
 linux = pytest.mark.skipif(not peers.SUPPORTED, reason="only Linux reports the user of a socket")
 root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as another user")

@@ -13,7 +13,7 @@ from backends.forwards import Forwards, listeners, successor
 from backends.model import Container, Kind, Snapshot
 from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on, until
-from tui.actions.forwarding import parse_ports
+from tui.actions.network.forwarding import parse_ports
 
 TABLE = """\
   sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode

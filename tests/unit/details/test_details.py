@@ -27,17 +27,17 @@ from tui.details.container import container_state_line
 from tui.details.describe import describe
 from tui.details.events import event_key, event_line, newest
 from tui.details.info import info
-from tui.details.network.drivers import DRIVER_TABLE, driver_detail, driver_rows
 from tui.details.network.model import model_lines
 from tui.details.network.network import network_detail
 from tui.details.storage import content_rows
 from tui.details.task import explain_error
 from tui.details.warnings import unusual_settings
 from tui.details.why import why
-from tui.frame.interest import interest_of
 from tui.locations import Location
+from tui.render import Detail
+from tui.tables.interest import interest_of
+from tui.tables.network.drivers import DRIVER_TABLE, driver_detail, driver_rows
 from tui.tables.registry import TABLES, table_of
-from tui.tables.spec import Detail
 from tui.text.fit import line_width
 from tui.text.span import ATTRIBUTES, TOKENS, Line, joined, plain
 

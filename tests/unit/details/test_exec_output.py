@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from backends.exec_results import ExecResult
 from tui.details.outputs import align_lines, executed_results, output_lines, output_rows
-from tui.headless.results import ExecResult
 from tui.screens.pages.all import split_command
 from tui.text.fit import line_width
 from tui.text.span import joined, plain

@@ -9,9 +9,9 @@ import pytest
 
 from backends.model import EngineInfo, Snapshot, SwarmMembership
 from tests.unit.tables.tables_world import ENGINE, bare, hostile, render_context, world
-from tui.details.findings import FINDINGS
-from tui.details.overview.overview import overview
 from tui.locations import Location
+from tui.overview.overview import overview
+from tui.tables.findings import FINDINGS
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
 from tui.widgets.rows import lines_needed, place_columns, render, under_lines

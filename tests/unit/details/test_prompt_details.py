@@ -13,7 +13,7 @@ from backends.model import Image, Kind, Mode, Resources, RolloutConfig, Service,
 from tests.unit.change.world import GIB, NOW, by_id, world
 from tests.unit.tables.test_tables import check_line
 from tui.details.prompts import effect, failure_policy_text, rollout_estimate, scale_rows, tags
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.fit import line_width
 from tui.text.span import joined
 

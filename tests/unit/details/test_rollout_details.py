@@ -16,14 +16,13 @@ from tests.unit.change.world import by_id
 from tests.unit.state.rollout_world import NOW, REJECTED, gone, midway, new, old, rolled_back, unread, world
 from tests.unit.tables.tables_world import HOSTILE
 from tests.unit.tables.test_tables import check_line
-from tui.details.errors import LastLogLines
 from tui.details.rollout.attempt import attempt_detail
 from tui.details.rollout.rollout import compact_lines, failures_line, head_lines, tag
 from tui.details.rollout.timeline import Scale, timeline
 from tui.locations import Location
+from tui.render import Detail, LastLogLines, RenderContext
 from tui.tables.rollout import ROLLOUT, attempts, rollout_table
 from tui.tables.rollouts import ROLLOUTS
-from tui.tables.spec import Detail, RenderContext
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
 

@@ -6,7 +6,7 @@ from backends.model import Snapshot
 from backends.probe.probes import NodeAccess
 from backends.trace.report import HopResult, TracedPath, TraceHop, TraceReport
 from tui.details.trace import trace_lines
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.span import plain
 
 

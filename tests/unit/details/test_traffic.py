@@ -15,7 +15,7 @@ from tests.unit.tables.tables_world import hostile
 from tui.details.network.buses import buses, path
 from tui.details.service import service_detail
 from tui.details.traffic import TrafficRow, row_detail, traffic_rows
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
 

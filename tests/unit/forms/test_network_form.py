@@ -25,7 +25,7 @@ from tui.details.network.driver_facts import DRIVERS, driver_fact
 from tui.forms.model import Form
 from tui.forms.network.create import SPEC, from_flags, to_flags
 from tui.forms.spec import FormData
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.span import Line
 
 ROUTES = tuple(SubnetRoute("10.20.0.0/16", n, "eth0", n) for n in ("mgr", "w1", "w2"))

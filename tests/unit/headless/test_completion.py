@@ -17,8 +17,8 @@ from hypothesis import strategies as st
 
 from tests.fake import ThreadedFakeServer
 from tests.walk.tmux import Tmux
-from tui import cli
 from tui.headless import arguments, completion, man
+from tui.options import COMMANDS, SHARED
 
 
 @pytest.fixture(scope="module")
@@ -40,7 +40,7 @@ def candidates(line: str) -> list[str]:
 @pytest.mark.parametrize("command", list(arguments.OPTIONS))
 def test_every_option_of_a_command_is_offered(command: str) -> None:
     assert command in candidates("")
-    assert set(candidates(f"{command} -")) == {row[0] for row in arguments.OPTIONS[command]} | cli.SHARED - {"--scene"}
+    assert set(candidates(f"{command} -")) == {row[0] for row in arguments.OPTIONS[command]} | SHARED - {"--scene"}
 
 
 @pytest.mark.parametrize(
@@ -158,7 +158,7 @@ def test_tab_in_a_real_shell(shell: str, tmp_path: Path) -> None:
 def test_the_manual_page_has_every_command_and_option() -> None:
     page = man.page()
     sections = dict(re.findall(r"^\.SS (\w+)\n(.*?)(?=^\.S)", page.replace("\\-", "-"), re.MULTILINE | re.DOTALL))
-    assert list(sections) == [name for name, _ in cli.COMMANDS]
+    assert list(sections) == [name for name, _ in COMMANDS]
     assert all(row[0] in sections[command] for command, rows in arguments.OPTIONS.items() for row in rows)
     assert "scene" not in page
     if shutil.which("groff"):

@@ -30,10 +30,10 @@ from backends.model import Kind
 from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on
 from tui.actions.copy_line import CopyLine, cp_arguments, parse_copy
-from tui.cli import UsageError
 from tui.headless import cp
 from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster
+from tui.options import UsageError
 
 
 def test_paths_are_parsed_like_docker_cp() -> None:

@@ -12,11 +12,10 @@ from backends.cluster import EngineCluster
 from backends.errors import Unreachable
 from backends.model import Kind, Node
 from tests.unit.cluster.scripted import NODE, ManualClock, ScriptedEngine, populate
-from tui import cli
-from tui.cli import UsageError
 from tui.headless import arguments, exec_nodes
 from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster
+from tui.options import UsageError, parse
 
 
 class Machines:
@@ -125,11 +124,11 @@ def test_single_argument_is_a_shell_line(command_args: tuple[str, ...], line: st
     ],
 )
 def test_trailing_arguments_are_the_command(argv: list[str], command_args: tuple[str, ...]) -> None:
-    args = arguments.parse(cli.parse(["exec", *argv]))
+    args = arguments.parse(parse(["exec", *argv]))
     assert (args.nodes, args.target, args.positionals) == (True, "", command_args)
 
 
 @pytest.mark.parametrize("argv", [["--nodes"], ["--nodes", "-t", "--", "x"], ["--nodes", "-u", "me", "--", "x"]])
 def test_invalid_arguments_are_refused(argv: list[str]) -> None:
     with pytest.raises(UsageError, match="--nodes"):
-        arguments.parse(cli.parse(["exec", *argv]))
+        arguments.parse(parse(["exec", *argv]))

@@ -17,9 +17,9 @@ from tests.unit.change.world import NOW, world
 from tests.unit.joining.test_checks import preflight, probes
 from tui.details.machines.join import Candidates, fixes, join_rows
 from tui.details.machines.tokens import MANAGER, UNLOCK, WORKER, RevealedToken, clipboard_text, secret_of, tokens_rows
-from tui.frame.line_edit import LineEdit
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.fit import line_width
+from tui.text.line_edit import LineEdit
 from tui.text.span import joined
 
 CTX = RenderContext(world(), NOW)

@@ -21,7 +21,7 @@ from backends.model import EMPTY, Kind
 from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on, until
 from tui.details.machines.join_progress import joining_rows
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.span import joined
 
 

@@ -13,8 +13,8 @@ from backends.api import Cluster, Engine, LogBatch, LogLine, LogOptions
 from backends.errors import NotFound, Unreachable
 from backends.model import Key, Kind, Node, Snapshot, Task
 from tests.unit.actions.support import by_id
-from tui.details.errors import LastLogLines
 from tui.logs.last_lines import fetch_last_lines
+from tui.render import LastLogLines
 
 TASK = Task(id="t", service_id="s", node_id="w", slot=1, state="failed", container_id="c")
 

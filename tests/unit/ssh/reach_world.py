@@ -19,7 +19,7 @@ from backends.ssh.questions import Question, QuestionKind
 from backends.ssh.report import LinkPhase, LinkReport, LoginStep, NodeAccessStatus
 from backends.ssh.target import SettingSource, SshTarget
 from tests.unit.actions.support import MANAGER, by_id, container, swarm
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 
 NOW = 1_700_000_000.0
 OLD = "SHA256:Vh7kT7uVb2eXcA9mZsR1yKdLh5gPjN0fWoI8q3BtE4s"

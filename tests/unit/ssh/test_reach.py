@@ -15,7 +15,6 @@ from tests.unit.ssh import reach_world as world
 from tui.actions.exec_targets import exec_targets
 from tui.details.machines.access import access_line, access_text, logins_waiting, question_of
 from tui.details.node import node_detail
-from tui.details.picker import equivalent_command_rows, picker_rows
 from tui.details.ssh_prompts import (
     changed_key_rows,
     known_key_rows,
@@ -24,13 +23,14 @@ from tui.details.ssh_prompts import (
     unknown_key_rows,
 )
 from tui.frame.header import header
-from tui.frame.line_edit import LineEdit
 from tui.frame.session import Session
 from tui.frame.tally import Tally
 from tui.locations import Location
+from tui.screens.picker_rows import equivalent_command_rows, picker_rows
 from tui.tables.registry import TABLES
 from tui.tables.unconnected import MAX_ROWS, coverage_note, unconnected_rows
 from tui.text.fit import line_width
+from tui.text.line_edit import LineEdit
 from tui.text.span import joined, plain
 
 

@@ -20,8 +20,8 @@ from backends.state.grouping import Memo
 from backends.state.relations import relations
 from backends.state.store import Store
 from tests.unit.tables.tables_world import NOW, render_context, world
-from tui.details.overview.overview import overview
 from tui.locations import Location
+from tui.overview.overview import overview
 from tui.tables.registry import TABLES
 
 

@@ -10,10 +10,11 @@ import msgspec
 
 from backends.model import Changes, Key, Kind, Snapshot
 from tui.locations import Location
-from tui.look.symbols import state
-from tui.tables.spec import Column, RenderContext, TableSpec
+from tui.render import RenderContext
+from tui.tables.spec import Column, TableSpec
 from tui.text.ago import age
 from tui.text.span import Line
+from tui.text.symbols import state
 
 NOW = 1_000_000.0
 LOCATION = Location("things")

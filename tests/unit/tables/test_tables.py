@@ -10,10 +10,11 @@ import pytest
 from backends.model import Changes, Container, Key, Kind, Snapshot
 from tests.unit.tables.tables_world import EVENTS, Log, bare, hostile, render_context, world
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.tables.events import events_table
 from tui.tables.model import TableModel
 from tui.tables.registry import TABLES, table_of
-from tui.tables.spec import RenderContext, TableSpec
+from tui.tables.spec import TableSpec
 from tui.text.fit import line_width
 from tui.text.span import ATTRIBUTES, TOKENS, Line, plain
 from tui.widgets.rows import place_columns, render

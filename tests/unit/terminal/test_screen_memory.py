@@ -10,10 +10,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tui.look.symbols import ASCII
 from tui.terminal.memory import ScreenMemory
 from tui.terminal.pen import erases_in_colour
 from tui.terminal.sgr import parts, switch
+from tui.text.symbols import ASCII
 
 STYLES = ("", "38;5;253;48;5;233", "38;5;253;48;5;234", "1;38;5;75;48;5;233", "4;38;2;1;2;3;48;2;4;5;6", "2", "31;42")
 WIDTH, HEIGHT = 30, 4

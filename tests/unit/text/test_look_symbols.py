@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tui.look.symbols import ASCII, STATES, SYMBOLS, gauge, histogram, state, sym
 from tui.text.clean import clean
 from tui.text.fit import line_width, width
 from tui.text.span import plain
+from tui.text.symbols import ASCII, STATES, SYMBOLS, gauge, histogram, state, sym
 
 
 @pytest.mark.parametrize("symbol", sorted(ASCII))

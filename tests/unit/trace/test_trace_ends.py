@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.tui.stage import live
-from tui.actions.trace_endpoints import parse_endpoint, target
+from tui.actions.network.trace_endpoints import parse_endpoint, target
 
 
 @pytest.mark.parametrize(

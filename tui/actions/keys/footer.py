@@ -2,15 +2,25 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
+from backends.model import Kind, Snapshot
+from backends.state.projects import is_standalone
+from tui.actions.views import VIEWS
+from tui.text.span import Line
+
+if TYPE_CHECKING:
+    pass
+
+
 from collections.abc import Mapping, Sequence
 
-from backends.model import Kind
 from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.keys.modes import is_typed
 from tui.actions.keys.names import display
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.text.fit import width as cells
-from tui.text.span import Line, Span
+from tui.text.span import Span
 
 #: Maximum number of key hints.
 MAX_HINTS = 8
@@ -142,3 +152,11 @@ def _right_hints(keymap: Keymap) -> list[Span]:
 
 def _width(spans: Sequence[Span]) -> int:
     return sum(cells(text) for text, _ in spans)
+
+
+def only_kind(view: str, snapshot: Snapshot) -> Kind | None:
+    """Returns the kind of object that a view lists, or ``None`` if it does not list exactly one kind."""
+    if view == "stacks":
+        return Kind.PROJECT if is_standalone(snapshot) else Kind.STACK
+    kinds = VIEWS[view].kinds if view in VIEWS else frozenset()
+    return next(iter(kinds)) if len(kinds) == 1 else None

@@ -11,9 +11,7 @@ def _is_edit_form(context: ActionContext) -> Applies:
     name = context.location.argument
     if context.location.view != "form" or not name:
         return True
-    from tui.forms.registry import form
-
-    return True if form(name).edits else "only available when editing"
+    return True if context.ui.is_edit_form(name) else "only available when editing"
 
 
 _LIST, _FIND = "choose", "choose"

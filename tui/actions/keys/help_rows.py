@@ -12,7 +12,7 @@ from tui.actions.keys.names import display, normalize_key
 from tui.actions.line.filter import EXAMPLES
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import title
-from tui.look.symbols import SYMBOLS
+from tui.text.symbols import SYMBOLS
 
 #: Status symbols with their colour and meaning.
 LEGEND: tuple[tuple[str, str, str], ...] = (

@@ -13,10 +13,10 @@ from backends.state.wording import listing
 from tui.actions.keys.modes import GLOBAL_ACTIONS, MODES, ModeKeys, is_typed, modes_overlap
 from tui.actions.keys.names import display, normalize_key, parse_key
 from tui.actions.keys.presets import PRESETS
-from tui.actions.line.spelling import nearest
-from tui.actions.objects import name_of
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS, VIEWS, title
+from tui.details.objects import name_of
+from tui.text.spelling import nearest
 
 #: Action ID suffixes that name the kind of object rather than the operation.
 _NOUNS = frozenset(map(str, Kind))

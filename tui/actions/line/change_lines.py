@@ -13,8 +13,8 @@ from tui.actions.handlers import Prompts
 from tui.actions.keys.keymap import availability
 from tui.actions.line.command import LineContext, ParsedCommand, as_sentence, kinds_of, vanished_error, verbs
 from tui.actions.line.docker_lines import NOUNS, separate
-from tui.actions.objects import find
 from tui.actions.spec import ActionSpec, ChangeLines
+from tui.details.objects import find
 
 #: Start of a line that may be a docker command; others are not parsed as one.
 _DOCKER = re.compile(rf"(?:[$#]\s+)?(?:sudo\b|docker\b|(?:{'|'.join(NOUNS)})\s+[a-z])")

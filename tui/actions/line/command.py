@@ -14,13 +14,13 @@ from backends.state.wording import listing
 from tui.actions.exec_targets import exec_targets
 from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.line import docker_lines
-from tui.actions.line.spelling import nearest
-from tui.actions.objects import find, format_kinds, name_of, names, vanished
 from tui.actions.shell import connects_on_demand, parse_all, parse_exec
 from tui.actions.spec import ActionContext, ActionSpec, Ui
 from tui.actions.views import VIEWS, title
+from tui.details.objects import find, format_kinds, name_of, names, vanished
 from tui.locations import Location
 from tui.tables.spec import TableSpec
+from tui.text.spelling import nearest
 
 #: Lookup order for a bare name.
 NAMED: tuple[Kind, ...] = (

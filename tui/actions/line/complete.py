@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING
 from backends import quoting
 from backends.model import Key, Kind
 from tui.actions.exec_targets import EXEC_KINDS
-from tui.actions.forwarding import exposed
 from tui.actions.keys.names import display
 from tui.actions.line import docker_lines
 from tui.actions.line.command import NAMED, LineContext, applicable_action, kinds_of, takes_name, verbs
 from tui.actions.line.filter import fields
-from tui.actions.objects import find, name_of, names
+from tui.actions.network.forwarding import exposed
 from tui.actions.shell import LOOKUP_ORDER
 from tui.actions.spec import ActionSpec
+from tui.details.objects import find, name_of, names
 
 if TYPE_CHECKING:
     from tui.actions.line.complete_change import ChangeWords

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from types import MappingProxyType
 
 from backends.model import Kind
-from tui.actions.line.spelling import nearest
+from tui.text.spelling import nearest
 
 
 @dataclass(frozen=True, slots=True)

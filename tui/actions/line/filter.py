@@ -20,9 +20,10 @@ from msgspec import Struct
 
 from backends.model import Kind, Snapshot
 from backends.state.grouping import Memo
-from tui.actions.line.spelling import nearest
-from tui.tables.spec import Column, RenderContext, TableSpec
+from tui.render import RenderContext
+from tui.tables.spec import Column, TableSpec
 from tui.text.span import plain
+from tui.text.spelling import nearest
 
 Test = Callable[[Any, RenderContext], bool]
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from backends import folders
 from backends.redaction import redacted_text
-from tui.frame.line_edit import is_printable
+from tui.text.line_edit import is_printable
 
 #: Maximum number of lines, in memory and in the file.
 MAX_LINES = 500

@@ -14,11 +14,11 @@ from backends.errors import BackendError
 from backends.model import Key, Kind, Snapshot
 from tui.actions.line.paths import is_local_engine, paths
 from tui.app.command.rows import MAX_COMPLETIONS, CommandLineState, first_shown, pane_rows, typed_row
-from tui.frame.line_edit import LineEdit
 from tui.screens.footer_popup import FooterPopup
 from tui.tables.registry import TABLES
 from tui.text.bar import BarItem
 from tui.text.fit import wrap
+from tui.text.line_edit import LineEdit
 from tui.text.span import Line
 from tui.widgets.bar import Bar
 
@@ -278,7 +278,7 @@ class CommandPane(FooterPopup):
         self.redraw()
 
     def _open_form(self) -> None:
-        from tui.actions.line.line_form import form_location_of
+        from tui.forms.line_form import form_location_of
 
         text = self.text
         target = form_location_of(text, self._line_context())
@@ -295,7 +295,7 @@ class CommandPane(FooterPopup):
         from tui.actions.line.change_lines import error_span
         from tui.actions.line.command import explain
         from tui.actions.line.complete import complete, complete_change_line
-        from tui.actions.line.line_form import has_form
+        from tui.forms.line_form import has_form
 
         self._edit = edit
         line_context = self._line_context()

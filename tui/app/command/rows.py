@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from tui.frame.titles import keys
-from tui.look.symbols import sym
 from tui.text.fit import cut_line, fit, line_width, width
+from tui.text.hints import keys
 from tui.text.span import Line, Span, line
+from tui.text.symbols import sym
 
 if TYPE_CHECKING:
     from tui.actions.line.complete import Suggestion
-    from tui.frame.line_edit import LineEdit
+    from tui.text.line_edit import LineEdit
 
 #: Completions shown at once.
 MAX_COMPLETIONS = 6

@@ -15,10 +15,10 @@ from backends.errors import (
 )
 from backends.model import Link, LinkState, Node
 from tui.details.sheet import Sheet, grid
-from tui.look.symbols import state, sym
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.ago import age, clock, duration
 from tui.text.span import Line, Span, line, plain
+from tui.text.symbols import state, sym
 
 if TYPE_CHECKING:
     from backends.ssh.questions import Question

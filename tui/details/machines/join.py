@@ -11,12 +11,12 @@ from backends.joining.join_queue import JoinCandidate
 from backends.joining.ports import GOSSIP_PORT, Probe, Reachability
 from tui.details.machines.join_progress import command_rows, joining_rows, paragraph, rule
 from tui.details.ssh_prompts import field_row
-from tui.frame.line_edit import LineEdit
-from tui.look.symbols import sym
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.ago import duration, plural
 from tui.text.fit import cut_line, fit, wrap, wrap_line
+from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, Span, line
+from tui.text.symbols import sym
 
 #: Minimum width for cells with text beside their mark.
 WIDE = 130

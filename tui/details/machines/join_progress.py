@@ -7,12 +7,12 @@ from types import MappingProxyType
 from backends.joining.join import STEPS, JoinPhase
 from backends.joining.join_queue import JoinCandidate
 from tui.details.sheet import hanging_rows
-from tui.frame import titles
-from tui.look.symbols import sym
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
+from tui.text import hints
 from tui.text.ago import duration
 from tui.text.fit import cut_line, fit, line_width, wrap, wrap_line
 from tui.text.span import BLANK, Line, Span, line
+from tui.text.symbols import sym
 
 _STEP_LABELS = MappingProxyType(
     {
@@ -59,7 +59,7 @@ def joining_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Lin
     if progress.engine_error and progress.engine_error not in progress.message:
         out += [BLANK, *paragraph(f"Engine: {progress.engine_error}", "muted", cells)]
     if progress.phase is JoinPhase.JOINED:
-        out += [BLANK, line("  ", titles.keys(("esc", "back to Nodes"), ("a", "another machine")))]
+        out += [BLANK, line("  ", hints.keys(("esc", "back to Nodes"), ("a", "another machine")))]
     return [*out, BLANK, *command_rows(row, cells)]
 
 

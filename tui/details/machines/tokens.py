@@ -9,12 +9,12 @@ from functools import partial
 from backends.joining.preflight import join_address
 from backends.quoting import command_line
 from tui.details.machines.join_progress import paragraph, rule
-from tui.frame.titles import keys
-from tui.look.symbols import sym
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.ago import duration, plural
 from tui.text.fit import wrap_line
+from tui.text.hints import keys
 from tui.text.span import BLANK, Line, line
+from tui.text.symbols import sym
 
 #: Seconds for which a secret is shown.
 SHOWN_FOR = 30.0

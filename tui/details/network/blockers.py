@@ -7,9 +7,9 @@ from collections.abc import Mapping, Sequence
 from backends.change.network.users import NetworkUser, UsageKind
 from backends.state.wording import listing
 from tui.details.sheet import hanging_rows
-from tui.look.symbols import sym
 from tui.text.fit import cut_line, fit, wrap
 from tui.text.span import BLANK, Line, line
+from tui.text.symbols import sym
 
 #: Maximum number of holders shown; a service's tasks are dropped first.
 MAX_HOLDERS = 14

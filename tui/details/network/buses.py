@@ -14,12 +14,12 @@ from backends.traffic.flow import Traffic
 from backends.traffic.unused import is_up
 from tui.details.network.model import Canvas
 from tui.details.network.network import addresses
-from tui.look.symbols import sym
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.ago import plural
 from tui.text.clean import clean
 from tui.text.fit import cut_text, width
 from tui.text.span import Line
+from tui.text.symbols import sym
 
 #: In cells: width of the network names, offset of the first service, and minimum and maximum service spacing.
 _LABELS, _FIRST, _STEP, _WIDEST = 19, 4, 11, 18

@@ -13,9 +13,9 @@ from backends.state.wording import listing
 from tui.details.container import container_name
 from tui.details.sheet import Sheet, host, one_row, spaced
 from tui.details.task import task_state
-from tui.look.symbols import health_state
-from tui.tables.spec import Detail, RenderContext
+from tui.render import Detail, RenderContext
 from tui.text.span import Line, line
+from tui.text.symbols import health_state
 
 
 class EndpointRow(Value, frozen=True, kw_only=True):

@@ -12,11 +12,11 @@ from backends.model import Network
 from backends.state.relations import relations
 from tui.details.blocks import merge_cells
 from tui.details.network.endpoint import EndpointRow, endpoints_of
-from tui.look.symbols import sym
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.clean import clean
 from tui.text.fit import cut_text, width, wrap_line
 from tui.text.span import BLANK, Line, line
+from tui.text.symbols import sym
 
 #: Cells of the labels left of the drawing.
 _LABELS = 17

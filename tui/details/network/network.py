@@ -11,11 +11,11 @@ from backends.state.wording import listing
 from tui.details.network.driver_facts import driver_fact
 from tui.details.network.endpoint import EndpointRow, endpoint_state_line, endpoints_of
 from tui.details.sheet import Sheet, host, one_row, spaced
-from tui.look.symbols import gauge, health_state, state, sym
-from tui.tables.spec import Detail, RenderContext
+from tui.render import Detail, RenderContext
 from tui.text.ago import ago, number, plural
 from tui.text.fit import width
 from tui.text.span import Line, line
+from tui.text.symbols import gauge, health_state, state, sym
 
 #: Endpoints drawn in a pane; the describe page shows all.
 _TREE = 14

@@ -7,9 +7,9 @@ from backends.quoting import command_line
 from backends.state.ports import PublishedAt
 from backends.state.wording import listing
 from tui.details.sheet import Sheet, one_row
-from tui.look.symbols import state
-from tui.tables.spec import Detail, RenderContext
+from tui.render import Detail, RenderContext
 from tui.text.ago import plural
+from tui.text.symbols import state
 
 
 def owner_of(port: PublishedAt) -> Key:

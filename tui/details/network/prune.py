@@ -9,10 +9,10 @@ from backends.quoting import command_line
 from backends.state.wording import plural
 from tui.details.plan import section
 from tui.details.sheet import hanging_rows
-from tui.look.symbols import sym
 from tui.text.ago import ago
 from tui.text.fit import fit, wrap
 from tui.text.span import Line, line
+from tui.text.symbols import sym
 
 
 def prune_rows(

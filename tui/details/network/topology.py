@@ -11,10 +11,10 @@ from backends.state.relations import relations
 from backends.state.wording import listing
 from tui.details.network.network import addresses, flags
 from tui.details.sheet import Sheet, host, last_octet, spaced
-from tui.look.symbols import sym
-from tui.tables.spec import Detail, RenderContext
+from tui.render import Detail, RenderContext
 from tui.text.fit import cut_line, fit, width, wrap
 from tui.text.span import BLANK, Line, Span, line
+from tui.text.symbols import sym
 
 #: Width of a network's column, including the gap after it.
 COLUMN = 13

@@ -12,7 +12,7 @@ from tui.details.errors import error_text, last_log_block, last_log_rows, state_
 from tui.details.rollout.rollout import change_line, counts_line, failures_line, phase_line
 from tui.details.sheet import Sheet, one_row, spaced
 from tui.details.task import explain_error, note, previous_image_note, task_state_line
-from tui.tables.spec import Detail, RenderContext
+from tui.render import Detail, RenderContext
 from tui.text.ago import age, duration, ordinal
 from tui.text.fit import cut_line, image_line, wrap
 from tui.text.span import Line, line

@@ -8,11 +8,11 @@ from types import MappingProxyType
 from backends.rollouts.rollout import Phase, Replica, ReplicaStep, Rollout
 from backends.state.wording import count_of, listing, short_image
 from tui.details.sheet import spaced
-from tui.look.symbols import gauge, sym
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.ago import ago, clock, duration, plural
 from tui.text.fit import cut_line, fit, fit_image, image_line, line_width
 from tui.text.span import BLANK, Line, Span, line
+from tui.text.symbols import gauge, sym
 
 #: (symbol, tone) of a phase.
 PHASES: Mapping[Phase, tuple[str, str]] = MappingProxyType(

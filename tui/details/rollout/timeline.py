@@ -12,11 +12,11 @@ from backends.rollouts.timeline import Interval, IntervalKind, intervals, span
 from tui.details.blocks import merge_cells
 from tui.details.rollout.rollout import versions
 from tui.details.sheet import spaced
-from tui.look.symbols import sym
-from tui.tables.spec import RenderContext
+from tui.render import RenderContext
 from tui.text.ago import clock
 from tui.text.fit import cut_line, fit
 from tui.text.span import BLANK, Line, Span, line
+from tui.text.symbols import sym
 
 #: Cells per tick on the scale.
 MARK = 12

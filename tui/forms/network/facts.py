@@ -20,10 +20,10 @@ from backends.state.wording import listing, plural
 from tui.details.network.driver_facts import DRIVERS
 from tui.forms.lines import good, heading, quiet, wrapped
 from tui.forms.spec import FieldOffer, FormView, cached
-from tui.look.symbols import gauge, sym
 from tui.text.ago import number
 from tui.text.fit import cut_line, wrap_line
 from tui.text.span import BLANK, Line, line
+from tui.text.symbols import gauge, sym
 
 #: Maximum number of subnets shown.
 _MAX_SUBNETS = 13

@@ -21,9 +21,9 @@ from backends.state.relations import relations
 from backends.state.wording import listing, plural
 from tui.forms.lines import alert, good, heading, pair, quiet
 from tui.forms.spec import FieldOffer, FormView, cached
-from tui.look.symbols import sym
 from tui.text.ago import number, size
 from tui.text.span import Line, line
+from tui.text.symbols import sym
 
 
 def edited_id(view: FormView) -> str:

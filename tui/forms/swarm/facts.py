@@ -16,10 +16,10 @@ from backends.joining.machine import MODULES, Facts
 from backends.state.wording import listing
 from tui.forms.lines import bad, caution, good, heading, quiet, wrapped
 from tui.forms.spec import FieldOffer, FormView, cached
-from tui.look.symbols import sym
 from tui.text.ago import number
 from tui.text.fit import cut_line, fit
 from tui.text.span import BLANK, Line, line
+from tui.text.symbols import sym
 
 #: Maximum number of containers listed.
 _MAX_CONTAINERS = 6

@@ -7,13 +7,13 @@ from pathlib import Path
 
 from backends.change.cli.flag_error import FilePosition, FlagError
 from backends.redaction import redacted_text
-from tui.look.symbols import sym
+from tui.render import RenderContext
 from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import RenderContext
 from tui.terminal.editor import EditorError, edit_file
 from tui.text.fit import cut_line, wrap
 from tui.text.span import BLANK, Line, line
+from tui.text.symbols import sym
 
 #: Lines of context before and after the error.
 _CONTEXT_LINES = 5

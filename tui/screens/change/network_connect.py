@@ -18,10 +18,10 @@ from tui.forms.draw import field_rows
 from tui.forms.keys import modes, press
 from tui.forms.model import Form, new_form
 from tui.forms.network.connect import container_of, container_text, network_of, spec_for
+from tui.render import RenderContext
 from tui.screens.change.flow import ChangeCallbacks
 from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import RenderContext
 from tui.text.fit import fit, line_width, wrap
 from tui.text.span import BLANK, Line, line
 

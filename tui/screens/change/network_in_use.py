@@ -24,10 +24,10 @@ from backends.state.wording import plural
 from tui.actions.changing import request_of
 from tui.details.network.blockers import blocker_rows
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.screens.change.flow import ChangeCallbacks
 from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import RenderContext
 from tui.text.span import Line
 
 

@@ -20,11 +20,11 @@ from backends.model import Snapshot
 from backends.network_survey import Survey, survey
 from backends.state.wording import listing, plural
 from tui.details.network.prune import prune_rows, summary_rows
-from tui.frame.line_edit import LineEdit
+from tui.render import RenderContext
 from tui.screens.change.plan_dialog import TypedWord
 from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import RenderContext
+from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, line
 
 #: Minimum ages that ``t`` cycles through, in seconds: any, an hour, a day, a week, thirty days.

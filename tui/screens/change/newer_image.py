@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from backends.model import Container, Image, Key, Kind, Service
 from backends.newer_images import compare
 from backends.state.wording import listing, plural
-from tui.actions.objects import get
+from tui.details.objects import get
 from tui.screens.protocol import ScreenUi
 
 

@@ -14,11 +14,11 @@ from backends.model import Key, Node
 from backends.quoting import command_line
 from backends.state.wording import listing
 from tui.actions.changing import LinePreview, name_in_line, preview_line, removal_lines
-from tui.actions.objects import name_of
+from tui.details.objects import name_of
+from tui.render import RenderContext
 from tui.screens.change.flow import ChangeCallbacks
 from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import RenderContext
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line, line
 

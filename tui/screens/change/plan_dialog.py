@@ -10,12 +10,12 @@ from backends.change.plan import ConfirmationLevel, Plan
 from backends.change.run.changer import Prepared
 from backends.change.verbs import verb_of
 from tui.details.plan import plan_rows, request_rows
-from tui.frame.line_edit import LineEdit
-from tui.look.symbols import sym
+from tui.render import RenderContext
 from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import RenderContext
+from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, line
+from tui.text.symbols import sym
 
 
 class TypedWord:

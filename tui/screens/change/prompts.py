@@ -13,18 +13,18 @@ from backends.errors import BackendError
 from backends.model import Image, Key, Kind, Service, Task
 from backends.state.wording import listing, short_image
 from tui.actions.changing import LinePreview, name_in_line, preview_line
-from tui.actions.objects import name_of, vanished
+from tui.details.objects import name_of, vanished
 from tui.details.prompts import Tag, effect, failure_policy_text, labelled, rollout_estimate, scale_rows, tags
 from tui.details.sheet import hanging_rows
 from tui.frame.input_guard import IDLE_TIME
-from tui.frame.line_edit import LineEdit
-from tui.look.symbols import sym
+from tui.render import RenderContext
 from tui.screens.prompt import Prompt
 from tui.screens.protocol import ScreenUi
 from tui.screens.yes_no import YesNo
-from tui.tables.spec import RenderContext
 from tui.text.fit import cut_line, width, wrap
+from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, line
+from tui.text.symbols import sym
 
 #: Candidates shown at once.
 MAX_CANDIDATES = 3
@@ -93,7 +93,7 @@ class _ServicePrompt(Prompt):
     def open_form(self) -> None:
         """Closes this prompt and opens the service's edit form, prefilled with what the user has typed."""
         from tui.actions.line.command import LineContext
-        from tui.actions.line.line_form import form_location_of
+        from tui.forms.line_form import form_location_of
 
         screen = self.screen
         if len(self.service_keys) > 1:

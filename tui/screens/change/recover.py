@@ -13,10 +13,10 @@ from backends.change.run.recovery import Unfinished, discard, find_unfinished
 from backends.change.run.unfinished import InUse
 from backends.model import LinkState
 from backends.state.wording import duration
+from tui.render import RenderContext
 from tui.screens.prompt import Prompt
 from tui.screens.protocol import ScreenUi
 from tui.screens.yes_no import YesNo
-from tui.tables.spec import RenderContext
 from tui.text.fit import wrap
 from tui.text.span import Line
 

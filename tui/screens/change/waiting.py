@@ -10,10 +10,10 @@ from backends.change.line import redacted_line
 from backends.change.request import Request
 from backends.change.verbs import verb_of
 from backends.state.wording import listing
+from tui.render import RenderContext
 from tui.screens.change.active import ActiveChanges, SentChange
 from tui.screens.prompt import Prompt
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import RenderContext
 from tui.text.fit import cut_line, cut_text, width
 from tui.text.span import Line, line
 

@@ -13,12 +13,12 @@ from tui.details.command import command_lines
 from tui.forms.fields import all_fields
 from tui.forms.merging import EditMerge, MergeRow, Side, merge
 from tui.forms.model import Form
-from tui.look.symbols import sym
+from tui.render import RenderContext
 from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import RenderContext
 from tui.text.fit import cut_line, fit
 from tui.text.span import BLANK, Line, line
+from tui.text.symbols import sym
 
 #: Maximum number of automatic rebases onto concurrent changes that touch none of the edited fields.
 _MAX_REBASES = 3

@@ -23,8 +23,9 @@ from backends.change.line import render
 from backends.change.request import Request
 from backends.change.run.outcome import Outcome
 from backends.model import Key, Kind
-from tui.actions.objects import name_of
+from tui import tabs
 from tui.bridge import Frame
+from tui.details.objects import name_of
 from tui.forms.drafts import DraftKey, Drafts, StoredDraft, draft_of
 from tui.forms.draw import (
     RenderedFields,
@@ -43,14 +44,14 @@ from tui.forms.model import Form, new_form
 from tui.forms.registry import BY_SUBCOMMAND, form, form_location, split_argument
 from tui.forms.spec import FormSpec, FormView
 from tui.forms.values import pasted_line
-from tui.frame import tabs, titles
-from tui.frame.interest import ALWAYS
 from tui.frame.layout import Layout
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.screens.form.create_and_return import create_network
 from tui.screens.own_keys import OwnKeysPage
+from tui.tables.interest import ALWAYS
 from tui.tables.registry import TABLES
-from tui.tables.spec import RenderContext
+from tui.text import hints
 from tui.text.ago import clock
 from tui.text.span import BLANK, Line, line
 from tui.widgets.lines import LinesView
@@ -659,7 +660,7 @@ class FormPage(OwnKeysPage):
     def _show_command(self, current: Form) -> None:
         width, height = self.size
         areas = regions(width, height)
-        keys = titles.keys((self._key_of("copy"), "copy"), (self._key_of("text"), "edit as text"))
+        keys = hints.keys((self._key_of("copy"), "copy"), (self._key_of("text"), "edit as text"))
         junctions = {areas[f"form-line-{side}"].x: "┴" for side in ("left", "right")} if self.wide else {}
         self.equal_rule.show((("Equivalent command", "strong bold"),), keys, active=False, junctions=junctions)
         room = areas["form-equal"].height - 1

@@ -7,12 +7,12 @@ from collections.abc import Callable, Sequence
 from backends.joining.checks import CheckState
 from backends.joining.join_queue import JoinCandidate
 from tui.details.sheet import hanging_rows
-from tui.look.symbols import sym
+from tui.render import RenderContext
 from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
-from tui.tables.spec import RenderContext
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line
+from tui.text.symbols import sym
 
 
 class JoinAnyway(Dialog):

@@ -16,13 +16,13 @@ from tui.actions.line.docker_lines import is_docker_text
 from tui.actions.spec import ActionSpec
 from tui.details.machines.join import Candidates, fixes, join_rows
 from tui.frame import states
-from tui.frame.line_edit import LineEdit
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.screens.join.force_dialog import JoinAnyway
 from tui.screens.own_keys import OwnKeysPage
 from tui.screens.pages.facts import FactsPage
-from tui.tables.spec import RenderContext
 from tui.text.ago import plural
+from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, line
 from tui.widgets.lines import LinesView
 

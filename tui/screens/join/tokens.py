@@ -23,9 +23,9 @@ from tui.details.machines.tokens import (
     tokens_rows,
 )
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.screens.own_keys import OwnKeysPage
 from tui.screens.pages.facts import FactsPage
-from tui.tables.spec import RenderContext
 from tui.text.span import Line
 
 _ROTATES = {

@@ -9,14 +9,14 @@ from backends.change.swarm.requests import SwarmUnlock
 from backends.errors import BackendError, ReadOnly
 from backends.joining.sender import RemoteChangeSender
 from tui.frame import states
-from tui.frame.line_edit import LineEdit
 from tui.locations import Location
-from tui.look.symbols import sym
+from tui.render import RenderContext
 from tui.screens.own_keys import OwnKeysPage
 from tui.screens.pages.facts import FactsPage
-from tui.tables.spec import RenderContext
 from tui.text.fit import wrap
+from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, line
+from tui.text.symbols import sym
 
 
 class UnlockPage(OwnKeysPage, FactsPage):

@@ -14,10 +14,10 @@ from backends.state.wording import plural
 from tui.bridge import Frame
 from tui.config_nodes import ConfigWriteError
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.screens.pages.list import ListPage
 from tui.screens.prompt import Prompt
 from tui.tables.alarms import alarms_table, rules_lines
-from tui.tables.spec import RenderContext
 from tui.text.span import Line, line
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule

@@ -10,16 +10,15 @@ from dataclasses import replace
 from backends import quoting
 from backends.api import Cluster, ExecRequest, Nodes
 from backends.errors import BackendError
+from backends.exec_results import AT_ONCE, MAX_OUTPUT, ExecResult, grouped, run_one
 from backends.model import Key, Kind, Node
 from backends.quoting import command_line
 from tui.actions.exec_targets import ExecTarget, exec_targets, skipped_replicas
-from tui.actions.objects import name_of
+from tui.details.objects import name_of
 from tui.details.outputs import executed_results, output_rows
-from tui.headless.exec_all import run_one
-from tui.headless.results import AT_ONCE, MAX_OUTPUT, ExecResult, grouped
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.screens.pages.facts import FactsPage
-from tui.tables.spec import RenderContext
 from tui.text.span import BLANK, Line, line
 
 #: Characters that need a shell.

@@ -6,9 +6,10 @@ from collections.abc import Callable
 
 from backends.model import Key, Kind
 from tui.frame.session import ContextRow
-from tui.look.symbols import sym
-from tui.tables.spec import Column, RenderContext, TableSpec
+from tui.render import RenderContext
+from tui.tables.spec import Column, TableSpec
 from tui.text.span import Line
+from tui.text.symbols import sym
 
 
 def contexts_table(contexts: Callable[[], list[ContextRow]]) -> TableSpec[ContextRow]:

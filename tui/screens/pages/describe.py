@@ -9,14 +9,14 @@ from backends.api import Interest, Json
 from backends.model import ContainerDetail, Key, Kind, LinkState
 from backends.state.load import history_key
 from backends.wire.decode import config_content, container_detail
-from tui.actions.objects import name_of
 from tui.details.describe import describe
+from tui.details.objects import name_of
 from tui.details.storage import content_rows
 from tui.frame.states import connecting
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.screens.pages.equivalent import CommandReader, copy_command
 from tui.screens.pages.facts import GONE, InspectPage
-from tui.tables.spec import RenderContext
 from tui.text.span import BLANK, Line
 
 #: Kinds that are listed only while something on screen needs them.

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.screens.pages.list import ListPage
 from tui.tables.disk import disk_table
-from tui.tables.spec import RenderContext
 
 if TYPE_CHECKING:
     from backends.disk_usage import DiskUse

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 from backends.errors import BackendError
 from backends.model import Container, Key, Network, Service, Snapshot, Volume
 from backends.state.wording import listing
-from tui.actions.objects import get
-from tui.tables.spec import RenderContext
+from tui.details.objects import get
+from tui.render import RenderContext
 
 if TYPE_CHECKING:
     from textual.widget import Widget

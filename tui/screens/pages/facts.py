@@ -11,11 +11,11 @@ from backends.errors import BackendError
 from backends.model import Key, Kind
 from tui.bridge import Frame
 from tui.frame import states, titles
-from tui.frame.interest import ALWAYS
 from tui.frame.states import ScreenState
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.screens.pages.text import TextPage
-from tui.tables.spec import RenderContext
+from tui.tables.interest import ALWAYS
 from tui.text.span import BLANK, Line, joined
 from tui.widgets.lines import LinesView
 

@@ -20,17 +20,17 @@ from backends.files.writing import Declined
 from backends.forwards import container_at
 from backends.model import Container, Key, Kind
 from tui.actions.copy_line import CopyLine
-from tui.actions.files import short_name
+from tui.details.objects import short_name
 from tui.locations import Location
-from tui.look.symbols import sym
+from tui.render import RenderContext
 from tui.screens.overwrite import confirm_on
 from tui.screens.pages.list import ListPage
 from tui.screens.yes_no import YesNo
 from tui.tables.files import entry_path, file_key, files_table
-from tui.tables.spec import RenderContext
 from tui.terminal.editor import EditorError, edit_text
 from tui.text.fit import cut_line, wrap
 from tui.text.span import BLANK, Line, line
+from tui.text.symbols import sym
 
 #: Bytes of a file to read for the preview, and when it is opened.
 PREVIEW_BYTES, OPEN_BYTES = 64 * 1024, 1024 * 1024

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from backends.model import Key
+from tui.actions.keys.footer import only_kind
 from tui.actions.keys.help import help_page
 from tui.actions.spec import ActionContext
-from tui.app.chrome import only_kind
-from tui.frame.line_edit import LineEdit
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.screens.pages.facts import FactsPage
-from tui.tables.spec import RenderContext
+from tui.text.line_edit import LineEdit
 from tui.text.span import Line
 
 

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 from backends.model import Kind
 from tui.details.info import info, info_title
+from tui.render import RenderContext
 from tui.screens.pages.facts import FactsPage
-from tui.tables.spec import RenderContext
 from tui.text.span import Line
 
 

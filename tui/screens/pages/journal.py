@@ -16,10 +16,10 @@ from backends.model import Key, Snapshot
 from tui.actions.changing import request_of
 from tui.actions.copy_line import cp_arguments
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.screens.pages.list import ListPage
 from tui.screens.yes_no import YesNo
 from tui.tables.journal import journal_table
-from tui.tables.spec import RenderContext
 
 if TYPE_CHECKING:
     from backends.change.run.journal import Journal, JournalEntry

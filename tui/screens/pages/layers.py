@@ -11,11 +11,11 @@ from backends.errors import BackendError
 from backends.model import Key
 from tui.details.sheet import Sheet
 from tui.locations import Location
-from tui.look.symbols import sym
+from tui.render import RenderContext
 from tui.screens.pages.facts import GONE, InspectPage
-from tui.tables.spec import RenderContext
 from tui.text.ago import ago, plural, size
 from tui.text.span import Line
+from tui.text.symbols import sym
 
 
 class LayersPage(InspectPage):

@@ -15,16 +15,18 @@ from tui.actions.line.filter import Filter, available_values, compile_filter
 from tui.bridge import Frame
 from tui.details.events import event_line, newest
 from tui.frame import states, titles
-from tui.frame.interest import ADDRESS_COUNT_VIEWS, interest_of, services_without_tasks_read
 from tui.frame.layout import Layout, junctions, list_areas
-from tui.frame.line_edit import LineEdit
 from tui.frame.states import ScreenState
 from tui.locations import Location
+from tui.render import Detail, RenderContext
 from tui.screens.page import Page
 from tui.screens.pages.equivalent import CommandReader, copy_command
 from tui.screens.panes import regions_of
-from tui.tables.spec import Detail, RenderContext, TableSpec
+from tui.tables.interest import ADDRESS_COUNT_VIEWS, interest_of, services_without_tasks_read
+from tui.tables.spec import TableSpec
 from tui.tables.unconnected import coverage_note
+from tui.text import hints
+from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line
 from tui.widgets.events import EventStrip
 from tui.widgets.lines import LinesView
@@ -174,11 +176,11 @@ class ListPage(Page):
         key = screen.keymap.key
         describe = [(key("describe"), "describe")] if self.targets else []
         if self.pane_layout.detail_width:
-            return titles.keys(*describe, *([(key("yaml"), "yaml")] if describe else []))
+            return hints.keys(*describe, *([(key("yaml"), "yaml")] if describe else []))
         size = {"normal": "expand", "bigger": "hide", "off": "show"}[screen.detail_size]
         if self.pane_layout.only_detail:
             size = "list"
-        return titles.keys((key("pane.detail"), size), *describe)
+        return hints.keys((key("pane.detail"), size), *describe)
 
     def show_detail(self) -> None:
         """Draws the detail of the row under the cursor."""
@@ -226,7 +228,7 @@ class ListPage(Page):
         latest = newest(screen.cluster.events, rows)
         self.strip.show([event_line(event, ctx, width) for event in latest], stale=self.disconnected)
         key = screen.keymap.key("view.events")
-        right = titles.keys((key and f"{key}:", "all events"))
+        right = hints.keys((key and f"{key}:", "all events"))
         if self.disconnected:
             right = titles.stream_ended(ctx)
         elif rows > 1:
@@ -468,7 +470,7 @@ class ListPage(Page):
             copy_command(self.ui, self.table.targets[0], secrets=True)
 
     def _save(self, arguments: Sequence[str]) -> None:
-        from tui.frame.saving import save_list
+        from tui.screens.saving import save_list
 
         if self.ctx is not None:
             message, bad = save_list(self.table, self.ctx, arguments)

@@ -13,10 +13,9 @@ from textual.timer import Timer
 from backends.api import Interest, LogLine, LogOptions
 from backends.model import Key, Kind
 from backends.state.wording import listing
-from tui.actions.objects import name_of
 from tui.bridge import Frame
 from tui.details.machines.access import is_stale
-from tui.frame.line_edit import LineEdit
+from tui.details.objects import name_of
 from tui.locations import Location
 from tui.logs.ansi import strip
 from tui.logs.buffer import LogBuffer
@@ -24,12 +23,13 @@ from tui.logs.feed import LogFeed
 from tui.logs.outages import Outages
 from tui.logs.render import LogDisplayOptions, column, format_for_file, labels, stamp
 from tui.logs.sources import log_keys, replica, replicas, services_of
-from tui.look.symbols import sym
+from tui.render import RenderContext
 from tui.screens.pages.text import TextPage
-from tui.tables.spec import RenderContext
 from tui.text.ago import number, plural
 from tui.text.bar import BarItem
+from tui.text.line_edit import LineEdit
 from tui.text.span import Line
+from tui.text.symbols import sym
 from tui.widgets.bar import Bar
 from tui.widgets.log import LogView
 

@@ -11,14 +11,14 @@ from backends.model import LinkState
 from backends.state.evaluation import services_health
 from backends.state.findings import findings
 from tui.bridge import Frame
-from tui.details.findings import FINDINGS
-from tui.details.overview.overview import overview
 from tui.frame import states, titles
 from tui.frame.layout import overview_areas
 from tui.locations import Location
+from tui.overview.overview import overview
+from tui.render import RenderContext
 from tui.screens.pages.list import ListPage
 from tui.screens.panes import regions_of
-from tui.tables.spec import RenderContext
+from tui.tables.findings import FINDINGS
 from tui.text.span import Line
 from tui.widgets.lines import LinesView
 from tui.widgets.rows import lines_needed

@@ -16,11 +16,11 @@ from backends.state.wording import plural
 from tui.details.load import load_block, percent
 from tui.details.sheet import Sheet
 from tui.locations import Location
-from tui.look.symbols import sym
+from tui.render import RenderContext
 from tui.screens.pages.facts import GONE, InspectPage
-from tui.tables.spec import RenderContext
 from tui.text.ago import size
 from tui.text.span import Line, line
+from tui.text.symbols import sym
 
 #: Seconds between polls of the processes.
 _POLL_INTERVAL = 3.0

@@ -18,11 +18,12 @@ from tui.details.rollout.timeline import timeline
 from tui.frame import titles
 from tui.frame.layout import list_areas
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.screens.pages.list import ListPage
 from tui.screens.pages.rollout_diff import RolloutDiffLoader
 from tui.screens.panes import regions_of
 from tui.tables.rollout import AttemptRow, rollout_table
-from tui.tables.spec import RenderContext
+from tui.text import hints
 from tui.text.span import Line
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule
@@ -225,7 +226,7 @@ class RolloutPage(ListPage):
             self.list_rule.show((("Replicas", ""),), self._replicas(ctx), active=False, warn=self.stale)
         key = self.ui.keymap.key
         in_progress = self.run is not None and self.run.phase.in_progress
-        keys = titles.keys(
+        keys = hints.keys(
             *([(key("rollout.leave"), "leave it running")] if in_progress else []),
             (key("rollout.rollback"), "roll back"),
         )
@@ -275,7 +276,7 @@ class RolloutPage(ListPage):
         events = newest_of(self.ui.cluster.events, key.id, rows)
         self.strip.show([event_line(event, ctx, width) for event in events], stale=self.disconnected)
         events_key = self.ui.keymap.key("view.events")
-        right = titles.keys((events_key and f"{events_key}:", "all events"))
+        right = hints.keys((events_key and f"{events_key}:", "all events"))
         if self.disconnected:
             right = titles.stream_ended(ctx)
         self.events_rule.show((("Last event" if rows == 1 else "Service events", ""),), right, active=False)

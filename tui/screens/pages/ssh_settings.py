@@ -24,11 +24,11 @@ from tui.forms.fields import InputType
 from tui.forms.keys import type_key
 from tui.forms.model import Form, new_form
 from tui.frame import titles
-from tui.frame.interest import ALWAYS
 from tui.frame.layout import Layout
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.screens.own_keys import OwnKeysPage
-from tui.tables.spec import RenderContext
+from tui.tables.interest import ALWAYS
 from tui.text.span import Line, line
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule, VLine
@@ -244,7 +244,7 @@ class SshSettingsPage(OwnKeysPage):
         key = self.ui.keymap.key
         hints = [(key("pane.next"), "form"), (key("node.try"), "connect"), (key("node.keys"), "host keys")]
         hints += [(key("shell.node"), "node shell"), (key("reach.save") if width >= 100 else "", "save")]
-        return line(" ", titles.keys(*hints, (key("help"), "help"), (key("back"), "back")))
+        return line(" ", hints.keys(*hints, (key("help"), "help"), (key("back"), "back")))
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
         if super().act(name, arguments):

@@ -6,8 +6,8 @@ from textual import events
 from textual.app import ComposeResult
 
 from tui.frame.states import FullPageError
-from tui.frame.titles import keys
 from tui.screens.page import Page
+from tui.text.hints import keys
 from tui.text.span import Line, line
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule

@@ -9,12 +9,12 @@ from textual.app import ComposeResult
 
 from backends.model import Key
 from tui.frame import titles
-from tui.frame.line_edit import LineEdit
-from tui.frame.saving import save_text
 from tui.locations import Location
+from tui.render import RenderContext
 from tui.screens.page import Page
-from tui.tables.spec import RenderContext
+from tui.screens.saving import save_text
 from tui.text.ago import number, plural
+from tui.text.line_edit import LineEdit
 from tui.text.span import Line
 from tui.widgets.lines import LinesView
 from tui.widgets.log import LogView

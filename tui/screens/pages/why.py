@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from tui.details.why import why
+from tui.render import RenderContext
 from tui.screens.pages.facts import GONE, FactsPage
-from tui.tables.spec import RenderContext
 from tui.text.span import Line
 
 

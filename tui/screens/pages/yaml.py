@@ -11,15 +11,15 @@ from dataclasses import replace
 from backends.api import Json
 from backends.errors import BackendError
 from backends.redaction import redacted_body
-from tui.actions.objects import name_of
+from tui.details.objects import name_of
 from tui.details.raw import RawDocument, as_json, as_yaml, render
 from tui.frame import titles
 from tui.locations import Location
-from tui.look.symbols import sym
+from tui.render import RenderContext
 from tui.screens.pages.facts import InspectPage
-from tui.tables.spec import RenderContext
 from tui.text.ago import ago, number
 from tui.text.span import Line, line
+from tui.text.symbols import sym
 
 
 class YamlPage(InspectPage):

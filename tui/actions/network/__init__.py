@@ -1,0 +1,1 @@
+"""Actions for networks and their diagnosis."""

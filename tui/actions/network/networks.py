@@ -1,0 +1,272 @@
+"""Network actions: create, connect, disconnect, remove and prune."""
+
+from __future__ import annotations
+
+from backends import quoting
+from backends.model import Container, Key, Kind, Network
+from backends.state.relations import relations
+from tui.actions.forms import opens_form
+from tui.actions.handlers import OpensForm, Prompts, needs_manager
+from tui.actions.spec import ActionContext, ActionSpec, Applies, always
+from tui.details.objects import get
+
+_NETWORK = frozenset({Kind.NETWORK})
+_CONTAINER = frozenset({Kind.CONTAINER})
+
+
+def _network(context: ActionContext) -> Network | None:
+    network = get(context.snapshot, context.target) if context.target else None
+    return network if isinstance(network, Network) else None
+
+
+def _container(context: ActionContext) -> Container | None:
+    container = get(context.snapshot, context.target) if context.target else None
+    return container if isinstance(container, Container) else None
+
+
+def _can_connect(context: ActionContext) -> Applies:
+    """Returns ``True`` if the selected container can be connected to another network; otherwise the reason."""
+    container = _container(context)
+    if container is None:
+        return "the container no longer exists"
+    mode = container.network_mode
+    if mode == "none":
+        return f"{container.name} was created with --network none"
+    if mode == "host" or mode.startswith("container:"):
+        return f"{container.name} shares the network of {mode.replace('container:', 'container ')}"
+    return True
+
+
+def _accepts_containers(context: ActionContext) -> Applies:
+    """Returns ``True`` if containers can be connected to the selected network; otherwise the reason."""
+    network = _network(context)
+    if network is None:
+        return "the network no longer exists"
+    if network.ingress:
+        return f"containers cannot be connected to the ingress network ({network.name})"
+    if network.config_only:
+        return f"{network.name} is a config-only network"
+    if network.is_swarm and not network.attachable:
+        return f"{network.name} is for services only: it is not attachable"
+    if network.name in ("host", "none") and not network.is_swarm:
+        return f"{network.name} can only be chosen when a container is created"
+    return True
+
+
+def _is_ingress(context: ActionContext) -> Applies:
+    network = _network(context)
+    if network is None:
+        return "the network no longer exists"
+    return (
+        needs_manager(context)
+        if network.ingress
+        else "a network cannot be changed; only ingress can be replaced in place"
+    )
+
+
+def _removable(context: ActionContext) -> Applies:
+    network = _network(context)
+    if network is None:
+        return "the network no longer exists"
+    of_container = _scope_container(context)
+    if of_container is None and network.name in ("bridge", "host", "none") and not network.is_swarm:
+        return f"{network.name} is predefined and cannot be removed"
+    return True
+
+
+def _scope_container(context: ActionContext) -> Key | None:
+    """If the current view lists the networks of one container, returns that container's key; otherwise ``None``."""
+    scope = context.location.scope[-1] if context.location.scope else None
+    return scope if scope is not None and scope.kind is Kind.CONTAINER and context.location.view == "networks" else None
+
+
+def _remove(context: ActionContext) -> None:
+    """Removes the selected networks. In a container's network list, disconnects the container from them instead."""
+    from tui.actions.changing import name_in_line, removal_lines
+
+    container = _scope_container(context)
+    if container is not None and len(context.targets) == 1:
+        context.ui.prompt("disconnect", context.targets[0], container)
+    elif container is not None:
+        networks = [name_in_line(context.snapshot, key) for key in context.targets]
+        args = ["docker", "network", "disconnect"]
+        lines = [quoting.join([*args, network, name_in_line(context.snapshot, container)]) for network in networks]
+        context.ui.change(*lines, targets=(*context.targets, container))
+    elif len(context.targets) > 1:
+        context.ui.change(*removal_lines(context.targets, context.snapshot), targets=context.targets)
+    else:
+        context.ui.prompt("network-remove", *context.targets)
+
+
+def _endpoint(context: ActionContext) -> tuple[Key | None, str]:
+    """Returns (key of the network on screen, ID of the selected container).
+
+    A row with no known container, such as a load balancer, gives an ID that starts with ``endpoint/``.
+    """
+    network = next((key for key in reversed(context.location.scope) if key.kind is Kind.NETWORK), None)
+    key = context.target
+    if network is None or key is None:
+        return network, ""
+    if key.kind is Kind.TASK:
+        task = context.snapshot.tasks.get(key.id)
+        container = relations(context.snapshot).container_of(task) if task is not None else None
+        return network, container.id if container is not None else task.container_id if task is not None else ""
+    return network, key.id
+
+
+def _detachable(context: ActionContext) -> Applies:
+    network, ident = _endpoint(context)
+    if network is None:
+        return "open a network's endpoints first"
+    if not ident:
+        return "its container is not known yet"
+    if ident.startswith("endpoint/"):
+        listed = context.snapshot.networks.get(network.id)
+        name = ident.rpartition("/")[2]
+        endpoint = (
+            next((e for e in listed.endpoints if name in (e.endpoint_id, e.name)), None) if listed is not None else None
+        )
+        if endpoint is None or endpoint.name.startswith("lb-"):
+            return "this load balancer endpoint is removed when the node's last task leaves the network"
+    return True
+
+
+def _detach(context: ActionContext) -> None:
+    network, ident = _endpoint(context)
+    if network is not None and ident:
+        context.ui.prompt("disconnect", network, Key(Kind.CONTAINER, ident))
+    else:
+        context.ui.show_message("There is nothing to disconnect here.", bad=True)
+
+
+def _connect_here(context: ActionContext) -> None:
+    network, _ = _endpoint(context)
+    if network is not None:
+        context.ui.prompt("connect", network)
+    else:
+        context.ui.show_message("Open a network's endpoints first.", bad=True)
+
+
+def _prune(context: ActionContext) -> None:
+    context.ui.prompt("prune", label=context.arguments[0] if context.arguments else "")
+
+
+NETWORKS: tuple[ActionSpec, ...] = (
+    opens_form(
+        "network.new",
+        "network-create",
+        "Creates a network; checks its subnets against the networks and routes of every node.",
+        title="new network",
+        footer=5,
+        when=always,
+    ),
+    ActionSpec(
+        id="network.shared",
+        title="macvlan",
+        help="Creates a swarm-wide macvlan or ipvlan; each node assigns addresses from its own range of the LAN.",
+        keys=("M",),
+        views=frozenset({"networks"}),
+        group="Object",
+        verb="macvlan",
+        aliases=("ipvlan",),
+        footer=9,
+        changes=True,
+        low_priority=True,
+        when=needs_manager,
+        run=OpensForm("network-shared"),
+    ),
+    ActionSpec(
+        id="network.mesh",
+        title="replace",
+        help="Replaces the ingress network with a new MTU or subnet; published ports are down meanwhile.",
+        keys=("E",),
+        kinds=_NETWORK,
+        views=frozenset({"networks"}),
+        changes=True,
+        low_priority=True,
+        when=_is_ingress,
+        run=OpensForm("network-mesh"),
+    ),
+    ActionSpec(
+        id="network.new-mesh",
+        title="new ingress network",
+        help="Replaces the ingress network with a new MTU or subnet; published ports are down meanwhile.",
+        group="Program",
+        verb="ingress",
+        changes=True,
+        when=needs_manager,
+        run=OpensForm("network-mesh"),
+    ),
+    ActionSpec(
+        id="network.connect",
+        title="connect",
+        help="Connects a container to the network, with aliases and addresses of your choice.",
+        keys=("a",),
+        kinds=_NETWORK,
+        views=frozenset({"networks"}),
+        footer=3,
+        changes=True,
+        when=_accepts_containers,
+        run=Prompts("connect"),
+    ),
+    ActionSpec(
+        id="container.connect",
+        title="connect to network",
+        help="Connects the container to another network, on any node; suggests free addresses.",
+        keys=("a",),
+        kinds=_CONTAINER,
+        views=frozenset({"containers"}),
+        verb="connect",
+        arguments="NAME",
+        footer=4,
+        changes=True,
+        when=_can_connect,
+        run=Prompts("connect"),
+    ),
+    ActionSpec(
+        id="endpoint.connect",
+        title="connect",
+        help="Connects another container to the network.",
+        keys=("a",),
+        views=frozenset({"endpoints"}),
+        group="Object",
+        footer=2,
+        changes=True,
+        run=_connect_here,
+    ),
+    ActionSpec(
+        id="endpoint.detach",
+        title="disconnect",
+        help="In Endpoints: shows what would break, then disconnects the container. Force-removes stale endpoints.",
+        keys=("ctrl+d",),
+        kinds=frozenset({Kind.CONTAINER, Kind.TASK, Kind.ENGINE}),
+        views=frozenset({"endpoints"}),
+        footer=2,
+        changes=True,
+        when=_detachable,
+        run=_detach,
+    ),
+    ActionSpec(
+        id="network.remove",
+        title="remove",
+        help="Removes the network, or shows what uses it; in a container's networks, disconnects the container.",
+        keys=("ctrl+d",),
+        kinds=_NETWORK,
+        multi_target=True,
+        views=frozenset({"networks"}),
+        footer=8,
+        changes=True,
+        when=_removable,
+        run=_remove,
+    ),
+    ActionSpec(
+        id="network.prune",
+        title="prune networks",
+        help="Lists unused networks, optionally by label, and removes those you mark; shows why the rest are kept.",
+        group="Program",
+        verb="prune",
+        arguments="[LABEL]",
+        changes=True,
+        run=_prune,
+    ),
+)

@@ -1,0 +1,98 @@
+"""Actions for tracing why one object cannot reach another: the ``T`` key and the keys of the trace page."""
+
+from __future__ import annotations
+
+from backends.model import Key, Kind
+from tui.actions.handlers import page_action
+from tui.actions.network.trace_endpoints import KINDS, parse_endpoint
+from tui.actions.opening import scope_with
+from tui.actions.spec import ActionContext, ActionSpec
+from tui.actions.views import LIST_IDS
+from tui.details.objects import find, name_of
+from tui.locations import Location
+
+
+def _parse_endpoints(context: ActionContext) -> tuple[Key, str]:
+    """Parses the arguments of ``:trace [FROM] TO``, which tests whether ``FROM`` can connect to ``TO``.
+
+    Returns ``(source, destination)``. ``source`` identifies the object named ``FROM``, by default the selected one.
+    ``destination`` is ``TO`` as typed, such as ``db:5432``, or empty if it is missing. Raises ``ValueError`` on bad
+    input.
+    """
+    *first, to = context.arguments or ("",)
+    if len(first) > 1:
+        raise ValueError("trace takes a source and a destination, such as web db:5432")
+    source: Key | str | None = next((one for one in context.targets if one.kind in KINDS), None)
+    if first:
+        source = find(context.snapshot, first[0], KINDS)
+    if isinstance(source, str):
+        raise ValueError(source)
+    if source is None:
+        raise ValueError("trace needs a source and a destination here, such as web db:5432")
+    parsed = parse_endpoint(to) if to else ""
+    if to and isinstance(parsed, str):
+        raise ValueError(parsed)
+    return source, to
+
+
+def _preview(context: ActionContext) -> str:
+    source, to = _parse_endpoints(context)
+    return (
+        f"Diagnoses why {name_of(context.snapshot, source)} cannot reach {to or 'a destination, which you enter next'}."
+    )
+
+
+def _trace(context: ActionContext) -> None:
+    """Opens the page that traces connectivity to a destination. Prompts for the destination if none is given."""
+    try:
+        source, to = _parse_endpoints(context)
+    except ValueError as problem:
+        context.ui.show_message(f"{str(problem).rstrip('.')}.", bad=True)
+        return
+    if not to:
+        context.ui.prompt("trace", source)
+    elif context.target == source:
+        context.ui.go(Location("trace", scope_with(context.location, source), argument=to))
+    else:
+        context.ui.go(Location("trace", (source,), argument=to))
+
+
+TRACE: tuple[ActionSpec, ...] = (
+    ActionSpec(
+        id="trace",
+        title="trace",
+        help="Diagnoses why the selection cannot reach a destination: tests every hop, shows the cause and the fix.",
+        keys=("T",),
+        low_priority=True,
+        kinds=frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NODE}),
+        views=(LIST_IDS | {"describe"}) - {"alarms", "ports", "names"},
+        footer=8,
+        run=lambda context: context.ui.prompt("trace", *context.targets[:1]),
+    ),
+    ActionSpec(
+        id="trace.of",
+        title="trace",
+        help="Diagnoses why a source cannot reach a destination.",
+        group="Object",
+        verb="trace",
+        arguments="[FROM] TO[:PORT]",
+        preview=_preview,
+        run=_trace,
+    ),
+    ActionSpec(
+        id="port.trace",
+        title="trace",
+        help="Diagnoses why the published port is unreachable from a node, a service or a container.",
+        keys=("T",),
+        low_priority=True,
+        views=frozenset({"ports"}),
+        group="Object",
+        footer=2,
+        run=lambda context: context.ui.prompt("trace-port"),
+    ),
+    page_action("trace.again", "rerun", "Tests every hop again.", "r", footer=1, low_priority=True),
+    page_action(
+        "trace.shell", "node shell", "Opens a shell on the node that needs the fix.", "x", footer=3, low_priority=True
+    ),
+    page_action("trace.reverse", "reverse", "Traces in the opposite direction.", "R", footer=2, low_priority=True),
+)

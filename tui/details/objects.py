@@ -1,0 +1,157 @@
+"""Looks up snapshot objects by key, name or ID prefix."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from types import MappingProxyType
+from typing import Any
+
+from backends.model import Key, Kind, Snapshot, Task, Value
+from backends.state.projects import projects
+from backends.state.relations import relations
+from backends.state.wording import listing
+from tui.details.container import container_name
+from tui.text.spelling import nearest
+
+#: Minimum length of an ID prefix.
+_SHORTEST_ID = 4
+
+
+def all_of(snapshot: Snapshot, kind: Kind) -> Mapping[str, Any]:
+    """Returns all known objects of a kind, keyed by ID. Empty for ``Kind.SWARM`` and ``Kind.ENGINE``."""
+    if kind is Kind.PROJECT:
+        return projects(snapshot)
+    return MappingProxyType({}) if kind in (Kind.SWARM, Kind.ENGINE) else getattr(snapshot, f"{kind.value}s")
+
+
+def get(snapshot: Snapshot, key: Key) -> Value | None:
+    obj: Value | None = all_of(snapshot, key.kind).get(key.id)
+    return obj
+
+
+def vanished(keys: Iterable[Key], snapshot: Snapshot, before: Snapshot) -> str:
+    """Returns the names of the objects that are in ``before`` but not in ``snapshot``, as text; empty if none."""
+    return listing(
+        [name_of(before, key) for key in keys if get(before, key) is not None and get(snapshot, key) is None]
+    )
+
+
+def name_of(snapshot: Snapshot, key: Key) -> str:
+    """Returns an object's name, or its short ID if it has no name or no longer exists."""
+    obj = get(snapshot, key)
+    if isinstance(obj, Task):
+        return relations(snapshot).task_name(obj)
+    name: str = getattr(obj, "name", "") if obj is not None else ""
+    return name or key.id.rpartition("/")[2].removeprefix("sha256:")[:12]
+
+
+def names(snapshot: Snapshot, kinds: Iterable[Kind]) -> Iterator[tuple[str, Key]]:
+    """Yields (name, key) for all objects of the given ``kinds``.
+
+    Ended tasks are skipped, because such a task has the same name as its replacement, such as ``web.1``.
+    """
+    for kind in kinds:
+        for obj in all_of(snapshot, kind).values():
+            if isinstance(obj, Task):
+                if not obj.is_over:
+                    yield relations(snapshot).task_name(obj), obj.key
+            else:
+                key: Key = obj.key
+                yield name_of(snapshot, key), key
+
+
+def keys_named(snapshot: Snapshot, name: str, kind: Kind) -> list[Key]:
+    """Returns the keys of the objects of ``kind`` that are called ``name``.
+
+    Old tasks have the same name as their replacement, so tasks with the desired state ``running`` are preferred.
+    """
+    keys = [key for candidate, key in names(snapshot, (kind,)) if candidate == name]
+    return [key for key in keys if kind is Kind.TASK and snapshot.tasks[key.id].desired_state == "running"] or keys
+
+
+def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
+    """Resolves a name, ID or ID prefix (at least 4 characters), searching ``kinds`` in order.
+
+    Returns an error message if nothing matches or the name is ambiguous.
+    """
+    ordered = tuple(kinds)
+    near: list[str] = []
+    for kind in ordered:
+        exact = keys_named(snapshot, name, kind)
+        if not exact and kind is Kind.NODE and name == "self" and snapshot.node_id in snapshot.nodes:
+            exact = [Key(Kind.NODE, snapshot.node_id)]
+        if not exact and kind is Kind.CONTAINER:
+            exact = containers_shown_as(snapshot, name)
+        if not exact:
+            exact = [Key(kind, name)] if name in all_of(snapshot, kind) else []
+        if len(exact) == 1:
+            return exact[0]
+        if exact:
+            return _ambiguous_error(snapshot, name, exact)
+    if len(name) >= _SHORTEST_ID:
+        by_prefix = [key for kind in ordered for key in _by_id_prefix(snapshot, name, kind)]
+        if len(by_prefix) == 1:
+            return by_prefix[0]
+        if by_prefix:
+            return f"{len(by_prefix)} IDs start with {name}; type more of the ID."
+    loading = snapshot.is_manager and not snapshot.services and Kind.SERVICE not in snapshot.listed
+    if loading and Kind.SERVICE in ordered:
+        return f"Cannot look up {name}: the services are not loaded yet."
+    for kind in ordered:
+        near += [known for known, _ in names(snapshot, (kind,))]
+    listed = sum(kind is Kind.CONTAINER for kind, _ in snapshot.listed_on)
+    if Kind.CONTAINER in ordered and 0 < listed < len(snapshot.nodes):
+        note = f" Containers are listed for only {listed} of {len(snapshot.nodes)} nodes."
+    else:
+        note = ""
+    return f"There is no {format_kinds(ordered)} {name}.{nearest(name, near)}{note}"
+
+
+def containers_shown_as(snapshot: Snapshot, name: str) -> list[Key]:
+    """Returns the running containers whose short display name, such as ``web.1``, is ``name``."""
+    return [
+        container.key
+        for container in snapshot.containers.values()
+        if container.state == "running"
+        and container.name.startswith(name.partition(".")[0])
+        and container_name(container, snapshot) == name
+    ]
+
+
+def _by_id_prefix(snapshot: Snapshot, prefix: str, kind: Kind) -> Iterator[Key]:
+    for ident in all_of(snapshot, kind):
+        if ident.rpartition("/")[2].removeprefix("sha256:").startswith(prefix):
+            yield Key(kind, ident)
+
+
+def _ambiguous_error(snapshot: Snapshot, name: str, keys: list[Key]) -> str:
+    nodes = sorted(
+        {
+            snapshot.node_name(node_id)
+            for obj in (get(snapshot, key) for key in keys)
+            if (node_id := getattr(obj, "node_id", ""))
+        }
+    )
+    where = f" (on {', '.join(nodes[:4])})" if len(nodes) > 1 else ""
+    ids = " or ".join(key.id.rpartition("/")[2].removeprefix("sha256:")[:12] for key in keys[:4])
+    return f"{len(keys)} {keys[0].kind.value}s are named {name}{where}; use the ID: {ids}."
+
+
+def format_kinds(kinds: Iterable[Kind]) -> str:
+    """Formats kinds as ``service, task or container``."""
+    words = [kind.value for kind in kinds]
+    return " or ".join([", ".join(words[:-1]), words[-1]] if len(words) > 1 else words)
+
+
+def is_connected(snapshot: Snapshot, node_id: str) -> bool:
+    """Returns whether a node's engine is connected. Always true for the engine that the session was opened on."""
+    if node_id in ("", snapshot.node_id):
+        return True
+    link = snapshot.links.get(node_id)
+    return link is not None and link.state == "live"
+
+
+def short_name(snapshot: Snapshot, key: Key) -> str:
+    """Returns a container's short name, such as ``web.1``."""
+    container = snapshot.containers.get(key.id)
+    return container_name(container, snapshot) if container is not None else name_of(snapshot, key)

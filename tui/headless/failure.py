@@ -1,0 +1,44 @@
+"""Reports a failed command or a crash on the standard streams, and chooses the exit code."""
+
+from __future__ import annotations
+
+import os
+import sys
+
+from backends import folders
+from tui.options import StartOptions, log_path
+
+
+def report_failure(command: str, args: list[str], text: str, code: int) -> int:
+    """Prints why a command failed and returns the exit code.
+
+    For ``dnet-tui check``, prints a Nagios-style ``UNKNOWN`` status to stdout and returns 3. Monitoring systems read
+    that line, and would mistake exit code 1 or 2 for the result of a check.
+    """
+    if command == "check":
+        try:
+            from tui.headless.check import unknown
+
+            return unknown(text, "--json" in args)
+        except Exception:  # there is no stdout, or it is full
+            code = 3
+    sys.stderr.write(f"{text}\n")
+    return 3 if command == "doctor" and code == 1 else code  # for doctor, 1 means findings
+
+
+def report_crash(options: StartOptions, crash: Exception) -> int:
+    """Prints a one-line crash message, writes the traceback to the log, and returns the exit code."""
+    import traceback
+
+    from backends.redaction import redacted_text
+
+    path = options.log_file or log_path()
+    try:
+        os.makedirs(os.path.dirname(path) or ".", mode=0o700, exist_ok=True)
+        with open(path, "a", encoding="utf-8") as log:
+            log.write(redacted_text("".join(traceback.format_exception(crash))))
+        where = f"the details are in {path}"
+    except OSError as problem:
+        where = f"the details could not be saved. {folders.write_error_message(path, problem)}"
+    message = redacted_text(str(crash)).strip().partition("\n")[0] or type(crash).__name__
+    return report_failure(options.command, options.args, f"dnet-tui crashed: {message}; {where}", 1)

@@ -1,0 +1,253 @@
+"""The command-line options and subcommand names: their declarations, parser and help.
+
+Only the lightest standard library modules are imported, because this runs before anything is drawn.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+
+from backends import folders
+from tui import tabs
+
+VERSION = "0.10.2"
+
+
+PURPOSE = "the cockpit for Docker Swarm and Docker networks in a terminal"
+
+
+#: (option, short, value name or empty, help); an empty help hides it.
+Option = tuple[str, str, str, str]
+
+
+OPTIONS: tuple[Option, ...] = (
+    ("--host", "-H", "URL", "engine to connect to: unix:///path, tcp://host:2376 or ssh://user@host"),
+    (
+        "--context",
+        "-c",
+        "NAME",
+        "docker context to use, as listed by `docker context ls`; repeat it to open several in the UI",
+    ),
+    ("--demo", "", "", "use the built-in demo cluster: a simulated swarm"),
+    ("--demo-if-none", "", "", "if no engine responds, show the error and start the demo"),
+    ("--scene", "", "NAME", ""),
+    ("--view", "-v", "NAME", "view to start in: " + ", ".join(tabs.names())),
+    ("--readonly", "", "", "refuse every change"),
+    ("--theme", "", "NAME", "auto, dark, light or ansi (16 colours of the terminal)"),
+    ("--ascii", "", "", "draw with ASCII only"),
+    ("--no-color", "", "", "no colours, as with NO_COLOR set"),
+    ("--log-file", "", "PATH", "log file; defaults to one in the state directory"),
+    ("--debug", "", "", "also log API requests and screen redraws, with timings"),
+    ("--help", "-h", "", "show this help"),
+    ("--version", "-V", "", "show the version"),
+)
+
+
+THEMES = ("auto", "dark", "light", "ansi")
+
+
+#: Subcommands, which need no terminal: (name, help). ``tui.headless`` parses the arguments after the name.
+COMMANDS: tuple[tuple[str, str], ...] = (
+    ("exec", "run a command in a container, task or service; --all runs it on every replica"),
+    ("ps", "list the containers of all reachable nodes"),
+    ("nodes", "list nodes, and how each is reached"),
+    ("services", "list services with their state"),
+    ("tasks", "list tasks with their errors"),
+    ("networks", "list swarm and node-local networks"),
+    ("stacks", "list stacks with their state"),
+    ("images", "list the images of all nodes, and what uses each"),
+    ("volumes", "list the volumes of all nodes, and what uses each"),
+    ("configs", "list configs, and the services that use each"),
+    ("secrets", "list secrets, and the services that use each"),
+    ("top", "list the busiest containers of all nodes, sampled for one second"),
+    ("stats", "measure CPU, memory, network and disk of containers, tasks or services"),
+    ("flows", "list traffic flows and the networks they use"),
+    ("trace", "find out why A cannot reach B: test every hop, show the cause and the fix"),
+    ("capture", "print or save the packets of containers, tasks, services or networks"),
+    ("check", "print a one-line health status for monitoring; exit code 0 ok, 1 warning, 2 critical, 3 unknown"),
+    ("doctor", "diagnose networking across the swarm; exit code 0 healthy, 1 findings, 3 inconclusive"),
+    ("events", "print the events of all nodes; --follow streams new ones"),
+    ("plan", "show the effect and API requests of a docker command without running it"),
+    ("do", "run a docker command that changes something, and wait until it has converged"),
+    ("recover", "list interrupted changes; finish or undo one"),
+    ("compose", "export a running stack as a compose file that matches what is deployed"),
+    ("cp", "copy files between this machine and a container on any node"),
+    ("forward", "make ports of a container reachable on this machine, until ctrl-c"),
+    ("config", "print the configuration's path and errors, or a sample"),
+    ("completion", "print the completion script for bash, zsh or fish"),
+    ("man", "print the manual page"),
+)
+
+
+NOTES = (
+    "Engine selection, in order of priority: --host, --context, DOCKER_HOST (with DOCKER_TLS_VERIFY "
+    "and\nDOCKER_CERT_PATH), the current docker context, the default socket.\nIn the UI: ? lists all keys, : "
+    "enters a command, ctrl+q quits.\n"
+)
+
+
+#: Options that subcommands also accept, before or after their name.
+SHARED = frozenset(
+    {"--host", "--context", "--demo", "--scene", "--readonly", "--ascii", "--no-color", "--log-file", "--debug"}
+    | {"--help", "--version"}
+)
+
+
+class UsageError(Exception):
+    """An invalid command line; the message is one sentence for the user."""
+
+
+class StartOptions:
+    """Parsed command-line options and subcommand arguments."""
+
+    def __init__(self) -> None:
+        self.host = ""
+        self.context = ""
+        self.other_contexts: list[str] = []
+        """The values of all but the last ``--context``. The UI opens them in the background."""
+        self.demo = False
+        self.demo_if_none = False
+        self.scene = ""
+        self.view = ""
+        self.readonly = False
+        self.theme = ""
+        self.ascii = False
+        self.no_color = False
+        self.log_file = ""
+        self.debug = False
+        self.help = False
+        self.version = False
+        self.command = ""
+        self.args: list[str] = []
+
+
+def parse(arguments: list[str]) -> StartOptions:
+    """Parses the options. Raises ``UsageError`` with a message that suggests the correct usage."""
+    options = StartOptions()
+    commands = {name for name, _ in COMMANDS}
+    rest = list(arguments)
+    while rest:
+        word = rest.pop(0)
+        if word in commands:
+            options.command, options.args = word, rest
+            break
+        parse_option(options, word, rest)
+    check(options)
+    return options
+
+
+def parse_option(options: StartOptions, word: str, rest: list[str], allowed: frozenset[str] = frozenset()) -> str:
+    """Parses one option, taking its value from ``rest`` if needed, and returns its long name.
+
+    Raises ``UsageError`` if the option is invalid, or if ``allowed`` is non-empty and does not contain it.
+    """
+    long = {option: value for option, _, value, _ in OPTIONS}
+    short = {letter: option for option, letter, _, _ in OPTIONS if letter}
+    name, equals, argument = word.partition("=")
+    if not word.startswith("--") and word[:2] in short:
+        # -H URL, -HURL and -H=URL, as in docker.
+        name, argument = short[word[:2]], word[2:].removeprefix("=")
+        equals = argument
+    if name not in long or (allowed and name not in allowed):
+        category = "option" if word.startswith("-") else "argument" if options.command else "command"
+        command = f" {options.command}" if options.command else ""
+        near = ""
+        if category == "command":
+            from difflib import get_close_matches
+
+            near = "".join(f"; did you mean {one}?" for one in get_close_matches(word, [c for c, _ in COMMANDS], 1))
+        raise UsageError(f"unknown {category} {word}{near or f'; see dnet-tui{command} --help'}")
+    attribute = name.removeprefix("--").replace("-", "_")
+    if not long[name]:
+        if equals:
+            raise UsageError(f"{name} takes no value")
+        setattr(options, attribute, True)
+        return name
+    if not equals:
+        if not rest or (rest[0].startswith("-") and rest[0] != "-"):
+            raise UsageError(f"{name} needs a value: {name} {long[name]}")
+        argument = rest.pop(0)
+    if not argument:
+        raise UsageError(f"{name} needs a value: {name} {long[name]}")
+    if name == "--context" and options.context:
+        options.other_contexts.append(options.context)
+    setattr(options, attribute, argument)
+    return name
+
+
+def check(options: StartOptions) -> None:
+    """Raises ``UsageError`` for invalid values or conflicting options."""
+    if options.help or options.version:
+        return
+    if options.view and options.view not in tabs.names():
+        raise UsageError(f"unknown view {options.view}; views are {', '.join(tabs.names())}")
+    if options.theme and options.theme not in THEMES:
+        raise UsageError(f"unknown theme {options.theme}; themes are {', '.join(THEMES)}")
+    if options.host and options.context:
+        raise UsageError("--host and --context both select an engine; use only one")
+    if (options.demo or options.scene) and (options.host or options.context):
+        raise UsageError("--demo uses its own cluster and cannot be combined with --host or --context")
+
+
+def option_rows(options: tuple[Option, ...], allowed: frozenset[str] = frozenset()) -> str:
+    """Formats options for ``--help``, limited to ``allowed`` if that is not empty."""
+    rows = []
+    for option, letter, value, text in options:
+        if not text or (allowed and option not in allowed):
+            continue
+        head = f"{letter}, {option}" if letter else f"    {option}"
+        rows.append(f"  {head + (' ' + value if value else ''):<24}{_wrapped(text, 26, 78)}")
+    return "\n".join(rows)
+
+
+def shared_rows() -> str:
+    """Formats the ``--help`` rows of the options that subcommands share with the main program."""
+    return option_rows(OPTIONS, SHARED)
+
+
+def help_text() -> str:
+    from tui.text.clean import clean
+
+    commands = "\n".join(f"  {name:<24}{_wrapped(text, 26, 78)}" for name, text in COMMANDS)
+    return (
+        f"dnet-tui  {PURPOSE}\n\n"
+        "usage: dnet-tui [options]\n"
+        "       dnet-tui [options] COMMAND ...    no UI, for scripts; see COMMAND --help\n\n"
+        + option_rows(OPTIONS)
+        + "\n\ncommands:\n"
+        + commands
+        + f"\n\n{NOTES}"
+        + (
+            f"Configuration: {clean(folders.abbreviate(folders.config_file()))}; "
+            "dnet-tui config --sample prints a sample.\n"
+        )
+    )
+
+
+def _wrapped(text: str, indent: int, width: int) -> str:
+    out, room = "", width - indent
+    for word in text.split():
+        gap = " " if out else ""
+        if len(out.rsplit("\n", 1)[-1].lstrip()) + len(gap + word) > room:
+            gap = "\n" + " " * indent
+        out += gap + word
+    return out
+
+
+def show(text: str) -> int:
+    """Writes text to stdout, such as the help. Returns the exit code."""
+    try:
+        sys.stdout.write(text)
+        sys.stdout.flush()
+    except OSError as problem:
+        os.dup2(os.open(os.devnull, os.O_WRONLY), 1)  # otherwise Python retries the flush at exit
+        if isinstance(problem, BrokenPipeError):
+            return 141  # as if killed by SIGPIPE
+        sys.stderr.write(f"dnet-tui: cannot write the output: {problem.strerror}\n")
+        return 1
+    return 0
+
+
+def log_path() -> str:
+    return os.path.join(folders.state(), "dnet-tui.log")

@@ -1,0 +1,299 @@
+"""Renders the swarm summary on the Overview page, below the list of problems, adapted to the available space."""
+
+from __future__ import annotations
+
+from backends.model import EngineInfo
+from backends.quoting import command_line
+from backends.state.evaluation import services_health
+from backends.state.grouping import Memo
+from backends.state.relations import relations
+from tui.details.blocks import Block, clip_rows, divider_columns, side_by_side, text_cells
+from tui.details.sheet import Sheet, spaced
+from tui.overview.network import compact_networks, networks_block, ports_block
+from tui.overview.swarm import (
+    busiest_block,
+    compact_summary,
+    nodes_block,
+    services_block,
+    stacks_block,
+    swarm_block,
+)
+from tui.render import RenderContext
+from tui.tables.findings import FINDINGS
+from tui.text.ago import number, size
+from tui.text.fit import cut_line
+from tui.text.span import BLANK, Line
+from tui.text.symbols import state, sym
+
+#: Minimum width for blocks beside each other.
+WIDE = 120
+
+
+def overview(ctx: RenderContext, width: int, height: int) -> tuple[Line, ...]:
+    """Renders the swarm summary (nodes, services, networks) of the Overview page in at most ``height`` rows.
+
+    Returns no lines until the engine has responded. The page's list of problems is not rendered here; see
+    ``tui.tables.findings.FINDINGS``.
+    """
+    if ctx.snapshot.engine is None or height < 2 or width < 20:
+        return ()
+    if not ctx.snapshot.is_manager:
+        lines = _non_manager(ctx, ctx.snapshot.engine, width)
+    elif width >= WIDE:
+        lines = _wide(ctx, width, height)
+    else:
+        lines = _narrow(ctx, width, height)
+    return _CUT.get(
+        ctx.snapshot, (lines,), lambda: tuple(cut_line(row, width) for row in lines[:height]), hash((width, height))
+    )
+
+
+#: Seconds that network usage may be stale: containers change with every event, addresses rarely do.
+_LAG = 2.0
+#: Rows that an optional block needs, with its rule.
+_MIN_HEIGHT = 5
+#: Nodes that are listed before other blocks get any room.
+_MIN_NODES = 8
+#: Maximum number of busiest containers shown.
+_MAX_BUSIEST = 10
+#: With more containers than this, ranking them after every sample is left to ``:top``.
+_MAX_RANKED = 500
+
+_SWARM: Memo[Block] = Memo()
+_NODES: Memo[Block] = Memo()
+_SERVICES: Memo[Block] = Memo()
+_NETWORKS: Memo[Block] = Memo()
+_SHORT: Memo[Block] = Memo()
+_PORTS: Memo[Block] = Memo()
+_STACKS: Memo[Block] = Memo()
+_BUSIEST: Memo[Block] = Memo()
+_CUT: Memo[tuple[Line, ...]] = Memo()
+_LAYOUT: Memo[list[Line]] = Memo()
+
+
+def _swarm(ctx: RenderContext, cells: int) -> Block:
+    s = ctx.snapshot
+    return _SWARM.get(
+        s,
+        (s.engine, s.swarm, s.nodes, s.tasks, s.listed, services_health(s, ctx.now)),
+        lambda: swarm_block(ctx, cells),
+        hash((cells, ctx.now // 60)),
+    )
+
+
+def _nodes(ctx: RenderContext, cells: int, height: int, *, summary: bool = True) -> Block:
+    s = ctx.snapshot
+    return _NODES.get(
+        s,
+        (s.nodes, s.tasks, s.listed, s.load),
+        lambda: nodes_block(ctx, cells, height, summary=summary),
+        hash((cells, height, summary, ctx.now // 10)),
+    )
+
+
+def _services(ctx: RenderContext, cells: int, height: int) -> Block:
+    s = ctx.snapshot
+    health = services_health(s, ctx.now)
+    return _SERVICES.get(s, (s.services, health), lambda: services_block(ctx, cells, height), hash((cells, height)))
+
+
+def _busiest(ctx: RenderContext, width: int, height: int) -> list[Block]:
+    """Returns a list with the "Busiest containers" block; empty if it does not fit or there are no metrics."""
+    load = ctx.snapshot.load
+    if height < _MIN_HEIGHT or not 0 < sum(len(node.containers) for node in load.values()) <= _MAX_RANKED:
+        return []
+    count = min(height - 2, _MAX_BUSIEST)
+    block = _BUSIEST.get(
+        ctx.snapshot, (load,), lambda: busiest_block(ctx, text_cells(width), count), hash((width, count))
+    )
+    return [block] if block.rows else []
+
+
+def _networks(ctx: RenderContext, cells: int, height: int) -> Block:
+    s = ctx.snapshot
+    return _NETWORKS.get(
+        s,
+        (s.engine, s.networks, s.services, s.tasks, s.nodes),
+        lambda: networks_block(ctx, cells, height),
+        hash((cells, height, ctx.now // _LAG)),
+    )
+
+
+def _networks_short(ctx: RenderContext, cells: int, height: int) -> Block:
+    s = ctx.snapshot
+
+    def build() -> Block:
+        count = sum(1 for n in s.networks.values() if n.is_swarm or not s.in_swarm)
+        return Block("Networks", compact_networks(ctx, cells, height), number(count))
+
+    return _SHORT.get(
+        s, (s.engine, s.networks, s.services, s.tasks, s.nodes), build, hash((cells, height, ctx.now // _LAG))
+    )
+
+
+def _ports(ctx: RenderContext, cells: int) -> Block:
+    return _PORTS.get(ctx.snapshot, (relations(ctx.snapshot).ports,), lambda: ports_block(ctx, cells), cells)
+
+
+def _stacks(ctx: RenderContext, cells: int) -> Block:
+    s = ctx.snapshot
+    health = services_health(s, ctx.now)
+    return _STACKS.get(s, (s.stacks, s.services, health), lambda: stacks_block(ctx, cells), cells)
+
+
+def _wide(ctx: RenderContext, width: int, height: int) -> list[Line]:
+    s = ctx.snapshot
+    top_widths = _share(width, (45, 60, 53) if width >= 150 else (38, 44, 36))
+    bottom_widths = _share(width, (89, 70))
+    left, right = (text_cells(w) for w in bottom_widths)
+    swarm, ports, stacks = _swarm(ctx, text_cells(top_widths[0])), _ports(ctx, right), _stacks(ctx, right)
+    top = max(len(swarm.rows), min(len(s.nodes), _MIN_NODES) + 3) + 1
+    networks = _networks(ctx, left, height - top) if height - top >= _MIN_HEIGHT else None
+    bottom = 0
+    if networks is not None:
+        beside = len(ports.rows) + (len(stacks.rows) + 1 if stacks.rows else 0)
+        bottom = min(height - top, max(len(networks.rows), beside) + 1)
+    # Nodes and services get the rows that the lower blocks do not need.
+    room = height - bottom
+    blocks = (swarm, _nodes(ctx, text_cells(top_widths[1]), room), _services(ctx, text_cells(top_widths[2]), room))
+    top = min(room, max(len(block.rows) for block in blocks) + 1)
+    busiest = _busiest(ctx, width, room - top)
+
+    def build() -> list[Line]:
+        lines, above = side_by_side(blocks, top_widths, top), divider_columns(top_widths)
+        if networks is not None:
+            lines += side_by_side((networks, _column(ports, stacks, bottom)), bottom_widths, bottom, above)
+            above = divider_columns(bottom_widths)
+        for block in busiest:
+            lines += side_by_side((block,), (width,), len(block.rows) + 1, above)
+        return lines
+
+    return _LAYOUT.get(s, (*blocks, networks, ports, stacks, *busiest), build, hash((width, height)))
+
+
+def _column(upper: Block, lower: Block, height: int) -> Block:
+    """Combines two titled sections of the overview page into one, with ``upper`` above ``lower``.
+
+    Both are shortened to fit in ``height`` lines. Returns ``upper`` unchanged if ``lower`` is empty or there is too
+    little room for both.
+    """
+    room = height - 1
+    below = min(len(lower.rows), max(room - 1 - len(upper.rows), room // 3, 2))
+    above = min(len(upper.rows), room - below - 1)
+    if not below or above < min(len(upper.rows), 3):
+        return upper
+    return Block(upper.title, (*clip_rows(upper.rows, above), lower, *clip_rows(lower.rows, below)), upper.right)
+
+
+def _share(width: int, parts: tuple[int, ...]) -> tuple[int, ...]:
+    """Splits ``width`` into column widths in the proportions of ``parts``, leaving one cell for each divider."""
+    room = width - len(parts) + 1
+    sizes = [room * part // sum(parts) for part in parts]
+    sizes[-1] += room - sum(sizes)
+    return tuple(sizes)
+
+
+def _narrow(ctx: RenderContext, width: int, height: int) -> list[Line]:
+    s = ctx.snapshot
+    cells = text_cells(width)
+    health = services_health(s, ctx.now)
+    short = _SWARM.get(
+        s,
+        (s.engine, s.nodes, s.services, s.tasks, s.listed, health),
+        lambda: Block("Swarm", compact_summary(ctx, cells)),
+        cells,
+    )
+    top = min(len(short.rows) + 1, height)
+    parts = [(short, top)]
+    room = height - top
+    rows = min(len(s.nodes), _MIN_NODES) + 2
+    if s.nodes and room >= rows + 3:
+        parts.append((_nodes(ctx, cells, rows, summary=False), rows))
+        room -= rows
+    if room >= 2:
+        shown = _networks_short(ctx, cells, room - 1)
+        below = min(len(shown.rows) + 1, room)
+        parts.append((shown, below))
+        room -= below
+    if room >= 3 and s.stacks:
+        stacks = _stacks(ctx, cells)
+        parts.append((stacks, min(room, len(stacks.rows) + 1)))
+        room -= parts[-1][1]
+    parts += [(block, len(block.rows) + 1) for block in _busiest(ctx, width, room)]
+    return _LAYOUT.get(
+        s,
+        tuple(block for block, _ in parts),
+        lambda: [row for block, rows in parts for row in side_by_side((block,), (width,), rows)],
+        hash((width, height)),
+    )
+
+
+def _non_manager(ctx: RenderContext, engine: EngineInfo, width: int) -> list[Line]:
+    """Renders the overview of a worker, a locked or joining node, or a standalone engine, with next steps."""
+    s = ctx.snapshot
+    cells = text_cells(width)
+    membership = engine.swarm
+    engine_sheet = Sheet(ctx, cells)
+    engine_sheet.fact(
+        "engine", engine.name or "this engine", (f"   {engine.version}, API {engine.api_version}", "muted")
+    )
+    engine_sheet.fact("system", spaced(engine.os, (engine.kernel, "muted")))
+    engine_sheet.fact("size", f"{engine.cpus} cpu, {size(engine.memory)}" if engine.memory else "")
+    run = sum(1 for c in s.containers.values() if c.state == "running")
+    engine_sheet.fact(
+        "containers", f"{number(run)} of {number(len(s.containers))} running", ("   6: list containers", "muted")
+    )
+    engine_sheet.fact("networks", number(len(s.networks)), ("   5: list networks", "muted"))
+    engine_sheet.fact("images", number(engine.images) if engine.images else "")
+    next_ = Sheet(ctx, cells)
+    if membership.state in ("active", "pending", "error", "locked"):
+        title = "Swarm"
+        _member(next_, engine)
+    else:
+        title = "No swarm yet"
+        next_.fact("swarm", state("none", "this engine is not in a swarm"))
+        address = membership.node_addr or "ADDRESS"
+        next_.fact("to create", (ctx.hint("^n"), "strong bold"), (" here: ", "muted"),
+                   command_line("docker swarm init --advertise-addr", address))  # fmt: skip
+        next_.fact("to join", ("add it from a manager over SSH: press n in Nodes", ""))
+        next_.text(("Or: docker swarm join --token TOKEN MANAGER:2377 (:tokens on a manager)", "muted"))
+    out = side_by_side((Block("This engine", engine_sheet.lines),), (width,), len(engine_sheet.lines) + 1)
+    out.append(BLANK)
+    out += side_by_side((Block(title, next_.lines),), (width,), len(next_.lines) + 1)
+    rows = compact_networks(ctx, cells, 6)
+    if rows:
+        out.append(BLANK)
+        out += side_by_side((Block("Networks", rows, number(len(s.networks))),), (width,), len(rows) + 1)
+    return out
+
+
+def _member(sheet: Sheet, engine: EngineInfo) -> None:
+    membership = engine.swarm
+    status = {
+        "active": state("ready", "member (worker)"),
+        "pending": state("waiting", "still joining"),
+        "error": state("failed", "error"),
+        "locked": state("locked", "locked: needs the unlock key"),
+    }[membership.state]
+    sheet.fact("this node", status)
+    sheet.verbatim(membership.error, "err", indent=11)
+    if membership.state == "locked":
+        sheet.fact(
+            "unlock", (sheet.ctx.hint("^n"), "strong bold"), (" prompts for the key: ", "muted"), "docker swarm unlock"
+        )
+        return
+    sheet.fact("node id", membership.node_id)
+    sheet.fact("address", membership.node_addr)
+    managers = [address for _, address in membership.remote_managers]
+    sheet.fact("managers", ", ".join(managers))
+    if membership.state == "active":
+        sheet.text(
+            (f"{sym('look')} ", "warn"),
+            "A worker only knows its own containers, volumes and images; managers know nodes, services and tasks.",
+            hang=2,
+        )
+        first = managers[0].rpartition(":")[0] if managers else "MANAGER"
+        sheet.fact("connect", command_line("dnet-tui -H", f"ssh://USER@{first}"))
+
+
+__all__ = ["FINDINGS", "WIDE", "overview"]

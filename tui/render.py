@@ -1,0 +1,77 @@
+"""The input and output of the pure functions that render tables and detail panes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+
+from backends.model import Key, Snapshot
+from backends.model.load import Load
+from tui.text.span import Line
+
+if TYPE_CHECKING:
+    from backends.ssh.questions import Question
+    from backends.ssh.report import NodeAccessStatus
+    from backends.traffic.flow import Traffic
+
+
+class LastLogLines(Struct, frozen=True):
+    """The last lines of a task's log. If they could not be fetched, ``problem`` contains the reason."""
+
+    lines: tuple[str, ...] = ()
+    problem: str = ""
+    loading: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class RenderContext:
+    """The inputs for rendering a table row or page: the cluster snapshot, the time and the display settings.
+
+    They are passed in rather than read from globals, so that tests are deterministic.
+    """
+
+    snapshot: Snapshot
+    now: float
+    """Seconds since the epoch."""
+    ascii: bool = False
+    """Whether output is limited to ASCII; pass this to ``tui.text.symbols``."""
+    keys: Mapping[str, str] = field(default_factory=dict)
+    """Maps default keys to the user's remapped keys, for key hints: ``{"l": "L"}``."""
+    ssh_enabled: bool = False
+    """Whether other nodes can be reached over SSH."""
+    access_status: Mapping[str, NodeAccessStatus] = field(default_factory=dict)
+    """SSH state of other nodes, by node ID; absent until a node is first needed."""
+    ssh_prompts: tuple[tuple[Question, int], ...] = ()
+    """Open SSH prompts, each with the number of logins waiting on it."""
+    history: Callable[[str], Sequence[Load]] = lambda _: ()
+    """Returns the recent resource usage samples of a node or container, given its node ID or short container ID."""
+    joining: tuple[str, ...] = ()
+    """Hosts that are still joining the swarm."""
+    pending_confirmations: tuple[str, ...] = ()
+    """Titles of the deferred confirmation prompts that are waiting for the user to open them."""
+    traffic: Callable[[bool], Traffic | None] = lambda _: None
+    """Returns the latest traffic sample by service, or by task if passed true; ``None`` if there is none yet."""
+    last_logs: Mapping[str, LastLogLines] = field(default_factory=dict)
+    """The last log lines fetched so far for failed tasks, by task ID."""
+    commands: Mapping[Key, tuple[str, str]] = field(default_factory=dict)
+    """Maps an object's key to the Docker command that recreates it, without secrets, and a note on omitted settings."""
+
+    def hint(self, key: str) -> str:
+        """Returns the key to show in a key hint: the default ``key``, or the key that the user has bound instead."""
+        return self.keys.get(key, key)
+
+
+class Detail(Struct, frozen=True):
+    """Content of the detail pane for a row: a readable description, not JSON."""
+
+    title: str
+    lines: tuple[Line, ...]
+    compact: tuple[Line, ...] = ()
+    """A version of at most six rows, for 80x24 terminals. If empty, the first rows of ``lines`` are used."""
+    command: str = ""
+    """The equivalent ``docker`` command; ``c`` copies it."""
+    recreates: Key | None = None
+    """Key of the object that ``command`` recreates. If set, the object must be inspected to build the command."""

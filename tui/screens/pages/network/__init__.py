@@ -1,0 +1,1 @@
+"""Pages for networks and their diagnosis."""

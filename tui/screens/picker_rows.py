@@ -1,0 +1,77 @@
+"""Renders the rows of the dialog in which the user chooses a replica to open a shell in."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from backends.model import Kind
+from backends.quoting import command_line, over_ssh
+from backends.state.relations import relations
+from tui.actions.exec_targets import ExecTarget
+from tui.details.machines.access import access_line, address
+from tui.details.sheet import grid
+from tui.details.task import task_state_line
+from tui.render import RenderContext
+from tui.text.fit import fit, wrap_line
+from tui.text.span import BLANK, Line, line
+from tui.text.symbols import state, sym
+
+
+def picker_rows(choice: Sequence[ExecTarget], cursor: int, ctx: RenderContext, cells: int) -> list[Line]:
+    """Renders the table in which the user picks a replica to open a shell in.
+
+    ``choice`` holds the replicas, ``cursor`` is the index of the highlighted one, and ``cells`` is the table's width.
+    """
+    rows: list[list[Line | str]] = []
+    for replica in choice:
+        node = ctx.snapshot.nodes.get(replica.node_id)
+        rows.append(
+            [
+                str(replica.slot) if replica.slot else replica.name.rpartition(".")[2],
+                state_of(replica, ctx),
+                ctx.snapshot.node_name(replica.node_id),
+                ((replica.address, "muted"),),
+                access_line(node, ctx) if node is not None else state("ready", "this engine"),
+            ]
+        )
+    table = grid(("SLOT", "STATE", "NODE", "ADDRESS", "ACCESS"), rows, cells - 2)
+    out = [line("  ", *(((text, "faint"),) for text, _ in table[0]))]
+    for number, row in enumerate(table[1:]):
+        selected = number == cursor
+        out.append(line((sym("cursor") if selected else " ", "accent"), " ", highlight_row(row, cells - 2, selected)))
+    return [*out, BLANK, (("healthy replicas first, then those on this engine", "muted"),)]
+
+
+def highlight_row(row: Line, cells: int, selected: bool) -> Line:
+    """Pads a row to the full width, highlighted if selected."""
+    padded = fit(row, cells)
+    return tuple((text, f"{style} on_sel".strip()) for text, style in padded) if selected else padded
+
+
+def state_of(replica: ExecTarget, ctx: RenderContext) -> Line:
+    """Formats a replica's health status if it has a health check, otherwise its task's state."""
+    if replica.health:
+        return state(replica.health)
+    related = relations(ctx.snapshot)
+    container = ctx.snapshot.containers.get(replica.key.id) if replica.key.kind is Kind.CONTAINER else None
+    task = related.task_of(container) if container is not None else ctx.snapshot.tasks.get(replica.key.id)
+    return task_state_line(task, ctx) if task is not None else state("running")
+
+
+def equivalent_command_rows(replica: ExecTarget, ctx: RenderContext, cells: int) -> list[Line]:
+    """Renders the ``docker exec`` command, over SSH if needed, that opens a shell in ``replica``."""
+    access_status = ctx.access_status.get(replica.node_id)
+    target = access_status.link.target if access_status is not None and access_status.link is not None else None
+    container = ctx.snapshot.containers.get(replica.key.id)
+    task = ctx.snapshot.tasks.get(replica.key.id)
+    name = container.name if container is not None else task.container_id[:12] if task is not None else replica.name
+    remote = replica.node_id not in ("", ctx.snapshot.node_id)
+    login = address(target).rpartition(":")[0] if target is not None else ctx.snapshot.node_name(replica.node_id)
+    port = ["-p", str(target.port)] if target is not None and target.port != 22 else []
+    command = command_line("docker exec -it", name, "sh")
+    rows = wrap_line(((over_ssh(["-t", *port, login], command) if remote else command, ""),), cells, indent=2)
+    return [
+        (("Equivalent command", "strong bold"),),
+        *rows,
+        (("As another user or in another directory: :exec NAME -u USER -w DIR", "muted"),),
+    ]

@@ -1,0 +1,182 @@
+"""The "Needs attention" list: the swarm's problems, worst first.
+
+Each entry shows its error message and suggests keys to press next.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from backends.model import Changes, Key, Kind, Service, Snapshot, Value
+from backends.state.findings import Finding, findings
+from tui.details.container import container_detail
+from tui.details.network.network import network_detail
+from tui.details.node import node_detail
+from tui.details.service import service_detail
+from tui.locations import Location
+from tui.render import Detail, RenderContext
+from tui.tables.interest import MAX_SERVICES, services_without_tasks_read
+from tui.tables.spec import Column, TableSpec
+from tui.text.ago import clock
+from tui.text.fit import wrap, wrap_line
+from tui.text.span import Line, Span
+from tui.text.symbols import health_state
+
+#: Minimum width of WHAT in a narrow pane, where it takes priority over SINCE and KIND.
+_WHAT = 45
+
+
+class FindingRow(Value, frozen=True, kw_only=True):
+    """A row of the "Needs attention" list: one detected problem and its position in the list."""
+
+    key: Key
+    """Unique row key: the key of the finding's object, unless another row already uses that key."""
+    position: int
+    finding: Finding
+
+
+def _rows(snapshot: Snapshot, location: Location) -> Iterable[FindingRow]:
+    rows: dict[Key, FindingRow] = {}
+    for index, finding in enumerate(findings(snapshot, snapshot.taken)):
+        key = finding.key
+        if key in rows:
+            key = Key(Kind.ENGINE, f"finding/{finding.key.kind}/{finding.key.id}/{finding.state}/{index}")
+        rows[key] = FindingRow(key=key, position=index, finding=finding)
+    return rows.values()
+
+
+def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
+    # ``kinds`` too: a newer listing can change the state of a service without changing an object.
+    return None if changes.keys or changes.links or changes.kinds else ()
+
+
+def _what(row: FindingRow, ctx: RenderContext) -> Line:
+    return ((row.finding.message, ""),)
+
+
+def _since(row: FindingRow, ctx: RenderContext) -> Line:
+    """Formats when a detected problem began, such as ``since 14:32``. Older problems show a date or a year."""
+    when = clock(row.finding.since, ctx.now)
+    when = when[:5] if when[2:3] == ":" else when[:4] if when[:4].isdigit() else when[:6]
+    return ((f"since {when}" if when else "", "muted"),)
+
+
+def _under(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
+    """Returns the lines shown below a problem on the Overview page: the full error and suggested actions."""
+    f = row.finding
+    rows: list[Line] = []
+    if f.error:
+        style = "err" if f.severity == "err" else "warn"
+        for index, part in enumerate(wrap(f.error, max(cells - 9, 20))):
+            rows.append((("error    " if index == 0 else " " * 9, style), (part, "")))
+    if (f.severity == "err" and f.suggestions != ("open",)) or "rollback" in f.suggestions:
+        rows += _labelled("try", suggestion_line(f, ctx), cells)
+    return rows
+
+
+def _expanded(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
+    """Renders the expanded row of a problem: its error message, and the key for a rollback if one is suggested."""
+    f = row.finding
+    rows: list[Line] = [((part, ""),) for part in wrap(f.error, max(cells, 20))]
+    return [*rows, suggestion_line(f, ctx)] if "rollback" in f.suggestions else rows
+
+
+def _labelled(label: str, row: Line, cells: int) -> list[Line]:
+    return [
+        ((f"{label if index == 0 else '':<9}", "muted"), *part)
+        for index, part in enumerate(wrap_line(row, max(cells - 9, 20)))
+        if row
+    ]
+
+
+def suggestion_line(finding: Finding, ctx: RenderContext) -> Line:
+    """Formats the key hints suggested for a problem: ``l logs   enter tasks   ^l roll back to shop/worker:1.9``."""
+    opens = {Kind.SERVICE: "tasks", Kind.NODE: "tasks", Kind.NETWORK: "endpoints"}.get(finding.kind, "describe")
+    keys = {
+        "logs": ("l", "logs"),
+        "open": ("enter", opens),
+        "why": ("w", "why"),
+        "nodes": ("2", "nodes"),
+        "doctor": ("enter", "evidence and fix"),
+        "rollback": ("^l", finding.hint),
+    }
+    out: list[Span] = []
+    for key, label in (keys[name] for name in finding.suggestions if name in keys):
+        out += [("   " if out else "", ""), (ctx.hint(key), "strong bold"), (f" {label}", "muted")]
+    return tuple(out)
+
+
+def _detail(row: FindingRow, ctx: RenderContext, cells: int) -> Detail:
+    snapshot, key = ctx.snapshot, row.finding.key
+    service: Service | None = snapshot.services.get(key.id)
+    if service is not None:
+        return service_detail(service, ctx, cells)
+    if key.id in snapshot.nodes:
+        return node_detail(snapshot.nodes[key.id], ctx, cells)
+    if key.id in snapshot.networks:
+        return network_detail(snapshot.networks[key.id], ctx, cells)
+    if key.id in snapshot.containers:
+        return container_detail(snapshot.containers[key.id], ctx, cells)
+    f = row.finding
+    return Detail(f.name, tuple(((part, ""),) for part in wrap(f"{f.message}\n{f.error}".strip(), max(cells, 20))))
+
+
+def _empty_text(ctx: RenderContext) -> tuple[str, str] | None:
+    """Returns a (title, text) to show instead of "No problems" if not everything has been checked.
+
+    For example, tasks are still loading, or this node is a worker and cannot see the rest of the swarm.
+    """
+    snapshot = ctx.snapshot
+    pending = (snapshot.services[id] for id in services_without_tasks_read(snapshot))
+    if any(
+        (service.replicas or service.desired)
+        and not service.is_job
+        and (service.running < service.desired or len(snapshot.services) <= MAX_SERVICES)
+        for service in pending
+    ):
+        if problem := snapshot.manager_problem or snapshot.link.problem:
+            return "The services' tasks have not been checked.", problem
+        return "Checking…", "Loading the services' tasks."
+    if not snapshot.in_swarm or snapshot.is_manager:
+        return None
+    why = "The rest of the swarm is visible from a manager only."
+    return "Nothing on this node needs attention.", why
+
+
+FINDINGS: TableSpec[FindingRow] = TableSpec(
+    id="overview",
+    title="Needs attention",
+    kind=None,
+    rows=_rows,
+    subject=lambda r: r.finding.key,
+    affected=_affected,
+    columns=(
+        Column(
+            "state",
+            "",
+            11,
+            lambda r, ctx: health_state(r.finding.state),
+            lambda r, ctx: r.position,
+            keep=True,
+        ),
+        Column("kind", "", 9, lambda r, ctx: ((r.finding.kind.value, "muted"),), drop_order=1),
+        Column("name", "", 17, lambda r, ctx: ((r.finding.name, "bold"),), truncate="m", keep=True),
+        Column("what", "", 0, _what, truncate="w", keep=True, narrow=_WHAT, wraps=True),
+        Column("since", "", 12, _since, align="r", drop_order=2),
+    ),
+    order=("state",),
+    extra_lines=_under,
+    expanded=_expanded,
+    cursor_stays_on_top=True,
+    filters={
+        "state": lambda r, ctx: r.finding.state,
+        "kind": lambda r, ctx: r.finding.kind.value,
+        "name": lambda r, ctx: r.finding.name,
+    },
+    haystack=lambda r, ctx: f"{r.finding.state}\n{r.finding.kind.value}\n{r.finding.name}\n{r.finding.message}",
+    fault=lambda r, ctx: r.finding.severity in ("err", "warn"),
+    detail=_detail,
+    empty=("No problems.", ""),
+    empty_override=_empty_text,
+    needs=frozenset({Kind.NETWORK, Kind.CONTAINER}),
+)

@@ -1,0 +1,1 @@
+"""Tables for networks and their diagnosis."""

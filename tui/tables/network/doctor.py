@@ -1,0 +1,240 @@
+"""The table of ``:doctor``, the swarm network check.
+
+It shows the problems found and their fixes, skipped nodes, passed checks and node-to-node connectivity.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING
+
+from backends.model import Key, Kind, Snapshot, Value
+from backends.state.wording import listing, plural
+from tui.details.command import command_lines
+from tui.details.sheet import Sheet, grid, one_row
+from tui.locations import Location
+from tui.render import Detail, RenderContext
+from tui.tables.spec import Column, TableSpec
+from tui.text.ago import clock
+from tui.text.fit import wrap, wrap_line
+from tui.text.span import Line, line
+from tui.text.symbols import sym
+
+if TYPE_CHECKING:
+    from backends.doctor.examine import DoctorReport
+    from backends.doctor.history import Run
+    from backends.faults.fault import NetworkFault
+
+#: Width of the first column.
+_CAUSE_WIDTH = 22
+_RESULT_TEXTS = {"lost": "sent but not received", "filtered": "blocked by the target's firewall"}
+
+
+class DoctorRow(Value, frozen=True, kw_only=True):
+    """A row in the results of ``:doctor``, which checks the swarm's networking.
+
+    The row shows either one problem or a summary, such as "12 checks passed".
+    """
+
+    key: Key
+    position: int
+    label: str
+    text: str
+    tone: str = ""
+    symbol: str = "check"
+    fault: NetworkFault | None = None
+
+
+class DoctorResult(Value, frozen=True, kw_only=True):
+    """The report of the swarm network checks (``:doctor``), with the history of earlier runs."""
+
+    report: DoctorReport
+    runs: tuple[Run, ...] = ()
+
+    def rows(self) -> Iterable[DoctorRow]:
+        """Yields the table rows for a swarm network check: the problems found, worst first, then a summary."""
+        from backends.doctor.examine import is_minor
+
+        parts: list[tuple[str, str, str, str, NetworkFault | None]] = []
+        for fault in self.report.faults:
+            tone, symbol = ("warn", "look") if is_minor(fault) else ("err", "fail")
+            parts.append((fault.cause.value, fault.message, tone, symbol, fault))
+        if unseen := self.unprobed:
+            parts.append(("partial", f"{listing(list(unseen), 4)} could not be probed", "muted", "unknown", None))
+        if self.report.manager_problem:
+            parts.append(
+                ("partial", f"Only this node was checked. {self.report.manager_problem}", "muted", "unknown", None)
+            )
+        port_checks = self.report.port_checks
+        passed = sum(result == "ok" for result in port_checks.values())
+        if port_checks:
+            all_passed = passed == len(port_checks)
+            text = f"{passed} of {plural(len(port_checks), 'port check')} passed"
+            parts.append(("ports", text, "ok" if all_passed else "err", "check" if all_passed else "fail", None))
+        if self.report.passed:
+            parts.append(("passed", f"{plural(len(self.report.passed), 'check')} passed", "ok", "check", None))
+        parts.append(("history", self._history_summary(), "muted", "ended", None))
+        for position, (label, text, tone, symbol, row_fault) in enumerate(parts):
+            key = Key(Kind.ENGINE, f"doctor/{position if row_fault is None else row_fault.message}")
+            yield DoctorRow(
+                key=key, position=position, label=label, text=text, tone=tone, symbol=symbol, fault=row_fault
+            )
+
+    @property
+    def unprobed(self) -> dict[str, str]:
+        """Maps each node where the diagnostic script could not run to a message with the reason and the fix."""
+        return {name: one.reason for name, one in self.report.nodes.items() if one.method is None}
+
+    def _history_summary(self) -> str:
+        if not self.runs:
+            return "no earlier runs recorded"
+        new = [fault for fault in self.report.faults if fault.message not in self.runs[0].findings]
+        resolved = set(self.runs[0].findings) - {fault.message for fault in self.report.faults}
+        changes = f"{len(new)} new, {len(resolved)} resolved" if new or resolved else "nothing new"
+        return f"{changes} since the last run ({len(self.runs)} saved)"
+
+
+def _since(row: DoctorRow, result: DoctorResult, ctx: RenderContext) -> Line:
+    from backends.doctor.history import first_seen
+
+    at = first_seen(row.text, result.runs)
+    if at is None:
+        return (("new since the last run" if result.runs else "found in this run", "strong"),)
+    return ((f"first seen {clock(at, ctx.now)}", ""),)
+
+
+def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int) -> Detail:
+    """Renders the detail pane for a row in the report of the swarm network check (``:doctor``).
+
+    For a problem, it shows what was observed and how to fix it. Other rows show more of the report, such as the list of
+    checks that passed.
+    """
+    sheet, fault = Sheet(ctx, cells), row.fault
+    if fault is not None:
+        sheet.text((row.text, "strong bold"))
+        sheet.gap()
+        sheet.fact("cause", fault.cause.value)
+        sheet.fact("where", fault.location_text)
+        sheet.fact("since", _since(row, result, ctx))
+        if fault.evidence:
+            sheet.head("Evidence")
+        for text in fault.evidence:
+            sheet.text(text, hang=2)
+        if fault.fix:
+            sheet.head("Fix", line((ctx.hint("c"), "strong bold"), (" copy", "muted")))
+            sheet.text((f"on {fault.fix_on}" if fault.fix_on else "on a manager", "muted"))
+            sheet.rows += command_lines(fault.fix, cells, "strong")
+        fix = f"{fault.fix}{f'   (on {fault.fix_on})' if fault.fix_on else ''}"
+        compact = (
+            *(part for part in wrap_line(line(row.text), cells)[:2]),
+            *(one_row("evidence" if at == 0 else "", text, cells=cells) for at, text in enumerate(fault.evidence[:2])),
+            *([one_row("fix", fix, cells=cells)] if fault.fix else ()),
+        )
+        return Detail(fault.location_text, sheet.lines, compact, fault.fix)
+    if row.label == "ports":
+        sheet.rows += matrix(result.report, cells)
+    elif row.label == "passed":
+        for text in result.report.passed:
+            sheet.text((f"{sym('check')} ", "ok"), text, hang=2)
+    elif row.label == "partial":
+        sheet.text(result.report.manager_problem)
+        for name, why in result.unprobed.items():
+            sheet.fact(name, why)
+    else:
+        for run in result.runs:
+            sheet.fact(clock(run.at, ctx.now), plural(len(run.findings), "finding"))
+            for text in run.findings:
+                sheet.text((text, "muted"), indent=2, hang=2)
+    return Detail(row.label, sheet.lines)
+
+
+def matrix(report: DoctorReport, cells: int) -> list[Line]:
+    """Renders a grid that shows which nodes can reach each other, followed by a list of the failed port tests.
+
+    A cell shows a failure if any tested port between its two nodes failed.
+    """
+    names = list(report.nodes)
+    by_pair: dict[tuple[str, str], dict[str, str]] = {}
+    for (source, target, port), result in report.port_checks.items():
+        by_pair.setdefault((source, target), {})[port] = result
+    rows: list[list[Line | str]] = []
+    for number, source in enumerate(names, 1):
+        row: list[Line | str] = [f"{number:>2} {source}"]
+        for target in names:
+            results = set(by_pair.get((source, target), {}).values())
+            sign = ("thin", "line") if source == target else ("unknown", "muted")
+            if results:
+                sign = ("check", "ok") if results == {"ok"} else ("fail", "err")
+            row.append(((sym(sign[0]), sign[1]),))
+        rows.append(row)
+    lines = list(grid(["from     to", *(str(number) for number in range(1, len(names) + 1))], rows, cells, "l"))
+    ports = dict.fromkeys(port for _, _, port in report.port_checks)
+    lines += [
+        (),
+        *(((part, "muted"),) for part in wrap(f"Tested in both directions: {listing(list(ports), 9)}.", cells)),
+    ]
+    for (source, target), results_ in by_pair.items():
+        for port, result in results_.items():
+            if result != "ok":
+                text = f"{source} → {target}, {port}: {_RESULT_TEXTS.get(result, result)}"
+                lines += [((part, "err"),) for part in wrap(text, cells)]
+    return lines
+
+
+def summary(result: DoctorResult, cells: int) -> list[Line]:
+    """Renders the swarm network checks that passed, and a matrix of which nodes can reach each other."""
+    room = max(24, cells // 3)
+    good = [line((f"{sym('check')} ", "ok"), f"{text:<{room - 2}}"[: room - 2]) for text in result.report.passed]
+    rows = [line(*good[at : at + 3]) for at in range(0, len(good), 3)]
+    return [*rows, (), *matrix(result.report, cells)] if result.report.port_checks else rows
+
+
+def doctor_table(get_result: Callable[[], DoctorResult | None]) -> TableSpec[DoctorRow]:
+
+    def rows(_: Snapshot, __: Location) -> Iterable[DoctorRow]:
+        result = get_result()
+        return result.rows() if result is not None else ()
+
+    def detail(row: DoctorRow, ctx: RenderContext, cells: int) -> Detail:
+        result = get_result()
+        return _detail(row, result, ctx, cells) if result is not None else Detail("", ())
+
+    return TableSpec(
+        id="doctor",
+        title="Doctor",
+        kind=None,
+        rows=rows,
+        subject=lambda _: None,
+        affected=lambda _, __, ___: (),
+        columns=(
+            Column(
+                "cause",
+                "",
+                _CAUSE_WIDTH,
+                lambda r, ctx: ((f"{sym(r.symbol)} ", r.tone), (r.label, r.tone)),
+                lambda r, ctx: r.position,
+                keep=True,
+            ),
+            Column(
+                "what",
+                "",
+                0,
+                lambda r, ctx: ((r.text, "" if r.fault is not None else "muted"),),
+                truncate="w",
+                keep=True,
+                wraps=True,
+            ),
+        ),
+        order=("cause",),
+        extra_lines=lambda *_: (),
+        haystack=lambda r, ctx: f"{r.label}\n{r.text}",
+        fault=lambda r, ctx: r.fault is not None,
+        detail=detail,
+        empty=("No checks run yet.", "Press r to check the networks of all nodes."),
+        cursor_stays_on_top=True,
+        shows_ages=False,
+    )
+
+
+#: The table without a report, for key bindings and help.
+DOCTOR = doctor_table(lambda: None)

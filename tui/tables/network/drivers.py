@@ -1,0 +1,188 @@
+"""The ``:drivers`` page: network drivers, their purpose, and the networks that use them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from backends.model import Changes, Key, Kind, Network, Snapshot, Value
+from backends.state.relations import relations
+from backends.state.wording import listing
+from tui.details.network.driver_facts import DRIVERS, DriverFact, driver_fact
+from tui.details.sheet import Sheet, one_row
+from tui.locations import Location
+from tui.render import Detail, RenderContext
+from tui.tables.spec import Column, TableSpec
+from tui.text.ago import plural
+from tui.text.fit import wrap
+from tui.text.span import Line, line
+from tui.text.symbols import state
+
+
+class DriverRow(Value, frozen=True, kw_only=True):
+    """A row in the table of network drivers. The driver is either built in or a plugin."""
+
+    name: str
+    position: int
+    plugin: bool = False
+
+    @property
+    def key(self) -> Key:
+        """The key that identifies this table row. It uses the driver's name, because drivers have no ID."""
+        return Key(Kind.ENGINE, f"driver/{self.name}")
+
+    @property
+    def fact(self) -> DriverFact:
+        return driver_fact(self.name)
+
+
+def driver_rows(snapshot: Snapshot) -> tuple[DriverRow, ...]:
+    """Returns the built-in drivers, followed by the plugins sorted by name."""
+    built_in = [DriverRow(name=fact.name, position=index) for index, fact in enumerate(DRIVERS)]
+    names = {fact.name for fact in DRIVERS} | {"none"}
+    drivers = {n.driver for n in snapshot.networks.values() if n.driver}
+    drivers |= set(snapshot.engine.network_plugins if snapshot.engine else ())
+    drivers |= {p.name for node in snapshot.nodes.values() for p in node.plugins if p.type == "Network"}
+    plugins = sorted(name.removesuffix(":latest") for name in drivers if name not in names)
+    return (*built_in, *(DriverRow(name=n, position=len(names) + i, plugin=True) for i, n in enumerate(plugins)))
+
+
+def _rows(snapshot: Snapshot, location: Location) -> Iterable[DriverRow]:
+    return driver_rows(snapshot)
+
+
+def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
+    kinds = {key.kind for key in changes.keys}
+    return None if changes.links or kinds & {Kind.NETWORK, Kind.NODE} else ()
+
+
+def networks_with(driver: str, snapshot: Snapshot) -> tuple[Network, ...]:
+    """Returns the networks that use a driver, sorted by name."""
+    return tuple(sorted((n for n in snapshot.networks.values() if n.driver == driver), key=lambda n: n.name))
+
+
+def nodes_with(driver: str, snapshot: Snapshot) -> tuple[str, ...]:
+    """Returns the names of the nodes that have the driver installed as a plugin."""
+    return tuple(
+        sorted(
+            node.name
+            for node in snapshot.nodes.values()
+            if any(p.type == "Network" and p.name.removesuffix(":latest") == driver for p in node.plugins)
+        )
+    )
+
+
+def _span(row: DriverRow, ctx: RenderContext) -> str:
+    if row.plugin:
+        nodes = nodes_with(row.name, ctx.snapshot)
+        return plural(len(nodes), "node") if nodes else "this node"
+    return row.fact.span
+
+
+def _network_count(row: DriverRow, ctx: RenderContext) -> Line:
+    count = len(networks_with(row.name, ctx.snapshot))
+    if row.name in ("host", "null") and count:
+        return line("1", (" per node", "muted"))
+    return ((plural(count, "network") if count else "none", "" if count else "faint"),)
+
+
+def _under(row: DriverRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
+    return [((part, "muted"),) for part in wrap(row.fact.use_case, cells)]
+
+
+def _note(ctx: RenderContext, location: Location) -> str:
+    plugins = sum(row.plugin for row in driver_rows(ctx.snapshot))
+    return f"{len(DRIVERS)} built in" + (f", {plural(plugins, 'plugin')}" if plugins else "")
+
+
+def driver_detail(row: DriverRow, ctx: RenderContext, cells: int) -> Detail:
+    """Builds a driver's detail view: its purpose, requirements, limitations, options and usage."""
+    fact, snapshot = row.fact, ctx.snapshot
+    networks = networks_with(row.name, snapshot)
+    sheet = Sheet(ctx, cells)
+    nodes = nodes_with(row.name, snapshot)
+    where = f"on {len(nodes)} of {plural(len(snapshot.nodes), 'node')}" if nodes else "in every engine"
+    sheet.fact("state", state("ready", where if not row.plugin or nodes else "on this node"))
+    sheet.fact("scope", _SCOPES.get(fact.scope, fact.scope))
+    names = [n.name for n in networks]
+    sheet.fact("networks", f"{len(names)}   " if names else ("none", "muted"), (listing(names, max_items=4), "muted"))
+    related = relations(snapshot)
+    services = {s.id for n in networks for s in related.services_on(n)}
+    containers = {c.id for n in networks for c in related.containers_in(n)}
+    users = [plural(len(services), "service")] if services else []
+    users += [plural(len(containers), "container") + " on connected nodes"] if containers else []
+    sheet.fact("in use by", ", ".join(users) or ("none", "muted"))
+    if nodes and row.plugin:
+        sheet.fact("nodes", listing(nodes, max_items=6))
+    sheet.head("How it works")
+    sheet.text(fact.how_it_works)
+    for title, pairs in (("Features", fact.features), ("Requirements", fact.requirements)):
+        if pairs:
+            sheet.head(title)
+            for label, text in pairs:
+                sheet.fact(label, text)
+    if fact.limits:
+        sheet.head("Limitations")
+        sheet.text(fact.limits)
+    if fact.options:
+        sheet.head("Options", "--opt")
+        for label, text in fact.options:
+            sheet.text((label, "muted"), f"  {text}", hang=2)
+    if fact.create:
+        sheet.head("Equivalent command")
+        sheet.text((fact.create, "muted"), hang=2)
+    compact = (
+        one_row("scope", _SCOPES.get(fact.scope, fact.scope), cells=cells),
+        one_row("networks", listing(names, max_items=6) or ("none", "muted"), cells=cells),
+        *(((part, ""),) for part in wrap(fact.how_it_works, cells, limit=4)),
+    )
+    return Detail("none" if row.name == "null" else row.name, sheet.lines, tuple(compact[:6]), fact.create)
+
+
+_SCOPES = {
+    "local": "local: one node",
+    "swarm": "swarm: created on a manager, available on all nodes",
+    "both": "local, or swarm with a config-only network on each node",
+    "plugin": "set by the plugin",
+}
+
+#: The driver list; rows are two lines high. ``enter`` goes to ``Location("networks", argument=row.name)``.
+DRIVER_TABLE: TableSpec[DriverRow] = TableSpec(
+    id="drivers",
+    title="Drivers",
+    kind=None,
+    rows=_rows,
+    subject=lambda r: None,
+    affected=_affected,
+    columns=(
+        Column(
+            "driver",
+            "DRIVER",
+            9,
+            lambda r, ctx: "none" if r.name == "null" else r.name,
+            lambda r, ctx: r.position,
+            keep=True,
+        ),
+        Column(
+            "scope", "SCOPE", 6, lambda r, ctx: ((r.fact.scope, "muted"),), lambda r, ctx: r.fact.scope, drop_order=2
+        ),
+        Column("joins", "SPANS", 10, lambda r, ctx: ((_span(r, ctx), ""),), lambda r, ctx: _span(r, ctx), drop_order=1),
+        Column(
+            "here",
+            "IN USE",
+            12,
+            _network_count,
+            lambda r, ctx: len(networks_with(r.name, ctx.snapshot)),
+            keep=True,
+            descending=True,
+        ),
+        Column("what", "PURPOSE", 0, lambda r, ctx: r.fact.summary, keep=True),
+    ),
+    order=("driver",),
+    extra_lines=_under,
+    filters={"driver": lambda r, ctx: r.name, "scope": lambda r, ctx: r.fact.scope},
+    detail=driver_detail,
+    note=_note,
+    empty=("No drivers yet.", "They appear once the engine responds."),
+    needs=frozenset({Kind.NETWORK, Kind.CONTAINER}),
+    shows_ages=False,
+)

@@ -1,0 +1,242 @@
+"""The networks table: swarm-scoped networks first, then those that exist on one node only."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from backends.model import Changes, Key, Kind, Network, Snapshot
+from backends.state.health import Health, network_health
+from backends.state.relations import relations
+from tui.details.network.endpoint import has_addresses
+from tui.details.network.network import addresses, flags, network_detail, used_line
+from tui.locations import Location
+from tui.render import RenderContext
+from tui.tables.cells import age_column, count_column, labels_text, muted, text_column
+from tui.tables.spec import Column, Record, TableSpec
+from tui.tables.unconnected import unconnected_rows
+from tui.text.ago import stamp
+from tui.text.span import Line
+from tui.text.symbols import sym
+
+
+def _networks(snapshot: Snapshot, location: Location) -> Iterable[Network]:
+    scope = location.scope[-1] if location.scope else None
+    if scope is None:
+        return [n for n in snapshot.networks.values() if not location.argument or n.driver == location.argument]
+    related = relations(snapshot)
+    if scope.kind is Kind.SERVICE:
+        service = snapshot.services.get(scope.id)
+        return related.networks_of(service) if service else ()
+    if scope.kind is Kind.STACK:
+        stack = snapshot.stacks.get(scope.id)
+        own = {i: snapshot.networks[i] for i in stack.networks if i in snapshot.networks} if stack else {}
+        for member in related.services_of_stack(scope.id):
+            own |= {n.id: n for n in related.networks_of(member)}
+        return own.values()
+    if scope.kind is Kind.CONTAINER:
+        container = snapshot.containers.get(scope.id)
+        if container is None:
+            return ()
+        return [n for n in snapshot.networks.values() if related.attachment(container, n) is not None]
+    if scope.kind is Kind.TASK:
+        task = snapshot.tasks.get(scope.id)
+        ids = [a.network_id for a in task.networks] if task else []
+        return [snapshot.networks[i] for i in ids if i in snapshot.networks]
+    return ()
+
+
+def _row(snapshot: Snapshot, location: Location, key: Key) -> Network | None:
+    network = snapshot.networks.get(key.id)
+    if network is None:
+        return None
+    narrowed = location.scope or location.argument
+    if narrowed and not any(n.id == network.id for n in _networks(snapshot, location)):
+        return None
+    return network
+
+
+def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
+    """Returns the keys of the network rows to rebuild after ``changes``, or ``None`` for all rows.
+
+    These are the changed networks, and the networks of changed services, tasks and containers.
+    """
+    related = relations(snapshot)
+    keys: set[Key] = set()
+    for key in changes.keys:
+        if key in location.scope:
+            return None
+        if key.kind is Kind.NETWORK:
+            keys.add(key)
+        elif key.kind is Kind.SERVICE and key.id in snapshot.services:
+            keys |= {n.key for n in related.networks_of(snapshot.services[key.id])}
+        elif key.kind is Kind.TASK and key.id in snapshot.tasks:
+            keys |= {Key(Kind.NETWORK, a.network_id) for a in snapshot.tasks[key.id].networks}
+        elif key.kind is Kind.CONTAINER and key.id in snapshot.containers:
+            keys |= {Key(Kind.NETWORK, a.network_id) for a in snapshot.containers[key.id].networks if a.network_id}
+        elif key.kind in (Kind.SERVICE, Kind.TASK, Kind.CONTAINER):
+            # Removed: its networks are no longer known.
+            return None
+    return keys
+
+
+def _health(network: Network, ctx: RenderContext) -> Health:
+    return network_health(network, addresses(network, ctx.snapshot))
+
+
+def _used(network: Network, ctx: RenderContext) -> Line:
+    return used_line(addresses(network, ctx.snapshot), _health(network, ctx).state)
+
+
+def _used_fraction(network: Network, ctx: RenderContext) -> float:
+    use = addresses(network, ctx.snapshot)
+    return use.used / use.size if use.size else -1.0
+
+
+def _used_count(network: Network, ctx: RenderContext) -> float:
+    use = addresses(network, ctx.snapshot)
+    return use.used if use.used or use.size else -1.0
+
+
+def endpoint_count(network: Network, snapshot: Snapshot) -> int:
+    """Returns the number of active tasks and containers that are attached to a network."""
+    related = relations(snapshot)
+    tasks = [t for t in related.tasks_in(network.id) if not t.is_over]
+    task_ids = {t.id for t in tasks}
+    return len(tasks) + sum(1 for c in related.containers_in(network) if c.task_id not in task_ids and has_addresses(c))
+
+
+def _services(network: Network, ctx: RenderContext) -> Line:
+    count = len(relations(ctx.snapshot).services_on(network))
+    if not count and not network.is_swarm:
+        return ()
+    return ((f"{count:,}", "" if count else "muted"),)
+
+
+def _flags(network: Network, ctx: RenderContext) -> Line:
+    flags_cell: Line = ((flags(network), "muted"),)
+    h = _health(network, ctx)
+    if h.state not in ("filling", "failing"):
+        return flags_cell
+    tone, label = ("warn", "near full") if h.state == "filling" else ("err", "full" if network.subnets else "no subnet")
+    return ((f"{sym('look')} {label} ", tone), *flags_cell)
+
+
+def _subnet(network: Network) -> str:
+    return ", ".join(network.subnets)
+
+
+def _group(network: Network, ctx: RenderContext) -> str:
+    if network.is_swarm or not ctx.snapshot.in_swarm:
+        return ""
+    return f"Local networks of {ctx.snapshot.node_name(network.node_id) or 'this node'}"
+
+
+def _note(ctx: RenderContext, location: Location) -> str:
+    if location.scope or not ctx.snapshot.in_swarm:
+        return ""
+    swarm = sum(1 for n in ctx.snapshot.networks.values() if n.is_swarm)
+    return f"{swarm} swarm, {len(ctx.snapshot.networks) - swarm} local"
+
+
+def _gateways(network: Network) -> list[str]:
+    return [config.gateway for config in network.ipam.configs]
+
+
+def _vni(network: Network) -> str:
+    return next((v for k, v in network.options.items() if k.endswith("vxlanid_list")), "")
+
+
+def _record(n: Network, ctx: RenderContext) -> Record:
+    """Returns a network's fields for JSON output. The ``node`` field is empty for swarm-scoped networks."""
+    local = n.node_id or not ctx.snapshot.in_swarm
+    return {
+        "id": n.id,
+        "name": n.name,
+        "driver": n.driver,
+        "scope": n.scope,
+        "node": ctx.snapshot.node_name(n.node_id) if local else "",
+        "node_id": n.node_id,
+        "subnets": [{"subnet": c.subnet, "gateway": c.gateway} for c in n.ipam.configs],
+        "internal": n.internal,
+        "attachable": n.attachable,
+        "ingress": n.ingress,
+        "encrypted": n.driver == "overlay" and n.encrypted,
+        "ipv6": n.ipv6,
+        "config_only": n.config_only,
+        "services": [s.name for s in relations(ctx.snapshot).services_on(n)],
+        "stack": n.stack,
+        "created": stamp(n.created),
+        "labels": dict(n.labels),
+    }
+
+
+_COLUMNS: tuple[Column[Network], ...] = (
+    text_column("name", "NAME", 17, lambda r, ctx: r.name, truncate="m", keep=True, sort_key="N"),
+    text_column("driver", "DRIVER", 8, lambda r, ctx: r.driver, "muted", drop_order=3, sort_key="I"),
+    Column(
+        "subnet",
+        "SUBNET",
+        16,
+        lambda r, ctx: muted(_subnet(r) or "none"),
+        lambda r, ctx: _subnet(r),
+        drop_order=4,
+        sort_key="B",
+    ),
+    count_column("used", "USED", 11, _used_fraction, _used, keep=True, sort_key="U"),
+    count_column("endpoints", "ENDPTS", 6, lambda r, ctx: endpoint_count(r, ctx.snapshot), drop_order=2, sort_key="P"),
+    count_column(
+        "services",
+        "SVCS",
+        4,
+        lambda r, ctx: len(relations(ctx.snapshot).services_on(r)),
+        _services,
+        drop_order=1,
+        sort_key="S",
+    ),
+    Column("flags", "FLAGS", 21, _flags, lambda r, ctx: flags(r), keep=True, sort_key="L", narrow=14),
+    Column("gateway", "GATEWAY", 14, lambda r, ctx: muted(", ".join(filter(None, _gateways(r)))), wide=True),
+    text_column("vni", "VNI", 6, lambda r, ctx: _vni(r), "muted", align="r", wide=True),
+    Column(
+        "mtu", "MTU", 5, lambda r, ctx: muted(r.options.get("com.docker.network.driver.mtu", "")), align="r", wide=True
+    ),
+    Column("id", "ID", 12, lambda r, ctx: muted(r.id[:12]), lambda r, ctx: r.id, wide=True),
+    age_column("age", "AGE", 4, lambda r: r.created, wide=True, sort_key="Z"),
+)
+
+NETWORKS: TableSpec[Network] = TableSpec(
+    id="networks",
+    title="Networks",
+    kind=Kind.NETWORK,
+    rows=_networks,
+    row=_row,
+    affected=_affected,
+    depends=frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER}),
+    columns=_COLUMNS,
+    order=("name",),
+    group=_group,
+    measures={"used": _used_count, "used%": lambda r, ctx: 100 * _used_fraction(r, ctx)},
+    filters={
+        "name": lambda r, ctx: r.name,
+        "driver": lambda r, ctx: r.driver,
+        "scope": lambda r, ctx: r.scope,
+        "subnet": lambda r, ctx: _subnet(r),
+        "state": lambda r, ctx: _health(r, ctx).state,
+        "flag": lambda r, ctx: flags(r),
+        "stack": lambda r, ctx: r.stack,
+        "node": lambda r, ctx: ctx.snapshot.node_name(r.node_id),
+        "service": lambda r, ctx: " ".join(s.name for s in relations(ctx.snapshot).services_on(r)),
+        "label": lambda r, ctx: labels_text(r.labels),
+        "id": lambda r, ctx: r.id,
+    },
+    haystack=lambda r, ctx: f"{r.name}\n{r.driver}\n{_subnet(r)}\n{flags(r)}\n{r.id[:12]}",
+    fault=lambda r, ctx: _health(r, ctx).state in ("filling", "failing"),
+    record=_record,
+    cli_columns="id name driver scope node subnets services flags labels+",
+    detail=network_detail,
+    note=_note,
+    footer=lambda ctx, p, cells: (
+        unconnected_rows(ctx, p, Kind.NETWORK, cells) if ctx.snapshot.links and not p.scope else ()
+    ),
+    empty=("No networks yet.", "Every engine has bridge, host and none: they appear once it responds."),
+    needs=frozenset({Kind.NETWORK}),
+)

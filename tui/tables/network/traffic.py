@@ -1,0 +1,175 @@
+"""The traffic table, which lists network connections.
+
+It shows either one object's connections and listening ports, or all client-server pairs in the swarm.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from typing import TYPE_CHECKING
+
+from backends.model import Changes, Key, Snapshot
+from backends.state.wording import listing
+from backends.traffic.flow import NO_RESPONSE_YET
+from tui.locations import Location
+from tui.render import Detail, RenderContext
+from tui.tables.cells import count_column, muted, text_column
+from tui.tables.spec import Column, TableSpec
+from tui.text.ago import clock, plural
+from tui.text.fit import wrap_line
+from tui.text.span import Line, line
+from tui.text.symbols import sym
+
+if TYPE_CHECKING:
+    # Imported on first use, to keep startup fast.
+    from tui.details.traffic import TrafficRow
+
+#: Minimum width for showing several rows about missing data.
+_WIDE_FOOTER = 100
+
+
+def _port(row: TrafficRow, _: RenderContext) -> Line:
+    port, protocol = row.flow.port, row.flow.protocol
+    return line(str(port), ("" if protocol == "tcp" else f"/{protocol}", "muted")) if port else ()
+
+
+def _peer(row: TrafficRow, _: RenderContext) -> Line:
+    return ((f"{sym('look')} {row.names[2]}", "warn"),) if row.fault else ((row.names[2], ""),)
+
+
+def _count(count: int, row: TrafficRow, tone: str) -> Line:
+    return ((f"{count:,}", tone if count else "muted"),) if row.has_traffic else ()
+
+
+def _detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
+    from tui.details.traffic import row_detail
+
+    return row_detail(row, ctx, cells)
+
+
+def _gaps(ctx: RenderContext, _: Location, cells: int) -> Sequence[Line]:
+    """Returns the lines below the traffic table that explain which connection data is missing and why."""
+    traffic = ctx.traffic(False)
+    if traffic is None:
+        return ()
+    nodes = defaultdict[str, list[str]](list)
+    for id, reason in traffic.missing:
+        nodes[reason].append(ctx.snapshot.node_name(id))
+    rows: list[Line] = []
+    for reason, names in nodes.items():
+        sign, tone = ("", "muted") if reason == NO_RESPONSE_YET else (f"{sym('look')} ", "warn")
+        rows += wrap_line(((f"{sign}no data: {listing(sorted(names))}: {reason}", tone),), cells, indent=2)
+    if traffic.unattributed and (cells >= _WIDE_FOOTER or not rows):
+        count = plural(traffic.unattributed, "connection")
+        rows.append(muted(f"{count} not listed: could not be attributed to a container"))
+    return rows
+
+
+def _since(ctx: RenderContext, _: Location) -> str:
+    traffic = ctx.traffic(False)
+    return f"seen since {clock(traffic.since, ctx.now)}" if traffic is not None and traffic.since else ""
+
+
+def _empty(ctx: RenderContext) -> tuple[str, str] | None:
+    traffic = ctx.traffic(False)
+    unread = traffic is not None and traffic.missing and not traffic.since
+    if traffic is not None and unread and any(reason == NO_RESPONSE_YET for _, reason in traffic.missing):
+        return "Querying the nodes.", "Connections appear a few seconds after the page opens."
+    return ("Cannot read connections on any node.", "See below for the reasons.") if unread else None
+
+
+def _affected(_: Snapshot, __: Location, changes: Changes) -> Iterable[Key] | None:
+    return None if changes.traffic else ()
+
+
+def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *, pairs: bool) -> TableSpec[TrafficRow]:
+    """Builds the traffic table. With ``pairs``, it has CLIENT and SERVER columns; otherwise a single PEER column."""
+    first: tuple[Column[TrafficRow], ...] = (
+        Column(
+            "caller", "PEER", 24, _peer, lambda r, ctx: r.names[2], truncate="m", keep=True, sort_key="N", narrow=22
+        ),
+    )
+    if pairs:
+        first = (
+            text_column(
+                "caller", "CLIENT", 18, lambda r, ctx: r.names[0], truncate="m", keep=True, sort_key="N", narrow=14
+            ),
+            text_column(
+                "called", "SERVER", 21, lambda r, ctx: r.names[1], truncate="m", keep=True, sort_key="I", narrow=14
+            ),
+        )
+    return TableSpec(
+        id="traffic",
+        title="Traffic",
+        kind=None,
+        rows=rows,
+        subject=lambda r: r.peer.key,
+        affected=_affected,
+        columns=(
+            *first,
+            Column(
+                "port",
+                "PORT",
+                8,
+                _port,
+                lambda r, ctx: (r.flow.port, r.flow.protocol),
+                align="r",
+                keep=True,
+                sort_key="P",
+                narrow=5,
+            ),
+            count_column(
+                "now",
+                "OPEN",
+                5,
+                lambda r, ctx: r.flow.now,
+                lambda r, ctx: _count(r.flow.now, r, ""),
+                keep=True,
+                sort_key="C",
+            ),
+            count_column(
+                "recent",
+                "5 MIN",
+                6,
+                lambda r, ctx: r.flow.recent,
+                lambda r, ctx: _count(r.flow.recent, r, "muted"),
+                keep=True,
+            ),
+            text_column(
+                "over",
+                "NETWORK",
+                16,
+                lambda r, ctx: r.flow.network,
+                "muted",
+                truncate="m",
+                drop_order=2,
+                sort_key="W",
+                narrow=12,
+            ),
+            text_column("how", "DETAILS", 0, lambda r, ctx: r.via_text, "muted", drop_order=1),
+        ),
+        order=("recent", "caller", "called"),
+        group=lambda r, ctx: r.section,
+        filters={
+            "caller": lambda r, ctx: r.names[0],
+            "called": lambda r, ctx: r.names[1],
+            "port": lambda r, ctx: str(r.flow.port),
+            "network": lambda r, ctx: r.flow.network,
+        },
+        haystack=lambda r, ctx: (
+            f"{r.names[0]}\n{r.names[1]}\n{r.flow.port}/{r.flow.protocol}\n{r.flow.network}\n{r.via_text}"
+        ),
+        fault=lambda r, ctx: r.fault,
+        detail=_detail,
+        note=_since,
+        footer=_gaps,
+        empty=("No connections yet.", "Each node is polled every few seconds while this page is open."),
+        empty_override=_empty,
+        cursor_stays_on_top=True,
+        shows_ages=False,
+    )
+
+
+#: The table without a session, for key bindings and help.
+TRAFFIC: TableSpec[TrafficRow] = traffic_table(lambda _, __: (), pairs=True)
