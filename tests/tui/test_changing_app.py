@@ -8,7 +8,7 @@ import time
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, cast
+from typing import Any
 
 import pytest
 from textual.pilot import Pilot
@@ -31,7 +31,6 @@ from tui.app.app import DnetApp
 from tui.frame.session import Mark, Session
 from tui.locations import Location
 from tui.screens.change.flow import ChangeCallbacks
-from tui.screens.change.prompts import ConfirmPrompt
 from tui.tables.registry import TABLES
 
 
@@ -124,7 +123,7 @@ async def test_pasted_commands_run_in_order() -> None:
         # WHEN enter is pressed
         await s.pilot.press("enter")
         # THEN both are done, each as a change of its own
-        await s.until(lambda: len(s.outcomes) == 2, "both")
+        await s.until(lambda: len(s.outcomes) == 2 and "sent" not in s.outcomes, "both")
         assert {*s.outcomes} <= {"taken", "done"}
         assert s.spec("a")["TaskTemplate"]["Networks"]
 
@@ -143,22 +142,6 @@ async def test_commands_after_a_declined_one_are_not_run() -> None:
         # AND both are in the history
         await s.pilot.press("colon", "up")
         assert s.app.workspace.command.text == "docker service scale webapp1=1\ndocker service scale webapp1=5"
-
-
-async def test_remaining_commands_are_not_run_after_a_context_switch() -> None:
-    async with stage() as s:
-        # GIVEN two commands, the first of which needs confirmation
-        s.app.workspace.edit_command("docker service scale webapp1=1\ndocker service scale webapp1=5\n")
-        await s.see("2 commands, run in order.")
-        await s.pilot.press("enter")
-        await s.see("Scale webapp1?")
-        # WHEN another session is shown while the first is done
-        prompt = cast(ConfirmPrompt, s.app.workspace.prompt_pane.prompt)
-        s.app.workspace.session = replace(s.app.workspace.session, context="another")
-        prompt.answer(True)
-        # THEN the second is done nowhere, and that is reported
-        await s.see("The context was switched: 1 more command was not run")
-        assert s.replicas("webapp1") == 1
 
 
 async def test_non_change_command_in_a_batch_is_rejected() -> None:

@@ -185,6 +185,20 @@ async def test_running_change_is_followed_and_reported_from_the_background() -> 
         assert s.on("prod").replicas("webapp1") == 3
 
 
+async def test_remaining_commands_never_reach_the_cluster_on_screen() -> None:
+    async with two_swarms(others=["prod"]) as s:
+        # GIVEN two commands, the first of which is confirmed just before a switch
+        dev = s.app.workspace
+        dev.change("docker service scale webapp1=1\ndocker service scale mysql=2", targets=())
+        await s.asks_on("dev")
+        dev.prompt_pane.prompt.on_button("go")
+        s.app.clusters.show_next()
+        # THEN both belong to the cluster where they were entered
+        await s.until(lambda: s.on("dev").replicas("mysql") == 2 or bool(dev.prompts.deferred), "the second command")
+        assert s.on("dev").replicas("webapp1") == 1
+        assert (s.on("prod").replicas("webapp1"), s.on("prod").replicas("mysql")) == (3, 1)
+
+
 async def test_alarm_in_the_background_names_its_cluster_and_leads_to_it() -> None:
     async with two_swarms() as s:
         dev = s.app.workspace

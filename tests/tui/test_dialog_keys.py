@@ -23,7 +23,7 @@ from backends.files.writing import Overwrite
 from backends.network_survey import survey
 from tests.tui.test_changing_app import Stage, stage
 from tui.app.questions import HostKeysDialog, SecretDialog, UnknownHostKeyDialog
-from tui.app.quitting import QuitPrompt
+from tui.app.quitting import LeavePrompt
 from tui.screens.change.file_error import FileErrorDialog
 from tui.screens.change.network_connect import ConnectDialog
 from tui.screens.change.network_in_use import NetworkInUseDialog
@@ -37,6 +37,7 @@ from tui.screens.helper_consent import HelperConsentDialog
 from tui.screens.join.force_dialog import JoinAnyway
 from tui.screens.overwrite import OverwriteDialog
 from tui.screens.picker import ReplicaPicker
+from tui.screens.prompt import Prompt
 from tui.screens.yes_no import YesNo
 
 #: Keys that open dialogs, and all others but ``y``, ``n`` and those that move the focus.
@@ -58,7 +59,7 @@ def subclasses(base: type) -> Iterator[type]:
 
 async def dialogs(s: Stage) -> list[Callable[[], Dialog | YesNo]]:
     """A factory for each kind of dialog."""
-    screen = s.app.main
+    screen = s.app.workspace
     request = parse_line("docker service rm webapp1")
     assert isinstance(request, Request)
     prepared = await screen.change_flow.changer.prepare(request, expected=())
@@ -76,7 +77,7 @@ async def dialogs(s: Stage) -> list[Callable[[], Dialog | YesNo]]:
     return [
         lambda: YesNo(screen, "Continue?", ("Something.",), "continue", ignore),
         lambda: ConfirmPrompt(screen, prepared.plan, ignore),
-        lambda: QuitPrompt(screen, ("A change.",), ()),
+        lambda: LeavePrompt(screen, "Quit", ("A change.",), (), ignore),
         lambda: PlanDialog(screen, prepared, False, ignore),
         lambda: DryRunDialog(screen, prepared, ignore),
         lambda: OverwriteDialog(screen, Overwrite(("/a",)), "web", False, ignore),
@@ -97,7 +98,7 @@ async def dialogs(s: Stage) -> list[Callable[[], Dialog | YesNo]]:
 
 def answers(s: Stage, dialog: Any, *keys: str) -> list[bool]:
     """Opens a dialog with the focus on its first button, presses keys, and returns the answers that it got."""
-    screen, given = s.app.main, list[bool]()
+    screen, given = s.app.workspace, list[bool]()
     if isinstance(dialog, YesNo):
         dialog._on_answer = given.append
         screen.prompt_pane.open(dialog)
@@ -106,7 +107,7 @@ def answers(s: Stage, dialog: Any, *keys: str) -> list[bool]:
         dialog.at, dialog.on_button = dialog.fields, lambda act: given.append(act == yes)
         screen.dialog.open(dialog)
     for key in keys:
-        screen.on_key(events.Key(key, None))
+        s.app.main.on_key(events.Key(key, None))
     screen.prompt_pane.close()
     screen.dialog.close()
     return given
@@ -118,15 +119,16 @@ async def test_every_dialog_takes_the_same_keys(monkeypatch: pytest.MonkeyPatch)
     monkeypatch.setattr(DialogWidget, "redraw", lambda self: None)
     monkeypatch.setattr(DialogWidget, "fit", lambda self: None)
     async with stage() as s:
-        main = s.app.main
+        workspace = s.app.workspace
         for name in ("copy", "call", "go", "edit_command"):
-            monkeypatch.setattr(main, name, lambda *_: None)
-        monkeypatch.setattr(main.input_guard, "call_if_fresh_press", lambda call: call())
+            monkeypatch.setattr(workspace, name, lambda *_: None)
+        monkeypatch.setattr(workspace.input_guard, "call_if_fresh_press", lambda call: call())
         hints: list[str] = []
-        monkeypatch.setattr(main, "hint", hints.append)
+        monkeypatch.setattr(workspace, "hint", hints.append)
         factories = await dialogs(s)
         # GIVEN all dialogs there are; one that adds only texts to YesNo has its keys
-        special = {*subclasses(Dialog), *(kind for kind in subclasses(YesNo) if kind.press is not YesNo.press)}
+        special = {kind for kind in subclasses(Dialog) if not issubclass(kind, Prompt)}
+        special |= {kind for kind in subclasses(YesNo) if kind.press is not YesNo.press}
         missing = {kind.__name__ for kind in special - {type(factory()) for factory in factories}}
         assert missing == NO_DIALOGS, "add the new dialog to dialogs()"
         for factory in factories:

@@ -18,18 +18,18 @@ async def test_no_key_of_a_view_fails(view: str) -> None:
     app = make_app(view=view)
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, ": command  ? help"))
-        main = app.main
-        actions = [one for one in main.keymap.actions_in(view=view) if one.keys and one.id not in LEFT_OUT]
+        workspace = app.workspace
+        actions = [one for one in workspace.keymap.actions_in(view=view) if one.keys and one.id not in LEFT_OUT]
         # WHEN each of its keys is pressed, returning to the view after each
         for action in actions:
-            main.go(main.nav.last_in_view(view))
-            main.press(action.keys[0])
+            workspace.go(workspace.nav.last_in_view(view))
+            workspace.press(action.keys[0])
             await pilot.pause(0)
-            main.command.close()
-            main.prompt_pane.close()
-            main.dialog.close()
-            main.filter_input.end()
-            main.press("escape")
+            workspace.command.close()
+            workspace.prompt_pane.close()
+            workspace.dialog.close()
+            workspace.filter_input.end()
+            workspace.press("escape")
         # THEN the frame is intact
         await until(pilot, shows(app, ": command  ? help"))
         assert len(screen_text(app).splitlines()) == 36

@@ -241,7 +241,7 @@ def shell_started(monkeypatch: pytest.MonkeyPatch) -> asyncio.Event:
 
 async def test_keys_typed_for_a_shell_never_reach_the_list(shell_started: asyncio.Event) -> None:
     async with stage("containers") as s:
-        screen = s.app.main
+        screen = s.app.workspace
         # GIVEN a shell that is being opened
         await s.pilot.press("x")
         assert screen.shell_active
@@ -344,10 +344,10 @@ async def test_cursor_timer_during_exit_does_not_crash() -> None:
 async def test_message_covers_neither_prompt_nor_command_line() -> None:
     # GIVEN a message WHEN a line is typed, or a question is asked THEN it is shown above those
     async with stage() as s:
-        main = s.app.main
+        workspace = s.app.workspace
         await s.line("restart webapp1")
         await s.see("Restart webapp1?")
-        main.show_message("Something came meanwhile.", bad=True)
+        workspace.show_message("Something came meanwhile.", bad=True)
         await s.see("Something came meanwhile.")
         rows = screen_text(s.app).splitlines()
         at = {text: next(y for y, row in enumerate(rows) if text in row) for text in ("came meanwhile", "Restart web")}

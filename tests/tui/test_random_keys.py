@@ -63,15 +63,15 @@ class Observer:
 
     def look(self) -> None:
         """Reads the selected rows from the screen; called before each key."""
-        main = self.s.app.main
-        over = main.command.is_open or main.prompt_pane.is_open or main.dialog.has_keys
-        if over or main.page.page_id != "list":
+        workspace = self.s.app.workspace
+        over = workspace.command.is_open or workspace.prompt_pane.is_open or workspace.dialog.has_keys
+        if over or workspace.page.page_id != "list":
             return  # an open prompt applies to the rows seen when it was opened
         rows = [row for row in screen_text(self.s.app).splitlines() if row[:1] == "▌" or row[1:2] == "◆"]
         marked = [row for row in rows if row[1:2] == "◆"]
         names = {row[2:].split()[0] for row in marked or rows if row[2:].strip() and " no longer exists" not in row}
-        snapshot = main.ctx.snapshot
-        objects = {"services": snapshot.services, "nodes": snapshot.nodes}.get(main.nav.location.view, {})
+        snapshot = workspace.ctx.snapshot
+        objects = {"services": snapshot.services, "nodes": snapshot.nodes}.get(workspace.nav.location.view, {})
         self.selected = frozenset(obj.key for obj in objects.values() if obj.name in names)  # type: ignore[attr-defined]
 
     def plans(self, prepared: Prepared, named: frozenset[Key]) -> None:

@@ -17,21 +17,28 @@ from backends.engine.exec import ContainerGone
 from backends.errors import Disconnected, Unreachable
 from backends.model import Key, Kind, Snapshot
 from tui.app import shell
+from tui.app.workspace import Workspace
 from tui.terminal.handover import HandoverEnd
 from tui.textual_internals.typeahead import TypedAhead
 
 
 class FakeApp:
-    """The parts of the app that a terminal hand-over needs."""
+    """The parts of the workspace and the app that a terminal hand-over needs."""
+
+    on_screen = True
+    suspended = Workspace.suspended
 
     def __init__(self) -> None:
         self.done: list[str] = []
-        self.main = SimpleNamespace(typed_ahead=self, input_guard=self)
+        self.app = self.bridge = self.typed_ahead = self.input_guard = self
 
     async def drain(self, post: object) -> bytes:
         return b""
 
     enqueue_key = interrupt = None
+
+    def terminal_returned(self) -> None:
+        pass
 
     def pause(self) -> None:
         self.done.append("pause")
@@ -116,14 +123,13 @@ async def test_next_shell_can_open_while_the_last_is_still_closing(monkeypatch: 
     monkeypatch.setattr(shell, "_start", start)
     monkeypatch.setattr(shell, "_run_in_terminal", lent)
     app: Any = SimpleNamespace(
-        main=SimpleNamespace(
-            cluster=SimpleNamespace(snapshot=Snapshot()),
-            hint=lambda _: None,
-            show_message=lambda text, bad: messages.append(text),
-            prompts=SimpleNamespace(expect_login=lambda _: None, done=lambda _: None),
-            typed_ahead=TypedAhead(),
-            start_task=lambda work, _: tasks.append(asyncio.create_task(work)),
-        ),
+        labelled=str,
+        cluster=SimpleNamespace(snapshot=Snapshot()),
+        hint=lambda _: None,
+        show_message=lambda text, bad: messages.append(text),
+        prompts=SimpleNamespace(expect_login=lambda _: None, done=lambda _: None),
+        typed_ahead=TypedAhead(),
+        start_task=lambda work, _: tasks.append(asyncio.create_task(work)),
         session=SimpleNamespace(mark=""),
     )
     # WHEN the terminal is restored THEN run_shell returns, although the shell has not ended

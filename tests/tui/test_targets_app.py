@@ -36,8 +36,8 @@ async def select(s: Stage, *names: str, cursor: str) -> None:
 async def remove_service(s: Stage, name: str) -> None:
     """Removes a service as another client, and waits until the app has seen that."""
     await s.app.workspace.cluster.engine.call("DELETE", f"/services/{name}")
-    main = s.app.main
-    await s.until(lambda: name not in {service.name for service in main.ctx.snapshot.services.values()}, "its end")
+    workspace = s.app.workspace
+    await s.until(lambda: name not in {service.name for service in workspace.ctx.snapshot.services.values()}, "its end")
 
 
 async def recreate(s: Stage, name: str) -> str:

@@ -208,10 +208,10 @@ def test_standard_error_may_go_to_a_file(tmp_path: Path) -> None:
 def test_slow_key_shows_the_busy_indicator(tmp_path: Path) -> None:
     # GIVEN a key that keeps the event loop busy until a file is there
     code = (
-        "import os, sys, time; from tui.cli import main; from tui.app.main import MainScreen\n"
+        "import os, sys, time; from tui.cli import main; from tui.app.workspace import Workspace\n"
         "def press(self, key):\n"
         f"    while not os.path.exists({str(tmp_path / 'go')!r}): time.sleep(0.01)\n"
-        f"MainScreen.press = press; main({_RUN[3:]!r})"
+        f"Workspace.press = press; main({_RUN[3:]!r})"
     )
     with TerminalProgram([sys.executable, "-c", code]) as program:
         assert program.when(shown)
@@ -244,12 +244,12 @@ def test_busy_indicator_clears_after_its_screen_is_closed() -> None:
 def test_pending_repaint_survives_the_busy_indicator() -> None:
     # GIVEN a changed title that is waiting for the next frame when the indicator's row is painted
     code = (
-        "from tui.cli import main; from tui.app.main import MainScreen\n"
+        "from tui.cli import main; from tui.app.workspace import Workspace\n"
         "from tui.textual_internals.painting import paint_row\n"
         "def press(self, key):\n"
         "    rule = self.page.rule; rule.show((('Another title', ''),)); self.page.show_rules = lambda: None\n"
-        "    rule._repaint_required = False; self._dirty_widgets.add(rule); paint_row(self, 0)\n"
-        f"MainScreen.press = press; main({_RUN[3:]!r})"
+        "    rule._repaint_required = False; self.screen._dirty_widgets.add(rule); paint_row(self.screen, 0)\n"
+        f"Workspace.press = press; main({_RUN[3:]!r})"
     )
     with TerminalProgram([sys.executable, "-c", code]) as program:
         assert program.when(shown)
@@ -264,7 +264,8 @@ def test_closed_toast_is_erased_after_a_hidden_widget_changes() -> None:
         "from tui.cli import main; from tui.app.main import MainScreen\n"
         "def on_key(self, event):\n"
         "    if event.key == 'j': return self.toast.show_message('Soon gone')\n"
-        "    self._compositor.update_widgets({self.dialog}); self.toast.hide(); self.page.rule.size\n"
+        "    self._compositor.update_widgets({self.workspace.dialog}); self.toast.hide()\n"
+        "    self.workspace.page.rule.size\n"
         f"MainScreen.on_key = on_key; main({_RUN[3:]!r})"
     )
     with TerminalProgram([sys.executable, "-c", code], columns=80, rows=24) as program:
@@ -286,7 +287,10 @@ def test_resize_to_the_same_size_repaints(terminal: TerminalProgram) -> None:
 
 def test_a_page_is_sent_once() -> None:
     # GIVEN a machine that finishes each page in time
-    code = f"from tui.frame import driver; from tui.cli import main; driver._MAX_BATCH_TIME = 60; main({_RUN[3:]!r})"
+    code = (
+        "from tui.textual_internals import frame_driver; from tui.cli import main\n"
+        f"frame_driver._MAX_BATCH_TIME = 60; main({_RUN[3:]!r})"
+    )
     with TerminalProgram([sys.executable, "-c", code]) as program:
         assert program.when(lambda data: "? help" in screen(data) and shown(data))
         for key, words in (

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 
 from backends.model import Changes, Key, Kind, Snapshot
 from backends.traffic.connections import ConnectionTable
@@ -28,7 +29,7 @@ class FakeConnections(ConnectionTable):
 def app_with(view: str, known: bool = True) -> DnetApp:
     world, base = shop.shop(), live()
     parts = {name: getattr(world, name) for name in ("services", "tasks", "containers", "networks")}
-    app = make_app(Snapshot(**{name: getattr(base, name) for name in base.__slots__} | parts), view=view)
+    app = make_app(replace(base, **parts), view=view)
     cluster_of(app).traffic = FakeConnections()
     cluster_of(app).traffic.known = known
     return app

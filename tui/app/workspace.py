@@ -224,6 +224,9 @@ class Workspace:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
         await self.disconnect()
+        drawn = asyncio.Event()  # the pages may still have callbacks that wait for the next repaint
+        self.screen.call_after_refresh(drawn.set)
+        await drawn.wait()
         await self.screen.remove_children([self.pages, *self.overlays])
 
     # Frames

@@ -15,6 +15,7 @@ from backends.model import Kind, LinkState, Node, Snapshot
 from backends.quoting import command_line
 from tui import tabs
 from tui.render import RenderContext
+from tui.text import hints
 from tui.text.ago import clock, duration, plural
 from tui.text.fit import line_width, wrap, wrap_line
 from tui.text.span import BLANK, Line, Span, line
@@ -208,10 +209,10 @@ def not_a_manager(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]
         ]
     lines: list[Line] = [BLANK, *_with_sign(sign, head, room)]
     lines += [line("    ", (text, "")) for part in rest for text in wrap(part, room)]
-    hints: tuple[tuple[str, str], ...] = (("6", "containers"), ("5", "networks"), (":ctx", "switch context"))
+    pairs: tuple[tuple[str, str], ...] = (("6", "containers"), ("5", "networks"), (":ctx", "switch context"))
     if not snapshot.in_swarm or engine.swarm.state == "locked":
-        hints = ((ctx.hint("^n"), "start a swarm" if not snapshot.in_swarm else "unlock"), *hints)
-    lines += [BLANK, line("    ", hints.keys(*hints))]
+        pairs = ((ctx.hint("^n"), "start a swarm" if not snapshot.in_swarm else "unlock"), *pairs)
+    lines += [BLANK, line("    ", hints.keys(*pairs))]
     return tuple(lines)
 
 

@@ -13,7 +13,7 @@ from tui.screens.dialog import Dialog, button_row, handle_key, titled
 from tui.screens.footer_popup import FooterPopup
 from tui.screens.protocol import ScreenUi
 from tui.text.bar import BarItem
-from tui.text.fit import line_width
+from tui.text.fit import cut_line, line_width
 from tui.text.hints import keys as key_line
 from tui.text.span import Line, line
 from tui.text.symbols import sym
@@ -96,18 +96,18 @@ class PromptPane(FooterPopup):
         prompt = self.prompt
         if prompt is None:
             return ()
-        # The buttons stay visible on a short terminal.
-        buttons = [button_row(prompt, active=True)] if prompt.buttons() else []
-        body = prompt.body(self._screen.ctx, cells - 4)[: max(1, self._screen.size.height - 5 - len(buttons))]
-        lines = [self._rule(prompt, cells), *(line("  ", row) for row in (*body, *buttons))]
-        return [(row, "on_raised") for row in lines]
-
-    def _rule(self, prompt: Prompt, cells: int) -> Line:
         thick, note = sym("heavy"), prompt.note()
         title = line((thick * 2, "accent"), titled(self._screen, prompt, cells - 2, (thick, "accent")))
-        room = cells - line_width(title) - 6
-        tail: Line = ((f" {note} ", "muted"), (thick * 2, "accent")) if note and len(note) <= room else ()
-        return line(title, (thick * max(0, cells - line_width(title) - line_width(tail)), "accent"), tail)
+        fits = len(note) <= cells - line_width(title) - 6
+        tail: Line = ((f" {note} ", "muted"), (thick * 2, "accent")) if note and fits else ()
+        rule = line(title, (thick * max(0, cells - line_width(title) - line_width(tail)), "accent"), tail)
+        buttons = [button_row(prompt, active=True)] if prompt.buttons() else []
+        body = list(prompt.body(self._screen.ctx, cells - 4))
+        if note and not fits and buttons:
+            body.append(cut_line(((note, "muted"),), cells - 4))
+        # The buttons stay visible on a short terminal.
+        body = body[: max(1, self._screen.size.height - 5 - len(buttons))] + buttons
+        return [(row, "on_raised") for row in (rule, *(line("  ", row) for row in body))]
 
     def show_keys(self, bar: Bar) -> None:
         """Shows the prompt's key hints in the footer."""

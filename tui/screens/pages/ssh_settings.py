@@ -29,6 +29,7 @@ from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.own_keys import OwnKeysPage
 from tui.tables.interest import ALWAYS
+from tui.text import hints
 from tui.text.span import Line, line
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule, VLine
@@ -242,9 +243,9 @@ class SshSettingsPage(OwnKeysPage):
         if self._on_form:
             return self.mode_footer(width)
         key = self.ui.keymap.key
-        hints = [(key("pane.next"), "form"), (key("node.try"), "connect"), (key("node.keys"), "host keys")]
-        hints += [(key("shell.node"), "node shell"), (key("reach.save") if width >= 100 else "", "save")]
-        return line(" ", hints.keys(*hints, (key("help"), "help"), (key("back"), "back")))
+        pairs = [(key("pane.next"), "form"), (key("node.try"), "connect"), (key("node.keys"), "host keys")]
+        pairs += [(key("shell.node"), "node shell"), (key("reach.save") if width >= 100 else "", "save")]
+        return line(" ", hints.keys(*pairs, (key("help"), "help"), (key("back"), "back")))
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
         if super().act(name, arguments):
