@@ -5,6 +5,7 @@ This module imports none of their implementations.
 
 from __future__ import annotations
 
+import enum
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
@@ -13,18 +14,18 @@ from typing import TYPE_CHECKING, BinaryIO, Protocol, TypeVar
 import msgspec
 from msgspec import Struct
 
-from backends.model import Changes, EngineInfo, Event, Key, Kind, NetworkCheckFault, Snapshot, Swarm, Value
+from backends.errors import Unreachable
+from backends.model import Changes, EngineInfo, Event, Key, Kind, NetworkCheckFault, Node, Snapshot, Swarm, Value
 
 if TYPE_CHECKING:
+    from backends.access.questions import Question
+    from backends.access.status import NodeAccessStatus
+    from backends.access.target import NodeMapping
     from backends.joining.connector import HostConnector
     from backends.model.load import Load
     from backends.probe.probes import NodeProbePool
     from backends.routes import RouteSource
-    from backends.ssh.questions import Question
-    from backends.ssh.report import NodeAccessStatus
-    from backends.ssh.target import NodeMapping
     from backends.traffic.connections import ConnectionTable
-    from backends.transport.pipe import TcpPipe
     from backends.watcher.reports import ProcessInfo
 
 _T = TypeVar("_T")
@@ -58,31 +59,122 @@ class SharedConnection(Protocol):
         """
 
 
-class Transport(Protocol):
-    """Makes an engine available at a local unix socket, whether it is reached by unix socket, TCP or SSH.
+class TcpPipe(Protocol):
+    """Two-way byte stream whose sending direction can be closed while reading continues (TCP half-close)."""
 
-    The client code for streams, exec and cancellation is then the same for all of them.
+    async def read(self) -> bytes:
+        """Returns the next bytes; ``b""`` at EOF."""
+
+    async def write(self, data: bytes) -> None:
+        """Sends data, waiting while the send buffer is full."""
+
+    async def write_eof(self) -> None:
+        """Closes the sending direction only."""
+
+    def close(self) -> None:
+        """Drops the connection."""
+
+
+class Capability(enum.Enum):
+    """What a ``NodeLink`` may be able to do, besides reaching the node's engine."""
+
+    COMMANDS = "commands"
+    """``run`` and ``shell``."""
+    TCP = "tcp"
+    """``connect``."""
+
+
+class NodeLink(Protocol):
+    """A way to one node: to its engine, and if possible to its host.
+
+    Implementations subclass it. The defaults describe a link that reaches only the engine.
+    ``tests/contract/test_link_contract.py`` states what every link must do.
     """
 
-    @property
-    def endpoint(self) -> str:
-        """The endpoint URL: ``unix:///…``, ``tcp://host:2376`` or ``ssh://user@host``."""
-
-    @property
-    def shared(self) -> SharedConnection | None:
-        """The connection that all requests to the engine share, such as an SSH connection.
-
-        It can carry only a limited number of requests at once. ``None`` if the transport has no such connection.
-        """
+    endpoint: str
+    """The endpoint URL: ``unix:///…``, ``tcp://host:2376`` or ``ssh://user@host``."""
+    shared: SharedConnection | None = None
+    """The connection that all streams to the engine share, if it can carry only a limited number at once."""
+    access_status: NodeAccessStatus | None = None
+    """How the node is reached, or why it is not; ``None`` if the link needs no login."""
+    is_local: bool = False
+    """True if commands run on the machine that dnet-tui runs on."""
+    sudo: bool = False
+    """Whether the user allows ``sudo -n`` on the node."""
 
     async def open(self) -> str:
         """Returns the path of a unix socket that reaches the engine. May be called again after a disconnect.
 
-        Raises ``Unreachable`` or ``PermissionRefused``.
+        Raises ``Unreachable``, ``PermissionRefused`` or ``TimedOut``.
         """
 
+    def lacks(self, capability: Capability, engine: EngineInfo | None = None) -> Unreachable | None:
+        """Returns the error that says why the link cannot do something now, or ``None`` if it can.
+
+        Check this before ``run``, ``shell`` and ``connect``. ``engine`` is what the node's engine reported, if known.
+        """
+        return not_local(engine, "reached through the Docker TCP API, not over SSH")
+
+    async def run(self, command: str, *, limit: float = 30.0) -> Completed:
+        """Runs a shell command on the host and waits for it to exit. A non-zero exit code is not an error.
+
+        Raises ``TimedOut`` after ``limit`` seconds, or another ``BackendError``.
+        """
+        raise Unreachable("There is no shell access to this node, only its Docker API.")
+
+    async def shell(self, request: ExecRequest) -> ExecSession:
+        """Opens a login shell on the host, or starts ``request.command`` there. Raises ``BackendError``."""
+        raise Unreachable("There is no shell access to this node, only its Docker API.")
+
+    async def connect(self, host: str, port: int) -> TcpPipe:
+        """Opens a TCP connection that originates on the host. Raises ``BackendError``."""
+        raise Unreachable("Connections cannot be opened from this node; only its Docker API is reachable.")
+
+    async def allow(self) -> None:
+        """Forgets earlier refusals and cached settings, so that a retry requested by the user starts afresh."""
+        return None
+
     async def close(self) -> None:
-        """Releases whatever ``open`` set up, such as a local socket that relays to a remote engine."""
+        """Releases whatever ``open`` set up."""
+        return None
+
+
+def not_local(engine: EngineInfo | None, why: str) -> Unreachable:
+    """Returns the error for a node whose engine responds, but whose host is out of reach."""
+    name = engine.name if engine is not None and engine.name else "This engine's machine"
+    return Unreachable(
+        f"{name} is not the machine that dnet-tui runs on: {why}.",
+        hint="To run commands there, start dnet-tui with -H ssh://HOST.",
+    )
+
+
+class LinkListener(Protocol):
+    """The cluster, as a ``LinkProvider`` and its links see it."""
+
+    @property
+    def snapshot(self) -> Snapshot:
+        """The latest cluster state, with each node's current name and address."""
+
+    def on_access_change(self) -> None:
+        """Reports that a link's ``access_status`` has changed."""
+
+    def feed_retry(self, node_id: str) -> None:
+        """Reports that a lost link is back, so that the node's engine is contacted at once."""
+
+
+class LinkProvider(Protocol):
+    """Creates one type of link to the swarm's other nodes. Register it with ``SwarmCluster.add_provider``."""
+
+    def link(self, node: Node, cluster: LinkListener) -> NodeLink | None:
+        """Returns an unopened link to ``node``, or ``None`` to leave the node to the next provider."""
+
+    def wake(self) -> None:
+        """Retries lost connections immediately, except those that were refused."""
+        return None
+
+    async def aclose(self) -> None:
+        """Releases what the links shared. They have all been closed by then."""
+        return None
 
 
 @dataclass(frozen=True, slots=True)
@@ -211,6 +303,10 @@ class Engine(Protocol):
         """The engine's address in user-facing notation, such as ``ssh://user@host``."""
 
     @property
+    def link(self) -> NodeLink:
+        """The link through which the engine is reached."""
+
+    @property
     def api_version(self) -> str:
         """Negotiated API version, e.g. ``1.41``; empty before ``connect``."""
 
@@ -232,7 +328,7 @@ class Engine(Protocol):
         """
 
     async def connect(self) -> None:
-        """Opens the transport and negotiates the API version. Call it again after a disconnect."""
+        """Opens the link and negotiates the API version. Call it again after a disconnect."""
 
     async def info(self) -> EngineInfo:
         """Fetches ``GET /info`` and ``GET /version`` and combines the results."""
@@ -316,7 +412,7 @@ class Engine(Protocol):
         """
 
     async def aclose(self) -> None:
-        """Closes all streams and the transport. Never hangs."""
+        """Closes all streams and the link. Never hangs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -381,8 +477,8 @@ class Nodes(Protocol):
     """Access to the swarm's hosts: connection status, shells, commands and TCP connections."""
 
     @property
-    def over_ssh(self) -> bool:
-        """True if the user connected to the engine over SSH, which means that it runs on another machine."""
+    def remote(self) -> bool:
+        """True if the engine that dnet-tui connected to is on another machine, and commands can be run there."""
 
     @property
     def local(self) -> bool:
@@ -390,9 +486,9 @@ class Nodes(Protocol):
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
-        """The SSH prompts that the user has not answered yet, such as a request for a key's passphrase.
+        """The login prompts that the user has not answered yet, such as a request for a key's passphrase.
 
-        Each item is (prompt, number of SSH connections that are waiting for the answer).
+        Each item is (prompt, number of connections that are waiting for the answer).
         """
 
     def map(self, mappings: Mapping[str, NodeMapping]) -> None:
@@ -405,14 +501,17 @@ class Nodes(Protocol):
         """
 
     def access_status(self, node_id: str) -> NodeAccessStatus | None:
-        """Returns the status of the SSH connection to a node, including the reason if it failed.
+        """Returns the status of the link to a node, including the reason if it failed.
 
         Returns ``None`` if the node has not been contacted yet. Also returns ``None`` for the node that dnet-tui
         connected to at startup.
         """
 
+    def link(self, node_id: str) -> NodeLink | None:
+        """Returns the link to a node without opening it; ``None`` if the node has not been contacted yet."""
+
     async def try_again(self, node_id: str) -> None:
-        """Allows new connection attempts to a node, even if its SSH login was rejected before.
+        """Allows new connection attempts to a node, even if its login was rejected before.
 
         Called when the user asks for a retry.
         """

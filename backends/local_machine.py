@@ -19,11 +19,11 @@ import termios
 from asyncio import subprocess
 
 from backends import folders, own_container
-from backends.api import Completed
+from backends.api import Completed, TcpPipe
 from backends.errors import Disconnected, TimedOut, Unreachable
 from backends.model import EngineInfo
 from backends.own_container import HostResource
-from backends.transport.pipe import PlainPipe, TcpPipe
+from backends.transport.pipe import PlainPipe
 
 #: Bytes kept per stream; the rest is only counted.
 _MAX_OUTPUT = 256 * 1024

@@ -1,35 +1,32 @@
-"""A ``Cluster`` that connects to one Docker engine, and on demand to the swarm's other nodes over SSH.
+"""A ``Cluster`` that connects to one Docker engine, and on demand to the swarm's other nodes.
 
-All SSH code is reached through ``backends.machines``, which is imported on first use.
+Each node is reached through a ``NodeLink``, which the first willing ``LinkProvider`` creates. The last provider is
+SSH (``backends.machines``), which is imported on first use.
 """
 
 from __future__ import annotations
 
 import asyncio
+import gc
 import logging
 from collections.abc import Callable, Mapping
-from socket import gethostname
 from typing import TYPE_CHECKING
 
-from backends import own_container
-from backends.api import Engine, ExecRequest, ExecSession, Interest, Transport
+from backends.api import Capability, Engine, ExecRequest, ExecSession, Interest, LinkProvider, NodeLink
 from backends.cluster import FIRST_INTEREST, EngineCluster
 from backends.contexts import EndpointSpec
 from backends.errors import BackendError, Unreachable
-from backends.local_machine import LocalMachine, connect_local, open_local_shell, run_local, why_not_local
 from backends.model import Changes, Key, Kind, LinkState, Node
-from backends.own_container import HostResource
 from backends.transport.base import transport_for
 
 if TYPE_CHECKING:
-    from backends.api import Completed
+    from backends.access.questions import Question, Questions
+    from backends.access.status import NodeAccessStatus
+    from backends.access.target import NodeMapping
+    from backends.api import Completed, TcpPipe
     from backends.joining.connector import HostConnector
     from backends.joining.over_ssh import SshHostConnector
     from backends.machines import Machines
-    from backends.ssh.questions import Question, Questions
-    from backends.ssh.report import NodeAccessStatus
-    from backends.ssh.target import NodeMapping, SshTarget
-    from backends.transport.pipe import TcpPipe
 
 _log = logging.getLogger(__name__)
 
@@ -39,10 +36,12 @@ PER_NODE = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.ENGINE})
 CONNECT_TIMEOUT = 20.0
 #: Seconds over which reachability changes are batched.
 REACH_DEBOUNCE = 0.05
+#: Node count at which the GC threshold is raised, the raised threshold, and its duration in seconds.
+_MANY_NODES, _GC_THRESHOLD, _GC_RELAX_SECONDS = 50, 50_000, 5.0
 
 
 class SwarmCluster(EngineCluster):
-    """A ``Cluster`` that connects to one Docker engine, and to the swarm's other nodes over SSH.
+    """A ``Cluster`` that connects to one Docker engine, and to each of the swarm's other nodes through a link.
 
     It also implements ``Nodes``, the interface for running shells and commands on the nodes.
     """
@@ -52,7 +51,7 @@ class SwarmCluster(EngineCluster):
         engine: Engine,
         *,
         machines: Callable[[], Machines],
-        engine_for: Callable[[Transport], Engine],
+        engine_for: Callable[[NodeLink], Engine],
         interest: Interest = FIRST_INTEREST,
         connect_nodes: bool = True,
     ) -> None:
@@ -64,7 +63,9 @@ class SwarmCluster(EngineCluster):
         self._machines_of, self._engine_for, self._connect_nodes = machines, engine_for, connect_nodes
         self._machines_instance: Machines | None = None
         self._connector: SshHostConnector | None = None
-        self._connected: set[str] = set()
+        self._providers: list[LinkProvider] = []
+        self._links: dict[str, NodeLink] = {}
+        """The links to the other nodes that have been contacted, by node ID."""
         self._connect_all = self._syncing = False
         self._leaving: set[asyncio.Task[None]] = set()
         self._notify_timer: asyncio.TimerHandle | None = None
@@ -74,7 +75,7 @@ class SwarmCluster(EngineCluster):
     def _machines(self) -> Machines:
         if self._machines_instance is None:
             self._machines_instance = self._machines_of()
-            self._machines_instance.on_change = self._on_access_change
+            self._machines_instance.on_change = self.on_access_change
         return self._machines_instance
 
     def init_ssh(self) -> None:
@@ -85,23 +86,38 @@ class SwarmCluster(EngineCluster):
         """
         _ = self._machines
 
+    async def add_provider(self, provider: LinkProvider) -> None:
+        """Registers a type of link, which takes precedence over the earlier ones and over SSH.
+
+        Nodes that were already contacted switch to it if it offers a link for them. The cluster closes the provider.
+        """
+        self._providers.insert(0, provider)
+        for node_id in tuple(self._links):
+            node = self.snapshot.nodes.get(node_id)
+            if node is not None and (link := provider.link(node, self)) is not None:
+                self._links[node_id] = link
+                await self.remove(node_id)
+                if self._links.get(node_id) is link:  # unless the node has left meanwhile
+                    self.add(node_id, self._engine_for(link))
+
     # -- interface for the screen -----------------------------------------------------------------------
 
     @property
     def nodes(self) -> SwarmCluster | None:
-        """The interface for reaching the swarm's nodes over SSH; ``None`` if SSH is turned off."""
+        """The interface for reaching the swarm's nodes; ``None`` if SSH is turned off."""
         return self if self._connect_nodes else None
 
     @property
-    def over_ssh(self) -> bool:
-        return self._machines_instance is not None and self._machines_instance.primary_target() is not None
+    def remote(self) -> bool:
+        return not self.engine.link.is_local and self._runs_commands
 
     @property
     def local(self) -> bool:
-        return not self.over_ssh and not self._why_not_local()
+        return self.engine.link.is_local and self._runs_commands
 
-    def _why_not_local(self, needs: HostResource = HostResource.PROCESSES) -> str:
-        return why_not_local(self.engine.endpoint, self.snapshot.engine, gethostname(), needs)
+    @property
+    def _runs_commands(self) -> bool:
+        return self.engine.link.lacks(Capability.COMMANDS, self.snapshot.engine) is None
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
@@ -117,7 +133,11 @@ class SwarmCluster(EngineCluster):
         return await self._machines.test(node, mapping)
 
     def access_status(self, node_id: str) -> NodeAccessStatus | None:
-        return self._machines_instance.access_status(node_id) if self._machines_instance is not None else None
+        link = self._links.get(node_id)
+        return link.access_status if link is not None else None
+
+    def link(self, node_id: str) -> NodeLink | None:
+        return self.engine.link if node_id == self.snapshot.node_id else self._links.get(node_id)
 
     def watch(self, interest: Interest) -> None:
         """Sets which data to keep up to date for the UI.
@@ -135,22 +155,22 @@ class SwarmCluster(EngineCluster):
 
     def retry(self) -> None:
         """Retries lost connections immediately, except those whose login was refused."""
-        if self._machines_instance is not None:
-            self._machines_instance.pool.wake()
+        for provider in self._providers_in_use():
+            provider.wake()
         super().retry()
 
     async def try_again(self, node_id: str) -> None:
         """Reconnects to a node at the user's request.
 
-        Before a retry, it reloads the SSH configuration and forgets that the node rejected an earlier login.
+        Before a retry, the link reloads its settings and forgets that the node rejected an earlier login.
         """
         node = self.snapshot.nodes.get(node_id)
         if node is None or node_id == self.snapshot.node_id:
             return
-        if node_id not in self._connected:
+        if node_id not in self._links:
             self._connect(node)
             return
-        await self._machines.allow(node_id)
+        await self._links[node_id].allow()
         self.feed_retry(node_id)
 
     async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
@@ -158,12 +178,7 @@ class SwarmCluster(EngineCluster):
         return await super().exec(key, request)
 
     async def shell(self, node_id: str, request: ExecRequest) -> ExecSession:
-        if node_id == self.snapshot.node_id and self.local:
-            command = " ".join(request.command)
-            return await (
-                open_local_shell(command, size=request.size) if request.tty else LocalMachine().start(command)
-            )
-        return await self._machines.shell(await self._target(node_id), request)
+        return await (await self._link_for(node_id, Capability.COMMANDS)).shell(request)
 
     async def _start_program(self, node_id: str, command: str) -> ExecSession:
         if not self._connect_nodes and node_id != self.snapshot.node_id:
@@ -171,7 +186,8 @@ class SwarmCluster(EngineCluster):
         return await self.shell(node_id, ExecRequest(command=(command,), tty=False))
 
     def _may_use_sudo(self, node_id: str) -> bool:
-        return self._machines.may_use_sudo(node_id)
+        link = self._links.get(node_id)
+        return link.sudo if link is not None else self._machines.sudo
 
     def _name_of(self, address: str) -> str:
         from backends.traffic.names import resolve
@@ -179,14 +195,10 @@ class SwarmCluster(EngineCluster):
         return resolve(address)
 
     async def run(self, node_id: str, command: str, *, limit: float = 30.0) -> Completed:
-        if node_id == self.snapshot.node_id and self.local:
-            return await run_local(command, limit)
-        return await self._machines.run(await self._target(node_id), command, limit)
+        return await (await self._link_for(node_id, Capability.COMMANDS)).run(command, limit=limit)
 
     async def connect(self, node_id: str, host: str, port: int) -> TcpPipe:
-        if node_id == self.snapshot.node_id and not self.over_ssh and not self._why_not_local(HostResource.NETWORK):
-            return await connect_local(host, port)
-        return await self._machines.connect(await self._target(node_id), host, port)
+        return await (await self._link_for(node_id, Capability.TCP)).connect(host, port)
 
     async def aclose(self) -> None:
         await super().aclose()
@@ -194,18 +206,19 @@ class SwarmCluster(EngineCluster):
             self._notify_timer.cancel()
         for task in tuple(self._leaving):
             task.cancel()
-        if self._machines_instance is None:
-            return
         try:
             async with asyncio.timeout(3):
                 if self._connector is not None:
                     await self._connector.aclose()
-                await self._machines_instance.pool.close()
+                await asyncio.gather(*(provider.aclose() for provider in self._providers_in_use()))
         except TimeoutError:
-            _log.warning("SSH connections did not close in time")
+            _log.warning("connections to nodes did not close in time")
 
-    def _on_access_change(self) -> None:
-        """Schedules a notification that the state of an SSH connection has changed.
+    def _providers_in_use(self) -> list[LinkProvider]:
+        return self._providers if self._machines_instance is None else [*self._providers, self._machines_instance]
+
+    def on_access_change(self) -> None:
+        """Schedules a notification that the state of a link has changed.
 
         Hundreds of connections may change at once, so changes within ``REACH_DEBOUNCE`` seconds share one notification.
         """
@@ -222,7 +235,7 @@ class SwarmCluster(EngineCluster):
         if not self._connect_nodes:
             raise Unreachable("Other hosts cannot be reached: SSH is off.")
         if self._connector is None:
-            self._connector = SshHostConnector(self, self._machines, self._engine_for, self._machines.sudo)
+            self._connector = SshHostConnector(self, self._machines, self._engine_for)
         return self._connector
 
     # -- nodes joining and leaving ----------------------------------------------------------------------
@@ -240,39 +253,28 @@ class SwarmCluster(EngineCluster):
             return  # adding a node emits a change, which re-enters this method
         # Never connect to the primary engine a second time, even if a different engine responds there now.
         others = snapshot.nodes.keys() - {snapshot.node_id}
-        if others == self._connected:
+        if others == self._links.keys():
             return
         if self._connect_all:
             self._syncing = True
             try:
                 for node in snapshot.nodes.values():
-                    if node.id in others and node.id not in self._connected:
+                    if node.id in others and node.id not in self._links:
                         self._connect(node)
             finally:
                 self._syncing = False
-        for node_id in self._connected - others:
-            self._connected.discard(node_id)
-            self._machines.forget(node_id)
+        for node_id in self._links.keys() - others:
+            del self._links[node_id]
             task = asyncio.get_running_loop().create_task(self.remove(node_id), name=f"leave {node_id[:12]}")
             self._leaving.add(task)
             task.add_done_callback(self._leaving.discard)
 
     def _connect(self, node: Node) -> None:
-        node_id = node.id
-        self._connected.add(node_id)
-        transport = self._machines.transport(
-            node,
-            lambda: self.snapshot.nodes.get(node_id, node),
-            lambda: self.feed_retry(node_id),
-            lambda: self._has_duplicate_name(node_id),
-        )
-        self.add(node_id, self._engine_for(transport))
-
-    def _has_duplicate_name(self, node_id: str) -> bool:
-        """Returns whether another node has the same host name, as with machines cloned from one image."""
-        nodes = self.snapshot.nodes
-        mine = nodes.get(node_id)
-        return mine is not None and any(n.hostname == mine.hostname and n.id != node_id for n in nodes.values())
+        offers = (provider.link(node, self) for provider in self._providers)
+        link = self._links[node.id] = next(filter(None, offers), None) or self._machines.link(node, self)
+        if len(self._links) == _MANY_NODES:
+            _relax_gc()
+        self.add(node.id, self._engine_for(link))
 
     # -- connecting a single node on demand -------------------------------------------------------------
 
@@ -289,7 +291,7 @@ class SwarmCluster(EngineCluster):
         snapshot = self.snapshot
         if not self._connect_nodes or not node_id or node_id == snapshot.node_id or node_id not in snapshot.nodes:
             return
-        if node_id not in self._connected:
+        if node_id not in self._links:
             self._connect(snapshot.nodes[node_id])
         while True:
             try:
@@ -310,46 +312,46 @@ class SwarmCluster(EngineCluster):
         status = self.access_status(node_id)
         return status is not None and status.link is not None and status.link.phase == "asking"
 
-    async def _target(self, node_id: str) -> SshTarget:
-        """Returns the SSH destination at which a node is reached, connecting to the node first if necessary."""
-        node = self.snapshot.nodes.get(node_id)
+    async def _link_for(self, node_id: str, capability: Capability) -> NodeLink:
+        """Returns a node's link once it has ``capability``, connecting first if necessary. Raises ``BackendError``."""
         if node_id == self.snapshot.node_id:  # empty on a plain engine
-            login = self._machines.primary_target() if self.over_ssh else None
-            if login is None:
-                name = node.name if node is not None else "This engine's machine"
-                if self.engine.endpoint.startswith("unix:") and (lacking := own_container.hint(HostResource.PROCESSES)):
-                    raise Unreachable(lacking)
-                why = self._why_not_local()
-                raise Unreachable(
-                    f"{name} is not the machine that dnet-tui runs on: {why}.",
-                    hint="To run commands there, start dnet-tui with -H ssh://HOST.",
-                )
-            return login
-        if node is None:
-            raise Unreachable("This node is no longer in the swarm.")
-        if node_id not in self._connected:
-            self._connect(node)
-        target = self._machines.target(node_id)
-        if target is None:
-            try:
-                await self._ensure_connected(node_id)
-            except BackendError:
-                # The SSH login may work even though the engine refuses us.
-                target = self._machines.target(node_id)
-                if target is None:
-                    raise
-            target = target or self._machines.target(node_id)
-        self.raise_if_wrong_engine(node_id)
-        if target is None:
-            raise Unreachable(f"{node.name} is not connected.")
-        return target
+            link, engine = self.engine.link, self.snapshot.engine
+        else:
+            node = self.snapshot.nodes.get(node_id)
+            if node is None:
+                raise Unreachable("This node is no longer in the swarm.")
+            if node_id not in self._links:
+                self._connect(node)
+            link = self._links[node_id]
+            if link.lacks(capability):
+                try:
+                    await self._ensure_connected(node_id)
+                except BackendError:
+                    if link.lacks(capability):  # otherwise the login works, and only the engine refuses us
+                        raise
+            self.raise_if_wrong_engine(node_id)
+            engine = self.snapshot.engines.get(node_id)
+        if error := link.lacks(capability, engine):
+            raise error
+        return link
+
+
+def _relax_gc() -> None:
+    """Raises the GC threshold while nodes connect.
+
+    Each node adds about a thousand long-lived objects, and scanning them repeatedly frees nothing.
+    """
+    before = gc.get_threshold()
+    if 0 < before[0] < _GC_THRESHOLD:
+        gc.set_threshold(_GC_THRESHOLD)
+        asyncio.get_running_loop().call_later(_GC_RELAX_SECONDS, gc.set_threshold, *before)
 
 
 def open_swarm(
     spec: EndpointSpec,
     *,
-    engine_for: Callable[[Transport], Engine],
-    first: Callable[[Transport], Engine] | None = None,
+    engine_for: Callable[[NodeLink], Engine],
+    first: Callable[[NodeLink], Engine] | None = None,
     questions: Questions | None = None,
     mappings: Callable[[], Mapping[str, NodeMapping]] = dict,
     sudo: bool = False,
@@ -369,8 +371,8 @@ def open_swarm(
             instances.append(Machines(questions=questions, mappings=mappings(), sudo=sudo))
         return instances[0]
 
-    transport: Transport = machines().primary_transport(spec) if spec.scheme == "ssh" else transport_for(spec)
-    engine = (first or engine_for)(transport)
+    link = machines().primary_link(spec) if spec.scheme == "ssh" else transport_for(spec)
+    engine = (first or engine_for)(link)
     cluster = SwarmCluster(
         engine, machines=machines, engine_for=engine_for, interest=interest, connect_nodes=connect_nodes
     )

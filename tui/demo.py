@@ -12,6 +12,7 @@ from backends.cluster import EngineCluster
 from backends.errors import Unreachable
 from backends.model import Changes, Key
 from backends.swarm import PER_NODE
+from backends.transport.local import SocketLink
 
 if TYPE_CHECKING:
     from backends.fake import ThreadedFakeServer
@@ -19,11 +20,10 @@ if TYPE_CHECKING:
     from backends.model.load import Load
 
 
-class DemoTransport:
-    """A transport to the simulated engine, which runs in a thread of this process."""
+class DemoTransport(SocketLink):
+    """A link to the simulated engine, which runs in a thread of this process."""
 
     endpoint = "the built-in demo"
-    shared = None
 
     def __init__(self, scene: str | Scene) -> None:
         self._scene = scene
@@ -66,10 +66,8 @@ class DemoTransport:
             await asyncio.to_thread(server.stop)
 
 
-class DemoNode:
+class DemoNode(SocketLink):
     """Connects to the simulated Docker engine of one node in the demo swarm."""
-
-    shared = None
 
     def __init__(self, demo: DemoTransport, node: str) -> None:
         self._demo, self._node = demo, node
@@ -78,9 +76,6 @@ class DemoNode:
     async def open(self) -> str:
         """Starts the node's simulated engine on first use and returns its socket path."""
         return await self._demo.engine_of(self._node)
-
-    async def close(self) -> None:
-        """Does nothing: this node's simulated engine stops together with the whole simulated swarm."""
 
 
 class DemoCluster(EngineCluster):

@@ -5,24 +5,16 @@ Opening it raises the error about the address, so that the UI displays it like a
 
 from __future__ import annotations
 
+from backends.api import NodeLink
 from backends.errors import BackendError
 
 
-class FailingTransport:
+class FailingTransport(NodeLink):
     """Placeholder connection for an invalid engine address. Opening it raises ``error`` for the UI to display."""
 
-    shared = None
-
     def __init__(self, endpoint: str, error: BackendError) -> None:
-        self._endpoint = endpoint
+        self.endpoint = endpoint
         self._error = error
-
-    @property
-    def endpoint(self) -> str:
-        return self._endpoint
 
     async def open(self) -> str:
         raise self._error
-
-    async def close(self) -> None:
-        """Does nothing, since this transport never opens a connection."""

@@ -26,10 +26,10 @@ from backends.api import (
     LogBatch,
     LogLine,
     LogOptions,
+    NodeLink,
     PathStat,
     RequestStats,
     SharedConnection,
-    Transport,
 )
 from backends.engine import listings, paths, responses
 from backends.engine.counter import Counter
@@ -90,13 +90,13 @@ class SdkEngine:
 
     def __init__(
         self,
-        transport: Transport,
+        link: NodeLink,
         *,
         prefetch: Prefetch | None = None,
         clock: Callable[[], float] = time.time,
         timeouts: Timeouts | None = None,
     ) -> None:
-        self._transport, self._prefetch, self._clock = transport, prefetch, clock
+        self._link, self._prefetch, self._clock = link, prefetch, clock
         self._timeouts = timeouts or Timeouts()
         self._counter = Counter()
         self._pool = CallPool(excluded_time=lambda: self._counter.arriving)
@@ -113,7 +113,11 @@ class SdkEngine:
 
     @property
     def endpoint(self) -> str:
-        return self._transport.endpoint
+        return self._link.endpoint
+
+    @property
+    def link(self) -> NodeLink:
+        return self._link
 
     @property
     def api_version(self) -> str:
@@ -131,7 +135,7 @@ class SdkEngine:
 
     @property
     def shared(self) -> SharedConnection | None:
-        return self._transport.shared
+        return self._link.shared
 
     @property
     def request_stats(self) -> RequestStats:
@@ -160,7 +164,7 @@ class SdkEngine:
         """Opens or reopens the transport and negotiates the API version. Raises ``Unreachable`` and similar errors."""
         if self._closed:
             raise Disconnected("The connection to the engine has been closed.")
-        path = await self._transport.open()
+        path = await self._link.open()
         if path != self._socket_path:
             self._socket_path, session = path, self._session
             self._session = None
@@ -343,7 +347,7 @@ class SdkEngine:
             self._session = None
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(2.0):
-                await self._transport.close()
+                await self._link.close()
 
     def _versioned(self, path: str) -> str:
         """Prefixes ``path`` with the negotiated API version, such as ``/v1.51``, unless it already has one."""
@@ -397,7 +401,7 @@ class SdkEngine:
 
         Only SSH transports have one; otherwise this is ``None``.
         """
-        return getattr(self._transport, "direct", None)
+        return getattr(self._link, "direct", None)
 
     def _build_get(self, path: str) -> bytes:
         return self.defaults.request("GET", path, {"Accept-Encoding": "identity"})

@@ -7,27 +7,24 @@ from collections.abc import Callable
 from pathlib import Path
 
 from backends import folders
-from backends.api import Cluster, Completed, Engine, ExecSession, Transport
+from backends.access import names
+from backends.access.target import NodeMapping, SshTarget, mapping_of
+from backends.api import Capability, Cluster, Completed, Engine, ExecRequest, ExecSession, NodeLink
 from backends.errors import BackendError, Unreachable
 from backends.joining.connector import JoinTarget
 from backends.joining.machine import Machine
 from backends.local_machine import LocalMachine
 from backends.machines import Machines
-from backends.ssh import names
 from backends.ssh.blocks import HostBlocks
-from backends.ssh.resolve import Resolution
-from backends.ssh.shell import open_shell, run_on
-from backends.ssh.target import NodeMapping, SshTarget, mapping_of
-from backends.transport.ssh import SshTransport
+from backends.ssh.resolve import Resolution, through
+from backends.transport.ssh import SshNodeLink
 
 
 class SshHostConnector:
     """Connects over SSH to the swarm's nodes, and to machines that are about to join it."""
 
-    def __init__(
-        self, cluster: Cluster, machines: Machines, engine_for: Callable[[Transport], Engine], sudo: bool
-    ) -> None:
-        self._cluster, self._machines, self._engine_for, self._sudo = cluster, machines, engine_for, sudo
+    def __init__(self, cluster: Cluster, machines: Machines, engine_for: Callable[[NodeLink], Engine]) -> None:
+        self._cluster, self._machines, self._engine_for = cluster, machines, engine_for
         self._targets: list[SshJoinTarget] = []
 
     def target(self, text: str) -> JoinTarget:
@@ -42,27 +39,26 @@ class SshHostConnector:
                 f"{text!r} is not a valid SSH destination.",
                 hint="user@host, user@host:port, or a Host from ~/.ssh/config",
             ) from error
-        target = SshJoinTarget(text, self._machines, self._engine_for, self._sudo)
+        target = SshJoinTarget(text, self._machines, self._engine_for)
         self._targets.append(target)
         return target
 
     def machine(self, node_id: str) -> Machine | str:
         """Returns a ``Machine`` for running commands on a node, or the reason why the node is unavailable.
 
-        The node must be the local machine or connected over SSH.
+        The node's link must be able to run commands already; this does not connect.
         """
         snapshot, nodes = self._cluster.snapshot, self._cluster.nodes
         node, own = snapshot.nodes.get(node_id), node_id == snapshot.node_id
         name = node.name if node is not None else "this machine"
         if own and nodes is not None and nodes.local:
             return LocalMachine(name)
-        target = self._machines.primary_target() if own else self._machines.target(node_id)
-        access_status = self._machines.access_status(node_id)
-        if target is None:
-            problem = access_status.problem if access_status is not None else None
+        link = nodes.link(node_id) if nodes is not None else None
+        status = nodes.access_status(node_id) if nodes is not None else None
+        if link is None or link.lacks(Capability.COMMANDS, snapshot.engines.get(node_id, snapshot.engine)):
+            problem = status.problem if status is not None else None
             return str(problem).rstrip(".") if problem is not None else "not connected over SSH"
-        sudo = access_status is not None and access_status.access_method.endswith("sudo")
-        return SshMachine(name, self._machines, target, sudo=sudo)
+        return LinkMachine(name, link, sudo=status is not None and status.access_method.endswith("sudo"))
 
     def remember(self, hostname: str, text: str) -> None:
         """Saves ``text``, such as ``user@host:22``, as the SSH destination of the node ``hostname``.
@@ -84,29 +80,28 @@ class SshHostConnector:
         return HostBlocks(Path(folders.home()), None).hosts()
 
 
-class SshMachine:
-    """``Machine`` that runs its commands over SSH."""
+class LinkMachine:
+    """``Machine`` that runs its commands through a link."""
 
     python = ""
 
-    def __init__(self, name: str, machines: Machines, target: SshTarget, *, sudo: bool) -> None:
-        self.name, self.sudo = name, sudo
-        self._machines, self._target = machines, target
+    def __init__(self, name: str, link: NodeLink, *, sudo: bool) -> None:
+        self.name, self.sudo, self._link = name, sudo, link
 
     async def run(self, command: str, *, limit: float = 30.0) -> Completed:
-        return await run_on(self._machines.pool, self._target, command, limit=limit)
+        return await self._link.run(command, limit=limit)
 
     async def start(self, command: str) -> ExecSession:
-        return await open_shell(self._machines.pool, self._target, command=command, term="")
+        return await self._link.shell(ExecRequest(command=(command,), tty=False))
 
 
 class SshJoinTarget:
     """SSH connection to a machine that is about to join the swarm. Implements ``JoinTarget``."""
 
-    def __init__(self, text: str, machines: Machines, engine_for: Callable[[Transport], Engine], sudo: bool) -> None:
+    def __init__(self, text: str, machines: Machines, engine_for: Callable[[NodeLink], Engine]) -> None:
         self._text, self._machines = text, machines
         self._target: SshTarget | None = None
-        self._transport = SshTransport(self._resolve, machines.pool, endpoint=f"ssh://{text}", sudo=sudo)
+        self._transport = SshNodeLink(self._resolve, machines.pool, endpoint=f"ssh://{text}", sudo=machines.sudo)
         self._transport.on_change = lambda: machines.on_change()
         self.engine = engine_for(self._transport)
 
@@ -126,14 +121,12 @@ class SshJoinTarget:
             raise Unreachable(f"{self.login} is not connected.")
         return machine
 
-    async def machine(self) -> SshMachine | None:
+    async def machine(self) -> LinkMachine | None:
         """Returns an object that runs commands on the host that is joining the swarm; ``None`` before SSH login."""
         link = self._transport.link
         if link is None or not link.is_connected:
             return None
-        return SshMachine(
-            link.target.host, self._machines, link.target, sudo=self._transport.access_method.endswith("sudo")
-        )
+        return LinkMachine(link.target.host, self._transport, sudo=self._transport.access_method.endswith("sudo"))
 
     async def close(self) -> None:
         try:
@@ -148,8 +141,6 @@ class SshJoinTarget:
         self._target = target
         targets = [target]
         if jump_host is not None and not target.jump and not target.proxy_command and target.host == hop.host:
-            from backends.ssh.resolve import through
-
             # The swarm is reached over SSH, so machines on its network may only be reachable through a jump host.
             targets.append(through(jump_host, target))
         return Resolution(tuple(targets))

@@ -8,17 +8,17 @@ import socket
 from collections.abc import AsyncIterator, Callable, Sequence
 from typing import TYPE_CHECKING
 
+from backends.access.names import is_address
+from backends.access.questions import Answers
+from backends.access.status import LoginStep
+from backends.access.target import SshTarget
 from backends.errors import BackendError
 from backends.ssh import dial, problems
 from backends.ssh.dial import Proxy
 from backends.ssh.hostkeys import KnownHosts, Trust
 from backends.ssh.keys import KeyRing
 from backends.ssh.login import Login
-from backends.ssh.names import is_address
 from backends.ssh.offers import InputRequired
-from backends.ssh.questions import Answers
-from backends.ssh.report import LoginStep
-from backends.ssh.target import SshTarget
 
 if TYPE_CHECKING:
     from asyncssh import SSHClientConnection

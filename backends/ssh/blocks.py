@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from backends import folders
-from backends.ssh import names
+from backends.access import names
 
 #: System-wide configuration file; see ssh_config(5).
 SYSTEM = Path("/etc/ssh/ssh_config")

@@ -11,11 +11,12 @@ import contextlib
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, cast
 
+from backends.api import TcpPipe
 from backends.errors import Disconnected, TimedOut, Unreachable
 from backends.ssh import problems
 from backends.ssh.pool import SshLink
 from backends.ssh.sessions import RELEASE_DELAY, SessionSlot, SessionUse
-from backends.transport.pipe import PlainPipe, TcpPipe
+from backends.transport.pipe import PlainPipe
 
 if TYPE_CHECKING:
     from asyncssh import SSHClientChannel, SSHUNIXChannel

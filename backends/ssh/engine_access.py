@@ -10,12 +10,12 @@ import asyncio
 import shlex
 from dataclasses import dataclass
 
+from backends.access.status import LoginStep
 from backends.contexts import DEFAULT_SOCKET
 from backends.errors import BackendError, PermissionRefused, Unreachable
 from backends.quoting import command_line
 from backends.ssh.direct import DirectClient
 from backends.ssh.pool import SshLink
-from backends.ssh.report import LoginStep
 from backends.ssh.shell import Collector, run, run_collecting
 
 _PING = b"GET /_ping HTTP/1.1\r\nHost: docker\r\nConnection: close\r\n\r\n"

@@ -21,9 +21,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from backends import own_container
+from backends.access.target import SshTarget
 from backends.errors import HostKeyChanged, HostKeyRefused, HostKeyRevoked, HostKeyUnknown, Unreachable
 from backends.quoting import command_line
-from backends.ssh.target import SshTarget
 
 if TYPE_CHECKING:
     from asyncssh import SSHKey

@@ -18,8 +18,8 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from backends import quoting
-from backends.ssh.questions import Answers, Question, QuestionKind
-from backends.ssh.target import SshTarget
+from backends.access.questions import Answers, Question, QuestionKind
+from backends.access.target import SshTarget
 
 if TYPE_CHECKING:
     from asyncssh import SSHCertificate, SSHKey, SSHKeyPair

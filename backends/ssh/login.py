@@ -16,10 +16,10 @@ from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager
 from typing import TYPE_CHECKING
 
+from backends.access.questions import Answers, Question, QuestionKind
+from backends.access.target import SshTarget
 from backends.ssh.keys import KeyRing
 from backends.ssh.offers import InputRequired, KeyOffers, LoginRecord
-from backends.ssh.questions import Answers, Question, QuestionKind
-from backends.ssh.target import SshTarget
 
 if TYPE_CHECKING:
     from asyncssh import SSHClientConnection, SSHKey, SSHKeyPair

@@ -11,8 +11,8 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from backends.access.target import SshTarget
 from backends.ssh.keys import Identity, KeyRing, offer
-from backends.ssh.target import SshTarget
 
 if TYPE_CHECKING:
     from asyncssh import SSHAgentClient, SSHKeyPair

@@ -10,6 +10,9 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
+from backends.access.questions import Answers, Questions
+from backends.access.status import LinkPhase, LinkReport, LoginStep
+from backends.access.target import SshTarget, hop_target
 from backends.errors import BackendError, Disconnected, HostKeyUnknown, Unreachable
 from backends.ssh import dial, library, problems
 from backends.ssh.attempt import Attempt
@@ -17,11 +20,8 @@ from backends.ssh.hostkeys import KnownHosts
 from backends.ssh.keys import KeyRing
 from backends.ssh.login import Login
 from backends.ssh.offers import InputRequired
-from backends.ssh.questions import Answers, Questions
 from backends.ssh.refusals import HostKeyPrompter, Refusals
-from backends.ssh.report import LinkPhase, LinkReport, LoginStep
 from backends.ssh.sessions import Sessions
-from backends.ssh.target import SshTarget, hop_target
 
 if TYPE_CHECKING:
     from asyncssh import SSHClientConnection

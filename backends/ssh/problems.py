@@ -7,11 +7,11 @@ import socket
 from collections.abc import Sequence
 
 from backends import own_container, quoting
+from backends.access.names import format_address
+from backends.access.target import SshTarget
 from backends.errors import AuthRefused, BackendError, Disconnected, HostKeyRefused, TimedOut, Unreachable, last_address
 from backends.quoting import command_line
 from backends.ssh.login import Login
-from backends.ssh.names import format_address
-from backends.ssh.target import SshTarget
 
 #: Messages of servers that end a connection because of failed logins (OpenSSH's auth.c; it has no code of its own).
 _TOO_MANY = "too many authentication failures"

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass
 
+from backends.access.questions import YES, Answers, Question, QuestionKind
+from backends.access.target import SshTarget, hop_target
 from backends.errors import AuthRefused, BackendError, HostKeyRefused, HostKeyUnknown, Unreachable
 from backends.ssh.hostkeys import KnownHosts, remember
-from backends.ssh.questions import YES, Answers, Question, QuestionKind
-from backends.ssh.target import SshTarget, hop_target
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,10 +10,11 @@ from collections.abc import Awaitable, Mapping
 from dataclasses import dataclass, replace
 
 from backends import folders
+from backends.access import names
+from backends.access.target import METHODS, NodeMapping, SettingSource, SshTarget, mapping_of
 from backends.errors import TimedOut, Unreachable
-from backends.ssh import names, problems
+from backends.ssh import problems
 from backends.ssh.config import BrokenConfig, SshConfig, SshSettings, local_user
-from backends.ssh.target import METHODS, NodeMapping, SettingSource, SshTarget, mapping_of
 
 #: Display name of the source of a mapping's values.
 MAPPED = "your SSH settings"

@@ -14,13 +14,13 @@ import signal
 from collections import deque
 from typing import TYPE_CHECKING, Any
 
+from backends.access.target import SshTarget
 from backends.api import Completed
 from backends.errors import BackendError, Disconnected, TimedOut, Unreachable
 from backends.ssh import problems
 from backends.ssh.channels import ChannelSession, open_session
 from backends.ssh.pool import SshLink, SshPool
 from backends.ssh.sessions import SessionUse
-from backends.ssh.target import SshTarget
 
 if TYPE_CHECKING:
     from asyncssh import SSHClientChannel

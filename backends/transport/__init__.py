@@ -1,1 +1,1 @@
-"""Transports, which make a Docker engine available as a local unix socket, whether it is local, on TCP or on SSH."""
+"""The implementations of ``NodeLink``: a local socket, TCP with or without TLS, and SSH."""

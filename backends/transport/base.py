@@ -13,7 +13,7 @@ import stat
 import tempfile
 import time
 
-from backends.api import Transport
+from backends.api import NodeLink
 from backends.contexts import EndpointSpec
 from backends.errors import Unreachable, Unsupported
 
@@ -25,23 +25,23 @@ _PREFIX = "dnet-"
 _MIN_AGE = 60.0
 
 
-def transport_for(spec: EndpointSpec) -> Transport:
-    """Creates an unopened transport for an endpoint. Raises ``Unsupported`` for an unknown scheme.
+def transport_for(spec: EndpointSpec) -> NodeLink:
+    """Creates an unopened link for an endpoint. Raises ``Unsupported`` for an unknown scheme.
 
-    Transports are imported lazily, so that a local socket does not load ``ssl``.
+    Each type of link is imported on first use.
     """
     if spec.scheme == "unix":
-        from backends.transport.local import LocalTransport
+        from backends.transport.local import LocalNodeLink
 
-        return LocalTransport(spec)
+        return LocalNodeLink(spec)
     if spec.scheme == "tcp":
-        from backends.transport.tls import TcpTransport
+        from backends.transport.tls import TcpNodeLink
 
-        return TcpTransport(spec)
+        return TcpNodeLink(spec)
     if spec.scheme == "ssh":
-        from backends.transport.ssh import default_transport
+        from backends.transport.ssh import default_link
 
-        return default_transport(spec)
+        return default_link(spec)
     raise Unsupported(
         f"{spec.url} from {spec.origin} uses the unsupported scheme {spec.scheme}.",
         hint="Use unix:///path, tcp://host:port or ssh://user@host.",

@@ -1,4 +1,4 @@
-"""Transport to an engine on this machine through its own unix socket."""
+"""The link to this machine: its engine's unix socket, and local commands."""
 
 from __future__ import annotations
 
@@ -9,10 +9,15 @@ import pwd
 import re
 import socket
 import stat
+from socket import gethostname
 
 from backends import own_container
+from backends.api import Capability, Completed, ExecRequest, ExecSession, NodeLink, TcpPipe, not_local
 from backends.contexts import EndpointSpec
 from backends.errors import BackendError, PermissionRefused, TimedOut, Unreachable
+from backends.local_machine import LocalMachine, connect_local, open_local_shell, run_local, why_not_local
+from backends.model import EngineInfo
+from backends.own_container import HostResource
 from backends.quoting import command_line
 from backends.transport.base import MAX_SOCKET_PATH, PrivateDirectory
 
@@ -21,21 +26,21 @@ _CONNECT_TIMEOUT = 5.0
 _PLAIN = re.compile(r"[\w./@+=,-]+\Z", re.ASCII)
 
 
-class LocalTransport:
-    """Transport to a local engine's unix socket. Each ``open`` checks that the socket accepts connections.
+class SocketLink(NodeLink):
+    """Base class of links whose engine listens on a unix socket of this machine."""
+
+
+class LocalNodeLink(SocketLink):
+    """Link to the machine that dnet-tui runs on. Each ``open`` checks that the socket accepts connections.
 
     If the path is too long for a socket address, a shorter symlink in a private directory is used.
     """
 
-    shared = None
+    is_local = True
 
     def __init__(self, spec: EndpointSpec) -> None:
-        self._spec = spec
+        self._spec, self.endpoint = spec, spec.url
         self._directory: PrivateDirectory | None = None
-
-    @property
-    def endpoint(self) -> str:
-        return self._spec.url
 
     async def open(self) -> str:
         path = self._reachable_path()
@@ -57,6 +62,24 @@ class LocalTransport:
                 await asyncio.sleep(0.1)
             except OSError as error:
                 raise explain(self._spec.path, error) from error
+
+    def lacks(self, capability: Capability, engine: EngineInfo | None = None) -> Unreachable | None:
+        """The socket may be forwarded from another machine, or mounted into a container that sees little else."""
+        needs = HostResource.NETWORK if capability is Capability.TCP else HostResource.PROCESSES
+        if hint := own_container.hint(needs):
+            return Unreachable(hint)
+        why = why_not_local(self.endpoint, engine, gethostname(), needs)
+        return not_local(engine, why) if why else None
+
+    async def run(self, command: str, *, limit: float = 30.0) -> Completed:
+        return await run_local(command, limit)
+
+    async def shell(self, request: ExecRequest) -> ExecSession:
+        command = " ".join(request.command)
+        return await (open_local_shell(command, size=request.size) if request.tty else LocalMachine().start(command))
+
+    async def connect(self, host: str, port: int) -> TcpPipe:
+        return await connect_local(host, port)
 
     async def close(self) -> None:
         """Removes the temporary symlink to the engine's socket, if there is one.
@@ -88,7 +111,7 @@ def explain(path: str, error: OSError) -> BackendError:
     if isinstance(error, FileNotFoundError):
         return Unreachable(
             f"The socket {path} does not exist.",
-            hint=own_container.hint(own_container.HostResource.SOCKET)
+            hint=own_container.hint(HostResource.SOCKET)
             or "Is Docker installed, and its engine running? Try: systemctl start docker",
             original=original,
         )

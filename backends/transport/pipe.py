@@ -10,25 +10,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import ssl
-from typing import Protocol
+
+from backends.api import TcpPipe
 
 _CHUNK = 64 * 1024
-
-
-class TcpPipe(Protocol):
-    """Two-way byte stream whose sending direction can be closed while reading continues (TCP half-close)."""
-
-    async def read(self) -> bytes:
-        """Returns the next bytes; ``b""`` at EOF."""
-
-    async def write(self, data: bytes) -> None:
-        """Sends data, waiting while the send buffer is full."""
-
-    async def write_eof(self) -> None:
-        """Closes the sending direction only."""
-
-    def close(self) -> None:
-        """Drops the connection."""
 
 
 class PlainPipe:

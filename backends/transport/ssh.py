@@ -10,6 +10,9 @@ from urllib.parse import unquote, urlsplit
 
 from msgspec.structs import replace
 
+from backends.access.status import LinkPhase, NodeAccessStatus
+from backends.access.target import SshTarget
+from backends.api import Capability, Completed, ExecRequest, ExecSession, NodeLink, TcpPipe
 from backends.contexts import EndpointSpec
 from backends.errors import (
     AuthRefused,
@@ -21,15 +24,15 @@ from backends.errors import (
     TimedOut,
     Unreachable,
 )
-from backends.ssh.channels import open_session, open_unix
+from backends.model import EngineInfo
+from backends.ssh.channels import open_session, open_tcp, open_unix
 from backends.ssh.direct import DirectClient
 from backends.ssh.engine_access import EngineAccess, EngineAccessFinder
 from backends.ssh.pool import SshLink, SshPool
 from backends.ssh.relay import Client, Relay
-from backends.ssh.report import LinkPhase, NodeAccessStatus
 from backends.ssh.resolve import Resolution, TargetResolver
 from backends.ssh.sessions import Sessions, SessionSlot
-from backends.ssh.target import SshTarget
+from backends.ssh.shell import open_shell, run_on
 from backends.transport.base import PrivateDirectory
 
 if TYPE_CHECKING:
@@ -38,11 +41,10 @@ if TYPE_CHECKING:
 Resolve = Callable[[], Awaitable[Resolution]]
 
 
-class SshTransport:
-    """Makes a remote Docker engine available on a local unix socket, relayed over SSH.
+class SshNodeLink(NodeLink):
+    """Link to a node over SSH. Holds its SSH connection from ``open`` to ``close``."""
 
-    Implements ``backends.api.Transport``. Holds its SSH connection from ``open`` to ``close``.
-    """
+    access_status: NodeAccessStatus
 
     def __init__(
         self,
@@ -52,8 +54,13 @@ class SshTransport:
         endpoint: str,
         sudo: bool = False,
         on_reconnect: Callable[[], None] | None = None,
+        on_retry: Callable[[], None] = lambda: None,
     ) -> None:
-        """``resolve`` returns the SSH destinations to try; ``sudo`` allows ``sudo -n docker``."""
+        """``resolve`` returns the SSH destinations to try; ``sudo`` allows ``sudo -n docker``.
+
+        ``on_reconnect`` is called when a lost connection is restored, and ``on_retry`` when the user asks for a retry.
+        """
+        self.endpoint, self.sudo, self.shared, self._on_retry = endpoint, sudo, self, on_retry
         self._resolve, self._pool, self._endpoint, self._sudo = resolve, pool, endpoint, sudo
         self.on_reconnect = on_reconnect
         self._resolution: Resolution | None = None
@@ -71,11 +78,6 @@ class SshTransport:
         """Called whenever ``access_status``, the status of the SSH connection, changes."""
 
     @property
-    def endpoint(self) -> str:
-        """The endpoint as ``ssh://user@host:port``, or as originally given if it has not been resolved yet."""
-        return self._link.target.url if self._link is not None else self._endpoint
-
-    @property
     def access_method(self) -> str:
         """A label that tells the user how the Docker engine is reached; empty until ``open`` is first called.
 
@@ -86,7 +88,7 @@ class SshTransport:
 
     @property
     def link(self) -> SshLink | None:
-        """The SSH connection in use, on which shells and commands can also be run on the remote machine."""
+        """The SSH connection in use; ``None`` until a login has succeeded."""
         return self._link
 
     async def open(self) -> str:
@@ -103,6 +105,29 @@ class SshTransport:
                 self._update_reach(problem=error)
                 raise
 
+    def lacks(self, capability: Capability, engine: EngineInfo | None = None) -> Unreachable | None:
+        """Everything is available once the login has succeeded, even if the engine then refuses the user."""
+        return self._not_connected() if self._link is None else None
+
+    async def run(self, command: str, *, limit: float = 30.0) -> Completed:
+        return await run_on(self._pool, self._target(), command, limit=limit)
+
+    async def shell(self, request: ExecRequest) -> ExecSession:
+        command, term = " ".join(request.command), "xterm-256color" if request.tty else ""
+        return await open_shell(self._pool, self._target(), command=command, size=request.size, term=term)
+
+    async def connect(self, host: str, port: int) -> TcpPipe:
+        async with self._pool.lease(self._target()) as link:
+            return await open_tcp(link, host, port)
+
+    def _target(self) -> SshTarget:
+        if self._link is None:
+            raise self._not_connected()
+        return self._link.target
+
+    def _not_connected(self) -> Unreachable:
+        return Unreachable(f"{self._endpoint.removeprefix('ssh://')} is not connected.")
+
     async def close(self) -> None:
         if self._relay is not None:
             await self._relay.close()
@@ -117,21 +142,17 @@ class SshTransport:
 
         Rejected logins and declined prompts are cleared, and the host's SSH settings will be looked up again.
         """
+        self._on_retry()
         for target in self.access_status.targets:
             self._pool.allow(target)
-        self._resolution = None
+        self._resolution, self.sudo = None, self._sudo
         if self._link is None or self._link.report.phase is not LinkPhase.UP or self._single_session:
             await self._release_link()  # also where the server's session limit may have changed
-
-    @property
-    def sudo(self) -> bool:
-        """Whether ``sudo -n`` may be used on the remote machine."""
-        chosen = self._resolution.sudo if self._resolution is not None else None
-        return self._sudo if chosen is None else chosen
 
     async def _open(self) -> str:
         if self._resolution is None:
             self._resolution = await self._resolve()
+            self.sudo = self._sudo if self._resolution.sudo is None else self._resolution.sudo
             self._update_reach(targets=self._resolution.targets, skipped=self._resolution.skipped)
             if self._link is not None and self._link.target not in self._resolution.targets:
                 await self._release_link()  # the target has changed
@@ -139,6 +160,7 @@ class SshTransport:
                 raise Unreachable("This is the local node: it is not reached over SSH.")
         if self._link is None:
             self._link = await self._connect(self._resolution.targets)
+            self.endpoint = self._link.target.url
         link = self._link
         await link.connect()
         self._was_up = True
@@ -168,7 +190,7 @@ class SshTransport:
 
     async def _release_link(self) -> None:
         self._set_direct(None)
-        self._link = None
+        self._link, self.endpoint = None, self._endpoint
         await self._stack.aclose()
 
     async def _connect(self, targets: tuple[SshTarget, ...]) -> SshLink:
@@ -282,10 +304,6 @@ class SshTransport:
         return self._relay is not None and self._relay.drop_optional()
 
     @property
-    def shared(self) -> SshTransport:
-        return self
-
-    @property
     def saturation_reason(self) -> str:
         sessions = self._limited_sessions
         if sessions is None or not sessions.is_saturated:
@@ -327,8 +345,8 @@ def _single_session_error(link: SshLink) -> Unreachable:
     )
 
 
-def transport_of(spec: EndpointSpec, pool: SshPool, resolver: TargetResolver, *, sudo: bool = False) -> SshTransport:
-    """Creates an unopened transport for an ``ssh://`` endpoint."""
+def link_of(spec: EndpointSpec, pool: SshPool, resolver: TargetResolver, *, sudo: bool = False) -> SshNodeLink:
+    """Creates an unopened link for an ``ssh://`` endpoint."""
 
     parts = urlsplit(spec.url)
 
@@ -347,12 +365,12 @@ def transport_of(spec: EndpointSpec, pool: SshPool, resolver: TargetResolver, *,
         return Resolution((target,), socket=path, use_remote_context=True)
 
     shown = f"ssh://{parts.netloc.rpartition('@')[2]}" if parts.password else spec.url
-    return SshTransport(resolve, pool, endpoint=shown, sudo=sudo)
+    return SshNodeLink(resolve, pool, endpoint=shown, sudo=sudo)
 
 
-def default_transport(spec: EndpointSpec) -> SshTransport:
-    """Creates a non-interactive SSH transport, which never prompts for a password or host key.
+def default_link(spec: EndpointSpec) -> SshNodeLink:
+    """Creates a non-interactive SSH link, which never prompts for a password or host key.
 
-    The transport gets its own connection pool.
+    The link gets its own connection pool.
     """
-    return transport_of(spec, SshPool(), TargetResolver())
+    return link_of(spec, SshPool(), TargetResolver())

@@ -7,34 +7,29 @@ import os
 import socket
 import ssl
 
+from backends.api import NodeLink, TcpPipe
 from backends.contexts import EndpointSpec, TlsMaterial
 from backends.engine.request_defaults import defaults_for
 from backends.errors import BackendError, PermissionRefused, TimedOut, Unreachable, last_address
 from backends.transport.base import PrivateDirectory
-from backends.transport.pipe import PlainPipe, TcpPipe, TlsPipe, relay
+from backends.transport.pipe import PlainPipe, TlsPipe, relay
 
 _CONNECT_TIMEOUT = 10.0
 
 
-class TcpTransport:
-    """Transport to an engine at a ``tcp://`` endpoint, with or without TLS.
+class TcpNodeLink(NodeLink):
+    """Link to an engine at a ``tcp://`` endpoint, with or without TLS.
 
     It works as a local proxy. It listens on a private unix socket, and forwards each client over a separate TCP
     connection.
     """
 
-    shared = None
-
     def __init__(self, spec: EndpointSpec) -> None:
-        self._spec = spec
+        self._spec, self.endpoint = spec, spec.url
         self._directory: PrivateDirectory | None = None
         self._server: asyncio.Server | None = None
         self._context: ssl.SSLContext | None = None
         self._clients: set[asyncio.Task[None]] = set()
-
-    @property
-    def endpoint(self) -> str:
-        return self._spec.url
 
     async def open(self) -> str:
         """Checks that the engine responds, and returns the path of a local unix socket that relays to it.

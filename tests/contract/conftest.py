@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import ssl
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 
@@ -82,13 +83,15 @@ async def simulated(api: str = "") -> AsyncIterator[str]:
 
 
 @contextlib.asynccontextmanager
-async def over_tcp(socket_path: str) -> AsyncIterator[str]:
+async def over_tcp(socket_path: str, tls: ssl.SSLContext | None = None) -> AsyncIterator[str]:
     """Serves a unix socket on a TCP port."""
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         task = asyncio.current_task()
         assert task is not None
         tasks.add(task)
+        if tls is not None:
+            writer.write_eof = writer.close  # asyncio's TLS cannot half-close
         client = PlainPipe(reader, writer)
         engine = PlainPipe(*await asyncio.open_unix_connection(socket_path))
         try:
@@ -101,7 +104,7 @@ async def over_tcp(socket_path: str) -> AsyncIterator[str]:
             tasks.discard(task)
 
     tasks: set[asyncio.Task[None]] = set()
-    server = await asyncio.start_server(serve, "127.0.0.1", 0)
+    server = await asyncio.start_server(serve, "127.0.0.1", 0, ssl=tls)
     try:
         yield f"tcp://127.0.0.1:{server.sockets[0].getsockname()[1]}"
     finally:

@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
+from backends.access.target import SshTarget as Login
 from backends.engine.client import SdkEngine
 from backends.ssh import dial
 from backends.ssh.engine_access import EngineAccessFinder
 from backends.ssh.pool import SshPool
 from backends.ssh.resolve import Resolution
-from backends.ssh.target import SshTarget as Login
-from backends.transport.ssh import SshTransport
+from backends.transport.ssh import SshNodeLink
 from tests.contract import test_engine_contract, test_engine_contract_exec, test_engine_contract_streams
 from tests.contract.conftest import Target, simulated
 from tests.lab.ssh import login, sockets_in
@@ -52,7 +52,7 @@ async def target(
         async def resolve() -> Resolution:
             return Resolution((destination,))
 
-        transport = SshTransport(resolve, pool, endpoint=f"ssh://{destination}")
+        transport = SshNodeLink(resolve, pool, endpoint=f"ssh://{destination}")
         engine = SdkEngine(transport)
         stack.push_async_callback(engine.aclose)
         await engine.connect()

@@ -9,6 +9,7 @@ from dataclasses import replace
 
 import pytest
 
+from backends.access.status import LinkPhase
 from backends.engine.client import SdkEngine
 from backends.errors import (
     BackendError,
@@ -22,10 +23,9 @@ from backends.errors import (
 from backends.model import Event, Kind
 from backends.ssh import dial
 from backends.ssh.pool import SshPool
-from backends.ssh.report import LinkPhase
 from backends.ssh.resolve import Resolution
 from backends.ssh.shell import open_shell, run_on
-from backends.transport.ssh import SshTransport
+from backends.transport.ssh import SshNodeLink
 from tests.lab.lab import Lab
 from tests.lab.ssh import login, sockets_in, ssh_lab
 from tests.unit.ssh.ssh_double import until
@@ -46,13 +46,13 @@ async def pool(ssh_lab: Lab, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[S
 @contextlib.asynccontextmanager
 async def engine_on(
     lab: Lab, pool: SshPool, node: str, *, user: str = "", sudo: bool = False
-) -> AsyncIterator[tuple[SdkEngine, SshTransport]]:
+) -> AsyncIterator[tuple[SdkEngine, SshNodeLink]]:
     target = await login(lab, node, user=user)
 
     async def resolve() -> Resolution:
         return Resolution((target,), sudo=sudo)
 
-    transport = SshTransport(resolve, pool, endpoint=f"ssh://{node}")
+    transport = SshNodeLink(resolve, pool, endpoint=f"ssh://{node}")
     engine = SdkEngine(transport)
     try:
         yield engine, transport

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from backends.api import Cluster, ExecRequest, ExecSession, Filters, Interest, Json, LogBatch, LogOptions, RequestStats
 from backends.cluster import EngineCluster
+from backends.contexts import EndpointSpec
 from backends.errors import Disconnected, NotManager, Unreachable
 from backends.model import (
     Container,
@@ -28,6 +29,7 @@ from backends.model import (
     Task,
     Value,
 )
+from backends.transport.base import transport_for
 
 START = 1_700_000_000.0
 NODE = "node-1"
@@ -95,6 +97,7 @@ class ScriptedEngine:
 
     def __init__(self, clock: ManualClock, *, manager: bool = True, node_id: str = NODE) -> None:
         self.clock = clock
+        self.link = transport_for(EndpointSpec("tcp://127.0.0.1:1"))  # never opened
         membership = SwarmMembership(
             node_id=node_id, state="active" if node_id else "inactive", control_available=manager, managers=1
         )

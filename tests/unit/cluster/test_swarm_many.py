@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 
-from backends.api import Interest, Transport
+from backends.api import Interest, NodeLink
 from backends.machines import Machines
 from backends.model import Kind, Node
 from backends.swarm import SwarmCluster
@@ -19,7 +19,7 @@ async def test_thousand_nodes_are_added_without_recursion() -> None:
     manager.put(*(Node(id=f"n{number}", hostname=f"n{number}") for number in range(1000)))
     depths: list[int] = []
 
-    def engine_for(transport: Transport) -> ScriptedEngine:
+    def engine_for(transport: NodeLink) -> ScriptedEngine:
         depths.append(len(inspect.stack(0)))
         engine = ScriptedEngine(clock, node_id="elsewhere")
         engine.kill()
@@ -49,7 +49,7 @@ async def test_duplicate_hostnames_are_distinguished_by_address() -> None:
     machines = Machines()
     seen: dict[str, list[str]] = {}
 
-    def engine_for(transport: Transport) -> ScriptedEngine:
+    def engine_for(transport: NodeLink) -> ScriptedEngine:
         engine = ScriptedEngine(clock, node_id="elsewhere")
         engine.kill()
         return engine
@@ -59,10 +59,10 @@ async def test_duplicate_hostnames_are_distinguished_by_address() -> None:
     cluster.watch(interest)
     await cluster.start()
     try:
-        while len(machines._transports) < 3:
+        while len(cluster._links) < 3:
             await clock.advance(0.1)
         # WHEN their SSH targets are resolved
-        for node_id, transport in machines._transports.items():
+        for node_id, transport in cluster._links.items():
             seen[node_id] = [target.host for target in (await transport._resolve()).targets]
     finally:
         await cluster.aclose()

@@ -19,7 +19,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from backends.api import Transport
+from backends.api import NodeLink
 from backends.contexts import EndpointSpec, TlsMaterial
 from backends.errors import PermissionRefused, TimedOut, Unreachable
 from backends.transport import tls
@@ -141,7 +141,7 @@ def material(authority: Authority, *, client: bool = True) -> TlsMaterial:
 
 
 @contextlib.asynccontextmanager
-async def opened(port: int, tls_material: TlsMaterial | None) -> AsyncIterator[tuple[Transport, str]]:
+async def opened(port: int, tls_material: TlsMaterial | None) -> AsyncIterator[tuple[NodeLink, str]]:
     transport = transport_for(EndpointSpec(f"tcp://127.0.0.1:{port}", tls=tls_material))
     try:
         yield transport, await transport.open()

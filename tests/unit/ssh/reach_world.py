@@ -6,6 +6,9 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
+from backends.access.questions import Question, QuestionKind
+from backends.access.status import LinkPhase, LinkReport, LoginStep, NodeAccessStatus
+from backends.access.target import SettingSource, SshTarget
 from backends.errors import (
     AuthRefused,
     BackendError,
@@ -15,9 +18,6 @@ from backends.errors import (
     TimedOut,
 )
 from backends.model import Key, Kind, Link, LinkState, Node, Snapshot, Task
-from backends.ssh.questions import Question, QuestionKind
-from backends.ssh.report import LinkPhase, LinkReport, LoginStep, NodeAccessStatus
-from backends.ssh.target import SettingSource, SshTarget
 from tests.unit.actions.support import MANAGER, by_id, container, swarm
 from tui.tables.spec import RenderContext
 

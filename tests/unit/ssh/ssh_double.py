@@ -12,8 +12,8 @@ from typing import Any
 
 import asyncssh
 
-from backends.ssh.questions import Question
-from backends.ssh.target import SshTarget
+from backends.access.questions import Question
+from backends.access.target import SshTarget
 
 
 @functools.cache

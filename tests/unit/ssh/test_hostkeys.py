@@ -11,9 +11,9 @@ from pathlib import Path
 import asyncssh
 import pytest
 
+from backends.access.target import SshTarget
 from backends.errors import HostKeyChanged, HostKeyRefused, HostKeyRevoked, HostKeyUnknown, Unreachable
 from backends.ssh.hostkeys import HostKeyEntry, KnownHosts, _File, hash_name, matches, remember
-from backends.ssh.target import SshTarget
 from tests.unit.ssh.ssh_double import key, rsa_key
 
 MINE = key("mine").convert_to_public()

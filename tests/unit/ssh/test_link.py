@@ -15,6 +15,9 @@ from asyncssh.constants import MSG_GLOBAL_REQUEST
 from asyncssh.logging import SSHLogger
 from asyncssh.packet import Boolean, String
 
+from backends.access.questions import YES, QuestionKind
+from backends.access.status import LinkPhase
+from backends.access.target import SshTarget
 from backends.errors import (
     AuthRefused,
     BackendError,
@@ -28,9 +31,6 @@ from backends.errors import (
 )
 from backends.ssh import attempt, dial
 from backends.ssh.pool import SshPool
-from backends.ssh.questions import YES, QuestionKind
-from backends.ssh.report import LinkPhase
-from backends.ssh.target import SshTarget
 from tests.unit.ssh.ssh_double import Rules, ScriptedUser, key, rsa_key, ssh_host, until
 
 

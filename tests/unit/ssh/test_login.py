@@ -15,14 +15,14 @@ from types import SimpleNamespace
 import asyncssh
 import pytest
 
+from backends.access.questions import QuestionKind
+from backends.access.status import LinkPhase
+from backends.access.target import SshTarget
 from backends.errors import AuthRefused
 from backends.ssh import problems
 from backends.ssh.keys import public_line
 from backends.ssh.offers import LoginRecord
 from backends.ssh.pool import SshPool
-from backends.ssh.questions import QuestionKind
-from backends.ssh.report import LinkPhase
-from backends.ssh.target import SshTarget
 from tests.unit.ssh import ssh_double
 from tests.unit.ssh.ssh_double import Rules, ScriptedUser, key, rsa_key, ssh_host, until
 

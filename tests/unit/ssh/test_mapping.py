@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from backends.ssh.target import NodeMapping
+from backends.access.target import NodeMapping
 from tests.unit.ssh import reach_world as world
 from tests.unit.test_config import settings_of_sample
 from tui.config import load

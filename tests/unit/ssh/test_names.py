@@ -6,8 +6,16 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from backends.ssh.names import SshHop, format_address, is_host, is_user, parse_hop, parse_hops, reachable_address
-from backends.ssh.target import SshTarget
+from backends.access.names import (
+    LoginAddress,
+    format_address,
+    is_host,
+    is_user,
+    parse_hop,
+    parse_hops,
+    reachable_address,
+)
+from backends.access.target import SshTarget
 
 
 @pytest.mark.parametrize("text", ["worker-1", "a.example.net", "10.0.0.1", "fd00::1", "fe80::1%eth0", "node_7", "7"])
@@ -80,16 +88,16 @@ def test_reachable_address_of_a_node(reported: str, usable: str) -> None:
 @pytest.mark.parametrize(
     ("text", "expected"),
     [
-        ("gate", SshHop("gate")),
-        ("ops@gate", SshHop("gate", "ops")),
-        ("ops@gate:2222", SshHop("gate", "ops", 2222)),
-        ("[fd00::1]:22", SshHop("fd00::1", "", 22)),
-        ("ops@fd00::1", SshHop("fd00::1", "ops")),
-        ("ssh://ops@gate:2222", SshHop("gate", "ops", 2222)),
-        ("a@domain@gate", SshHop("gate", "a@domain")),
+        ("gate", LoginAddress("gate")),
+        ("ops@gate", LoginAddress("gate", "ops")),
+        ("ops@gate:2222", LoginAddress("gate", "ops", 2222)),
+        ("[fd00::1]:22", LoginAddress("fd00::1", "", 22)),
+        ("ops@fd00::1", LoginAddress("fd00::1", "ops")),
+        ("ssh://ops@gate:2222", LoginAddress("gate", "ops", 2222)),
+        ("a@domain@gate", LoginAddress("gate", "a@domain")),
     ],
 )
-def test_hop_is_parsed(text: str, expected: SshHop) -> None:
+def test_hop_is_parsed(text: str, expected: LoginAddress) -> None:
     assert parse_hop(text) == expected
 
 
@@ -100,7 +108,7 @@ def test_invalid_hop_is_rejected(text: str) -> None:
 
 
 def test_a_chain_of_hops() -> None:
-    assert parse_hops("a,ops@b:23") == (SshHop("a"), SshHop("b", "ops", 23))
+    assert parse_hops("a,ops@b:23") == (LoginAddress("a"), LoginAddress("b", "ops", 23))
     assert parse_hops("none") == parse_hops("") == ()
 
 
@@ -110,7 +118,7 @@ def test_a_chain_of_hops() -> None:
 )
 def test_formatted_address_round_trips(host: str, port: int, text: str) -> None:
     assert format_address(host, port, "u") == text
-    assert parse_hop(text) == SshHop(host, "u", 0 if port == 22 else port)
+    assert parse_hop(text) == LoginAddress(host, "u", 0 if port == 22 else port)
 
 
 @pytest.mark.parametrize(

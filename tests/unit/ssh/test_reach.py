@@ -7,9 +7,9 @@ from dataclasses import replace
 import msgspec
 import pytest
 
+from backends.access.questions import Question, QuestionKind
+from backends.access.status import LinkPhase
 from backends.model import ClockOffset, Key, Kind, LinkState
-from backends.ssh.questions import Question, QuestionKind
-from backends.ssh.report import LinkPhase
 from tests.unit.actions.support import MANAGER, WEB
 from tests.unit.ssh import reach_world as world
 from tui.actions.exec_targets import exec_targets

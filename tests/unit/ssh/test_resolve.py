@@ -10,14 +10,14 @@ from pathlib import Path
 
 import pytest
 
+from backends.access.target import NodeMapping, SshTarget, mapping_of
 from backends.contexts import EndpointSpec
 from backends.errors import TimedOut, Unreachable
 from backends.ssh import config as ssh_config
 from backends.ssh.config import SshConfig, local_user
 from backends.ssh.pool import SshPool
 from backends.ssh.resolve import TargetResolver
-from backends.ssh.target import NodeMapping, SshTarget, mapping_of
-from backends.transport.ssh import transport_of
+from backends.transport.ssh import link_of
 from tests.unit.ssh.ssh_double import until
 
 
@@ -317,7 +317,7 @@ async def test_ssh_config_is_cached_until_forgotten(tmp_path: Path) -> None:
 )
 async def test_an_endpoint_of_docker(tmp_path: Path, program: str, url: str, login: str, path: str) -> None:
     pool = SshPool()
-    transport = transport_of(EndpointSpec(url, origin="--host"), pool, resolver(tmp_path, program))
+    transport = link_of(EndpointSpec(url, origin="--host"), pool, resolver(tmp_path, program))
     resolution = await transport._resolve()
     assert (str(resolution.targets[0]), resolution.socket, resolution.use_remote_context) == (login, path, True)
     assert transport.endpoint == url
@@ -326,7 +326,7 @@ async def test_an_endpoint_of_docker(tmp_path: Path, program: str, url: str, log
 
 async def test_a_password_in_an_address_is_neither_used_nor_shown(tmp_path: Path) -> None:
     pool = SshPool()
-    transport = transport_of(EndpointSpec("ssh://ops:s3cret@worker"), pool, resolver(tmp_path, ""))
+    transport = link_of(EndpointSpec("ssh://ops:s3cret@worker"), pool, resolver(tmp_path, ""))
     assert "s3cret" not in transport.endpoint
     with pytest.raises(Unreachable, match="password") as caught:
         await transport.open()

@@ -26,7 +26,7 @@ from backends.ssh.shell import open_shell
 from backends.state.feed import watchdog
 from backends.state.feed.fetcher import Fetcher
 from backends.state.feed.watchdog import EngineWatchdog
-from backends.transport.ssh import SshTransport
+from backends.transport.ssh import SshNodeLink
 from tests.unit.cluster.scripted import ManualClock, ScriptedEngine
 from tests.unit.ssh.ssh_double import Rules, SshHost, dial_stdio, ssh_host, until
 
@@ -165,7 +165,7 @@ async def narrow(folder: Path, sessions: int = 2) -> AsyncIterator[tuple[EngineC
         async def resolve() -> Resolution:
             return Resolution((host.target(folder),))
 
-        engine = SdkEngine(SshTransport(resolve, pool, endpoint="ssh://worker"))
+        engine = SdkEngine(SshNodeLink(resolve, pool, endpoint="ssh://worker"))
         cluster = EngineCluster(engine, interest=Interest(kinds=frozenset({Kind.CONTAINER})), chance=lambda: 0.0)
         stack.push_async_callback(cluster.aclose)
         await cluster.start()

@@ -12,6 +12,9 @@ from typing import Any
 
 import pytest
 
+from backends.access.questions import YES
+from backends.access.status import LinkPhase
+from backends.access.target import SshTarget
 from backends.contexts import EndpointSpec
 from backends.errors import (
     AuthRefused,
@@ -25,13 +28,10 @@ from backends.errors import (
 from backends.ssh import channels
 from backends.ssh.engine_access import facts_command
 from backends.ssh.pool import SshLink, SshPool
-from backends.ssh.questions import YES
-from backends.ssh.report import LinkPhase
 from backends.ssh.resolve import Resolution
 from backends.ssh.shell import run
-from backends.ssh.target import SshTarget
 from backends.transport.base import transport_for
-from backends.transport.ssh import SshTransport
+from backends.transport.ssh import SshNodeLink
 from tests.unit.ssh.ssh_double import Rules, ScriptedUser, SshHost, dial_stdio, key, prints, ssh_host, until
 
 PING = b"GET /_ping HTTP/1.1\r\n\r\n"
@@ -75,13 +75,13 @@ async def transported(
     socket: str = "",
     chosen: bool = False,
     **options: Any,
-) -> AsyncIterator[SshTransport]:
+) -> AsyncIterator[SshNodeLink]:
     pool = SshPool(prompter)
 
     async def resolve() -> Resolution:
         return Resolution(targets, sudo=sudo, socket=socket, use_remote_context=chosen)
 
-    transport = SshTransport(resolve, pool, endpoint="ssh://worker", **options)
+    transport = SshNodeLink(resolve, pool, endpoint="ssh://worker", **options)
     try:
         yield transport
     finally:
@@ -586,7 +586,7 @@ async def test_retry_picks_up_changed_settings(tmp_path: Path, engine: str) -> N
         async def resolve() -> Resolution:
             return Resolution((host.target(tmp_path),), sudo=allowed)
 
-        transport = SshTransport(resolve, pool, endpoint="ssh://worker")
+        transport = SshNodeLink(resolve, pool, endpoint="ssh://worker")
         try:
             with pytest.raises(PermissionRefused):
                 await transport.open()

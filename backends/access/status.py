@@ -1,4 +1,4 @@
-"""Immutable reports of SSH connection state, for the UI."""
+"""Immutable reports of how a node is reached, for the UI."""
 
 from __future__ import annotations
 
@@ -6,12 +6,12 @@ import enum
 
 from msgspec import Struct
 
+from backends.access.target import SshTarget
 from backends.errors import BackendError
-from backends.ssh.target import SshTarget
 
 
 class LinkPhase(enum.StrEnum):
-    """State of an SSH connection."""
+    """State of a connection that needs a login."""
 
     IDLE = "idle"
     """Not connected, because the connection has not been needed yet."""
@@ -28,7 +28,7 @@ class LinkPhase(enum.StrEnum):
 
 
 class LoginStep(Struct, frozen=True):
-    """One step of an SSH connection attempt and its result.
+    """One step of a connection attempt and its result.
 
     ``name`` is ``connect``, ``host key``, ``login``, ``forward``, ``dial-stdio`` or ``sudo``.
     """
@@ -41,7 +41,7 @@ class LoginStep(Struct, frozen=True):
 
 
 class LinkReport(Struct, frozen=True):
-    """State of an SSH connection. Times are in seconds since the epoch."""
+    """State of a login and its connection. Times are in seconds since the epoch."""
 
     target: SshTarget
     phase: LinkPhase = LinkPhase.IDLE
@@ -60,7 +60,7 @@ class LinkReport(Struct, frozen=True):
 
 
 class NodeAccessStatus(Struct, frozen=True):
-    """Status of SSH access to a node's engine: the addresses to try, and the method that worked or the error."""
+    """Status of access to a node's engine: the addresses to try, and the method that worked or the error."""
 
     targets: tuple[SshTarget, ...] = ()
     """SSH targets to try, best first: the host from the user's settings for the node, or else its host name and

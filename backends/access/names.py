@@ -62,7 +62,7 @@ def reachable_address(text: str) -> str:
     return "" if unroutable or not is_address(host) else host
 
 
-class SshHop(Struct, frozen=True):
+class LoginAddress(Struct, frozen=True):
     """Parts of ``[user@]host[:port]``; missing ones are empty or 0."""
 
     host: str
@@ -70,22 +70,22 @@ class SshHop(Struct, frozen=True):
     port: int = 0
 
 
-def parse_hop(text: str) -> SshHop:
+def parse_hop(text: str) -> LoginAddress:
     """Parses ``[user@]host[:port]`` as ``ssh -J`` does. Raises ``ValueError``."""
     match = _HOP.match(text.strip())
     if match is None:
         # An IPv6 address without brackets has no port.
         user, at, host = text.strip().rpartition("@")
         if is_address(host) and (not at or is_user(user)):
-            return SshHop(host, user)
+            return LoginAddress(host, user)
         raise ValueError(f"{text!r} is not [user@]host[:port]")
-    parsed = SshHop(match["v6"] or match["host"], match["user"] or "", int(match["port"] or 0))
+    parsed = LoginAddress(match["v6"] or match["host"], match["user"] or "", int(match["port"] or 0))
     if not is_host(parsed.host) or (parsed.user and not is_user(parsed.user)) or parsed.port > 65535:
         raise ValueError(f"{text!r} is not [user@]host[:port]")
     return parsed
 
 
-def parse_hops(text: str) -> tuple[SshHop, ...]:
+def parse_hops(text: str) -> tuple[LoginAddress, ...]:
     """Parses a comma-separated list of jump hosts. ``none`` or an empty string means no jump hosts.
 
     Raises ``ValueError`` if a host is invalid.

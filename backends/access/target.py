@@ -6,7 +6,7 @@ import fnmatch
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from backends.ssh.names import format_address
+from backends.access.names import format_address
 
 #: Login methods in order, as OpenSSH does (``PreferredAuthentications``, ssh_config(5)).
 METHODS = ("publickey", "keyboard-interactive", "password")

@@ -17,7 +17,7 @@ YES = "yes"
 
 
 class QuestionKind(enum.StrEnum):
-    """Kind of input that an SSH login needs from the user."""
+    """Kind of input that a login needs from the user."""
 
     PASSPHRASE = "passphrase"
     PASSWORD = "password"
@@ -29,7 +29,7 @@ class QuestionKind(enum.StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Question:
-    """A prompt shown during an SSH login, such as for a password or to trust a host key."""
+    """A prompt shown during a login, such as for a password or to trust a host key."""
 
     kind: QuestionKind
     what: str
@@ -59,12 +59,12 @@ class Question:
 
     @property
     def key(self) -> tuple[QuestionKind, str]:
-        """The key under which the user's reply, such as an SSH password, is cached."""
+        """The key under which the user's reply, such as a password, is cached."""
         return self.kind, self.what
 
 
 class Questions(Protocol):
-    """Interface through which the SSH code asks the user for input, such as a password."""
+    """Interface through which a link asks the user for input, such as a password."""
 
     async def ask(self, question: Question) -> str | None:
         """Shows the prompt and returns the user's answer, or ``None`` if the user declines.
@@ -75,7 +75,7 @@ class Questions(Protocol):
 
 
 class Answers:
-    """Caches the user's answers to SSH prompts in memory, and tracks the prompts that are still open."""
+    """Caches the user's answers to prompts in memory, and tracks the prompts that are still open."""
 
     def __init__(self, questions: Questions | None = None) -> None:
         """``questions`` shows prompts to the user. If it is ``None``, every prompt is declined."""
@@ -87,7 +87,7 @@ class Answers:
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
-        """The unanswered SSH login prompts in order, each with the number of logins that wait for its answer."""
+        """The unanswered login prompts in order, each with the number of logins that wait for its answer."""
         return tuple((entry.question, entry.waiters) for entry in self._open.values())
 
     def on_change(self, listener: Callable[[], None]) -> None:
@@ -116,7 +116,7 @@ class Answers:
         self._declined.add(key)
 
     def allow(self) -> None:
-        """Forgets which SSH prompts the user declined, such as for a password, so that they can be shown again.
+        """Forgets which prompts the user declined, such as for a password, so that they can be shown again.
 
         Called when the user retries a connection.
         """
