@@ -18,6 +18,8 @@ from backends.errors import Unreachable
 from backends.model import Changes, EngineInfo, Event, Key, Kind, NetworkCheckFault, Node, Snapshot, Swarm, Value
 
 if TYPE_CHECKING:
+    from socket import socket as Socket
+
     from backends.access.questions import Question
     from backends.access.status import NodeAccessStatus
     from backends.access.target import NodeMapping
@@ -75,6 +77,34 @@ class TcpPipe(Protocol):
         """Drops the connection."""
 
 
+class StreamUse(enum.StrEnum):
+    """What a stream to a node is used for, which decides its priority on a link that carries only a few."""
+
+    SHORT = "short"
+    """A short-lived request."""
+    LONG = "long"
+    """Interactive or long-lived work: a shell, a command in a container, a log."""
+    SPARE = "spare"
+    """Optional stream that may be dropped: events, statistics."""
+
+
+class EngineStream(TcpPipe, Protocol):
+    """A connection to an engine's API, which may carry several requests in turn. Its methods raise ``OSError``.
+
+    ``close`` never waits, and ends a ``read`` or ``write`` in progress.
+    """
+
+    socket: Socket | None = None
+    """The socket, if the stream is nothing more than that. A thread may take it over, to bypass the event loop."""
+
+    def rest(self) -> None:
+        """Declares that no request is in progress. Until ``reuse``, the link may close the stream to make room."""
+        return None
+
+    def reuse(self, use: StreamUse) -> bool:
+        """Claims a resting stream for the next request. Returns ``False`` if it has ended or holds unread data."""
+
+
 class Capability(enum.Enum):
     """What a ``NodeLink`` may be able to do, besides reaching the node's engine."""
 
@@ -99,13 +129,21 @@ class NodeLink(Protocol):
     """How the node is reached, or why it is not; ``None`` if the link needs no login."""
     is_local: bool = False
     """True if commands run on the machine that dnet-tui runs on."""
+    socket_path: str = ""
+    """A unix socket on this machine that leads to the engine, if there is one; set by ``open``."""
     sudo: bool = False
     """Whether the user allows ``sudo -n`` on the node."""
 
-    async def open(self) -> str:
-        """Returns the path of a unix socket that reaches the engine. May be called again after a disconnect.
+    async def open(self) -> None:
+        """Logs in if necessary, and checks that the engine can be dialled. May be called again after a disconnect.
 
         Raises ``Unreachable``, ``PermissionRefused`` or ``TimedOut``.
+        """
+
+    async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
+        """Opens a stream to the engine. Raises ``OSError`` or ``BackendError``.
+
+        It fails at once while the link is down: ``open`` reconnects, and reports the reason.
         """
 
     def lacks(self, capability: Capability, engine: EngineInfo | None = None) -> Unreachable | None:

@@ -29,11 +29,11 @@ class DemoTransport(SocketLink):
         self._scene = scene
         self._server: ThreadedFakeServer | None = None
 
-    async def open(self) -> str:
-        """Builds the simulated swarm on first use and returns its socket path."""
+    async def open(self) -> None:
+        """Builds the simulated swarm on first use."""
         if self._server is None:
             self._server = await asyncio.to_thread(self._start)
-        return self._server.socket_path
+        self.socket_path = self._server.socket_path
 
     async def engine_of(self, node: str) -> str:
         """Returns the socket path of the simulated Docker engine on ``node``."""
@@ -73,9 +73,9 @@ class DemoNode(SocketLink):
         self._demo, self._node = demo, node
         self.endpoint = "simulated"
 
-    async def open(self) -> str:
-        """Starts the node's simulated engine on first use and returns its socket path."""
-        return await self._demo.engine_of(self._node)
+    async def open(self) -> None:
+        """Starts the node's simulated engine on first use."""
+        self.socket_path = await self._demo.engine_of(self._node)
 
 
 class DemoCluster(EngineCluster):

@@ -5,7 +5,7 @@ Opening it raises the error about the address, so that the UI displays it like a
 
 from __future__ import annotations
 
-from backends.api import NodeLink
+from backends.api import EngineStream, NodeLink, StreamUse
 from backends.errors import BackendError
 
 
@@ -16,5 +16,8 @@ class FailingTransport(NodeLink):
         self.endpoint = endpoint
         self._error = error
 
-    async def open(self) -> str:
+    async def open(self) -> None:
+        raise self._error
+
+    async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
         raise self._error

@@ -13,82 +13,63 @@ import io
 import json
 import socket
 import tarfile
-from collections.abc import Callable, Mapping
-from http.client import HTTPConnection, HTTPException, HTTPResponse
-from typing import BinaryIO, TypeVar, cast
-from urllib.parse import quote
+from collections.abc import Callable, Coroutine, Mapping
+from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar, cast
 
-from backends.api import PathStat
+from backends.api import EngineStream, PathStat
+from backends.engine.chunks import ResponseParser
 from backends.engine.exec import Caller
-from backends.engine.paths import segment
-from backends.engine.responses import error_message, status_error
-from backends.errors import Disconnected, NotFound
+from backends.engine.paths import segment, target
+from backends.engine.responses import COMPRESSED_STREAM, EngineResponse, error_message, is_compressed, status_error
+from backends.engine.threads import LoopCalls
+from backends.errors import BadResponse, Disconnected, NotFound
+
+if TYPE_CHECKING:
+    from backends.engine.sdk import SdkRequest
 
 _T = TypeVar("_T")
 #: Seconds without data after which a stream counts as lost; writing a large file to a slow disk takes a while.
 _IDLE_TIMEOUT = 120.0
 _BUFFER = 1024 * 1024
+#: Bytes per read from a socket, and per write through the event loop, which may have to encrypt them.
+_PIECE = 256 * 1024
 #: Bits of Go's ``os.FileMode``.
 _GO_FOLDER, _GO_LINK = 1 << 31, 1 << 27
 #: Device, pipe, socket, character device, irregular.
 _GO_SPECIAL = 1 << 26 | 1 << 25 | 1 << 24 | 1 << 21 | 1 << 19
 
 
-class _ArchiveConnection(HTTPConnection):
-    """HTTP connection to an engine's Unix socket, for one ``/containers/ID/archive`` request."""
+class _ArchiveConnection(io.RawIOBase):
+    """The connection of one archive request, for use by a thread.
+
+    As a file, it reads the response's body, and sends each write as one chunk of the request's body.
+    """
 
     def __init__(self, engine: Caller) -> None:
-        super().__init__("docker")
-        self._engine = engine
-        self.cancelled = False
+        self._http, self._api_version, self._calls = engine.http, engine.api_version, LoopCalls()
+        self._stream: EngineStream | None = None
+        self._parser = ResponseParser()
+        self._body = memoryview(b"")
 
-    def connect(self) -> None:
-        self.sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        self.sock.settimeout(_IDLE_TIMEOUT)
-        self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _BUFFER)
-        self.sock.connect(self._engine.socket_path)
-        if self.cancelled:  # before there was a socket to shut down
-            raise ConnectionAbortedError
-
-    def send_head(
-        self, method: str, container_id: str, path: str, headers: Mapping[str, str], over_folders: bool = False
+    def perform(
+        self, method: str, path: str, params: Mapping[str, str], produce: Callable[[BinaryIO], None] | None = None
     ) -> None:
-        """Sends the request line and headers of a request to ``/containers/ID/archive``, the API of ``docker cp``.
+        """Sends the request and waits for the response's head. Raises ``BackendError`` for an error status."""
+        from backends.engine import sdk
 
-        ``path`` is a file or directory in the container. ``over_folders`` lets an upload replace a directory with a
-        file, or a file with a directory.
-        """
-        defaults, query = self._engine.defaults, f"path={quote(path, errors='surrogateescape')}"
-        query += "" if over_folders else "&noOverwriteDirNonDir=true"
-        self.putrequest(
-            method,
-            f"{defaults.prefix}/v{self._engine.api_version}/containers/{segment(container_id)}/archive?{query}",
-            skip_host=True,
-            skip_accept_encoding=True,
-        )
-        for name, text in {**defaults.headers, **headers}.items():
-            self.putheader(name, text)
-        self.endheaders()
+        request = sdk.SdkRequest(method, target(path, self._api_version, params), body=produce)
+        sdk.perform(request, self._api_version, self._transmit)
 
-    def checked_response(self) -> HTTPResponse:
-        """Waits for the response. Raises ``BackendError`` for an error status."""
-        response = self.getresponse()
-        if response.status >= 300:
-            raise status_error(response.status, error_message(response.read(_BUFFER)))
-        return response
+    def readable(self) -> bool:
+        return True
 
-    def stop(self) -> None:
-        """Shuts down the socket, which ends the thread that uses the connection."""
-        self.cancelled = True
-        with contextlib.suppress(OSError, AttributeError):
-            self.sock.shutdown(socket.SHUT_RDWR)
-
-
-class _Chunks(io.RawIOBase):
-    """Writable file that sends each write as one chunk of the request body."""
-
-    def __init__(self, sock: socket.socket) -> None:
-        self._sock = sock
+    def readinto(self, buffer: Any) -> int:
+        while not self._body:
+            if self._parser.complete or not self._receive():
+                return 0
+        size = min(len(buffer), len(self._body))
+        buffer[:size], self._body = self._body[:size], self._body[size:]
+        return size
 
     def writable(self) -> bool:
         return True
@@ -96,20 +77,95 @@ class _Chunks(io.RawIOBase):
     def write(self, data: object) -> int:
         view = memoryview(cast(bytes, data))
         if view.nbytes:
-            self._sock.sendall(b"%x\r\n" % view.nbytes)
-            self._sock.sendall(view)
-            self._sock.sendall(b"\r\n")
+            self._send(b"%x\r\n" % view.nbytes, view, b"\r\n")
         return view.nbytes
+
+    def interrupt(self) -> None:
+        """Ends the thread that uses the connection. Call it on the event loop."""
+        self._calls.stop(interrupt=True)
+        if self._stream is not None and self._stream.socket is not None:
+            with contextlib.suppress(OSError):
+                self._stream.socket.shutdown(socket.SHUT_RDWR)
+
+    def release(self) -> None:
+        """Closes the connection. Call it on the event loop, after the thread has ended."""
+        if self._stream is not None:
+            self._stream.close()
+
+    def _transmit(self, request: SdkRequest) -> EngineResponse:
+        self._on_loop(self._dial)
+        upload = {"Transfer-Encoding": "chunked", "Content-Type": "application/x-tar"} if request.body else {}
+        self._send(self._http.defaults.request(request.method, request.target, upload))
+        if callable(request.body):
+            # If the engine rejects the upload midway, the response says why.
+            with contextlib.suppress(BrokenPipeError, ConnectionResetError):
+                request.body(cast(BinaryIO, self))
+                self._send(b"0\r\n\r\n")
+        while not self._parser.status:
+            self._receive()
+        if self._parser.status >= 300:
+            raise status_error(self._parser.status, error_message(io.BufferedReader(self).read(_BUFFER)))
+        if is_compressed(self._parser.headers):
+            raise BadResponse(COMPRESSED_STREAM)
+        return EngineResponse(self._parser.status, b"", self._parser.headers)
+
+    async def _dial(self) -> None:
+        self._stream = await self._http.link.dial()
+        if (direct := self._stream.socket) is not None:
+            direct.settimeout(_IDLE_TIMEOUT)
+            if direct.family == socket.AF_UNIX:
+                direct.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _BUFFER)
+
+    def _send(self, *parts: bytes | memoryview) -> None:
+        stream = self._stream
+        assert stream is not None
+        if stream.socket is not None:
+            for part in parts:
+                stream.socket.sendall(part)
+            return
+        data = b"".join(parts)
+
+        async def send() -> None:
+            for start in range(0, len(data), _PIECE):
+                async with asyncio.timeout(_IDLE_TIMEOUT):
+                    await stream.write(data[start : start + _PIECE])
+                await asyncio.sleep(0)
+
+        self._on_loop(send, limit=None)
+
+    def _receive(self) -> bool:
+        """Parses the next bytes from the engine. Returns ``False`` at EOF, or raises ``ValueError`` if it is early."""
+        stream = self._stream
+        assert stream is not None
+        data = stream.socket.recv(_PIECE) if stream.socket is not None else self._on_loop(stream.read)
+        if not data:
+            self._parser.finish()
+        self._body = memoryview(self._parser.feed(data))
+        return bool(data)
+
+    def _on_loop(self, work: Callable[[], Coroutine[Any, Any, _T]], limit: float | None = _IDLE_TIMEOUT) -> _T:
+        async def limited() -> _T:
+            async with asyncio.timeout(limit):
+                return await work()
+
+        try:
+            return self._calls.run(limited)
+        except (ConnectionError, TimeoutError):
+            raise
+        except OSError as error:
+            raise ConnectionError(str(error)) from error  # not to be mistaken for a problem with a local file
+
+
+def _archive(container_id: str) -> str:
+    return f"/containers/{segment(container_id)}/archive"
 
 
 async def stat(engine: Caller, container_id: str, path: str) -> PathStat | None:
     """Returns the metadata of a path in a container, including a symlink's target; ``None`` if it is missing."""
-
-    def request(connection: _ArchiveConnection) -> PathStat:
-        connection.send_head("HEAD", container_id, path, {})
-        path_stat = json.loads(
-            base64.b64decode(connection.checked_response().getheader("X-Docker-Container-Path-Stat") or "e30=")
-        )
+    try:
+        request = target(_archive(container_id), engine.api_version, {"path": path})
+        response = await engine.http.request("HEAD", request, _IDLE_TIMEOUT)
+        path_stat = json.loads(base64.b64decode(response.headers.get("x-docker-container-path-stat") or "e30="))
         mode = int(path_stat.get("mode") or 0)
         return PathStat(
             size=int(path_stat.get("size") or 0),
@@ -119,13 +175,12 @@ async def stat(engine: Caller, container_id: str, path: str) -> PathStat | None:
             is_special=bool(mode & _GO_SPECIAL),
             mode=mode & 0o777,
         )
-
-    try:
-        return await _in_thread(engine, request)
+    except ValueError as error:
+        raise BadResponse("The engine's description of the file is garbled.", original=str(error)) from error
     except NotFound:
         # A HEAD response has no body, so check whether it is the container that is missing.
         try:
-            await engine.call("GET", f"/containers/{segment(container_id)}/json")
+            await engine.request("GET", f"/containers/{segment(container_id)}/json")
         except NotFound as error:
             raise NotFound("The container no longer exists.", status=404, original=error.original) from error
         return None
@@ -138,8 +193,8 @@ async def read(engine: Caller, container_id: str, path: str, consume: Callable[[
     """
 
     def request(connection: _ArchiveConnection) -> _T:
-        connection.send_head("GET", container_id, path, {})
-        return consume(cast(BinaryIO, connection.checked_response()))
+        connection.perform("GET", _archive(container_id), {"path": path})
+        return consume(io.BufferedReader(connection))
 
     return await _in_thread(engine, request)
 
@@ -151,18 +206,8 @@ async def write(
 
     A file may replace a directory only if ``over_folders`` is set.
     """
-
-    def request(connection: _ArchiveConnection) -> None:
-        headers = {"Transfer-Encoding": "chunked", "Content-Type": "application/x-tar"}
-        connection.send_head("PUT", container_id, folder, headers, over_folders)
-        try:
-            produce(cast(BinaryIO, _Chunks(connection.sock)))
-            connection.sock.sendall(b"0\r\n\r\n")
-        except (BrokenPipeError, ConnectionResetError):
-            pass  # the engine rejected the upload midway; the response says why
-        connection.checked_response().read()
-
-    await _in_thread(engine, request)
+    params = ({} if over_folders else {"noOverwriteDirNonDir": "true"}) | {"path": folder}
+    await _in_thread(engine, lambda connection: connection.perform("PUT", _archive(container_id), params, produce))
 
 
 async def _in_thread(engine: Caller, work: Callable[[_ArchiveConnection], _T]) -> _T:
@@ -171,17 +216,16 @@ async def _in_thread(engine: Caller, work: Callable[[_ArchiveConnection], _T]) -
     def run() -> _T:
         try:
             return work(connection)
-        except (HTTPException, ConnectionError, TimeoutError, ValueError) as error:
+        except (ConnectionError, TimeoutError, ValueError) as error:
             raise Disconnected("The connection to the engine was lost.", original=str(error)) from error
         except tarfile.TarError as error:
             raise Disconnected("The file transfer from the engine is incomplete.", original=str(error)) from error
-        finally:
-            connection.close()
 
     thread = asyncio.ensure_future(asyncio.to_thread(run))
+    thread.add_done_callback(lambda _: connection.release())
     try:
         return await asyncio.shield(thread)
     except asyncio.CancelledError:
-        connection.stop()
+        connection.interrupt()
         await asyncio.gather(thread, return_exceptions=True)
         raise

@@ -1,4 +1,4 @@
-"""Byte-level framing of streaming responses: HTTP chunks, lines and Docker's multiplexed frames.
+"""Byte-level framing of responses: HTTP and its chunks, lines and Docker's multiplexed frames.
 
 These are state machines without I/O. They accept data split at any point and are cheap for many small pieces (the
 engine flushes after every log line).
@@ -14,6 +14,7 @@ _MAX_CHUNK_SIZE = 2**32 + 8
 FRAME_LIMIT = 1024 * 1024
 #: Maximum size in bytes of one event, stats sample or progress message.
 _JSON_LINE_LIMIT = 16 * 1024 * 1024
+_MAX_HEAD_BYTES = 64 * 1024
 _HEADER = 8
 STDOUT = "stdout"
 STDERR = "stderr"
@@ -81,6 +82,94 @@ class Chunked:
                 self._left = length + 2
         self.ends = ends
         return b"".join(parts)
+
+
+class ResponseParser:
+    """Parser of one HTTP/1.1 response to a request with the given method. Raises ``ValueError`` if it is not HTTP."""
+
+    def __init__(self, method: str = "GET") -> None:
+        self.status = 0
+        """0 until the head is complete."""
+        self.headers: dict[str, str] = {}
+        """Headers by lower-case name."""
+        self._method, self._head, self._tail = method, b"", b""
+        self._chunks: Chunked | None = None
+        self._left: int | None = None
+        self._keep_alive = False
+
+    @property
+    def complete(self) -> bool:
+        """True once the framing shows that the body has ended. A body without framing ends only at EOF."""
+        return self._chunks.ended if self._chunks is not None else self._left is not None and self._left <= 0
+
+    @property
+    def reusable(self) -> bool:
+        """True if exactly one whole response was fed, so that the connection can carry another request."""
+        exact = self._tail == b"0\r\n\r\n" if self._chunks is not None else self._left == 0
+        return self._keep_alive and self.complete and exact
+
+    @property
+    def left(self) -> int:
+        """Bytes that are certain to follow; 0 if unknown."""
+        return self._chunks.left if self._chunks is not None else max(0, self._left or 0)
+
+    @property
+    def ends(self) -> list[int]:
+        """Offsets at which HTTP chunks end in the bytes last returned by ``feed``."""
+        return self._chunks.ends if self._chunks is not None else []
+
+    def feed_head(self, data: bytes) -> bytes:
+        """Parses bytes up to the end of the head, and returns those after it unchanged."""
+        while not self.status:
+            head, separator, data = (self._head + data).partition(b"\r\n\r\n")
+            self._head = b"" if separator else head
+            if len(head) > _MAX_HEAD_BYTES:
+                raise ValueError("the response's head is too long")
+            if not separator:
+                break
+            self._parse_head(head)
+        return data
+
+    def feed(self, data: bytes) -> bytes:
+        """Parses received bytes and returns the part of the body in them. Raises ``BadResponse`` for a bad chunk."""
+        data = self.feed_head(data)
+        if self._chunks is not None:
+            self._tail = (self._tail + data[-5:])[-5:]
+            return self._chunks.feed(data)
+        if self._left is None:
+            return data
+        body = data[: self.left]
+        self._left -= len(data)
+        return body
+
+    def finish(self) -> None:
+        """Raises ``ValueError`` if the response cannot end here."""
+        framed = self._chunks is not None or self._left is not None
+        if not self.status or (framed and not self.complete):
+            raise ValueError("the response is truncated")
+
+    def _parse_head(self, head: bytes) -> None:
+        first, *lines = head.decode("latin-1").split("\r\n")
+        version, _, rest = first.partition(" ")
+        code = rest.partition(" ")[0]
+        if not version.startswith("HTTP/1.") or len(code) != 3 or not code.isdecimal() or int(code) < 100:
+            raise ValueError("the response is not HTTP")
+        status = int(code)
+        if status < 200 and status != 101:
+            return  # an interim response; the real one follows
+        headers = {name.strip().lower(): value.strip() for name, _, value in (line.partition(":") for line in lines)}
+        self.status, self.headers = status, headers
+        self._keep_alive = version == "HTTP/1.1" and "close" not in headers.get("connection", "").lower()
+        if status == 101:
+            return  # the connection is a raw stream from now on
+        if self._method == "HEAD" or status in (204, 304):
+            self._left = 0
+        elif headers.get("transfer-encoding", "").lower() == "chunked":
+            self._chunks = Chunked()
+        elif "content-length" in headers:
+            if not headers["content-length"].isdecimal():
+                raise ValueError("the response has an invalid length")
+            self._left = int(headers["content-length"])
 
 
 class LineSplitter:

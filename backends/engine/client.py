@@ -1,21 +1,20 @@
-"""Client for one Docker engine, using the docker SDK's HTTP session.
+"""Client for one Docker engine.
 
-Importing this module imports neither the SDK nor the ``requests`` library.
+Listings, streams and exec use ``backends.engine.http`` directly. Changes, pulls and archives go through the docker SDK
+(``backends.engine.sdk``), which is imported on first use.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-import functools
+import importlib
 import logging
-import re
-import threading
 import time
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from functools import partial
 from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar
-from urllib.parse import urlencode
 
 import msgspec
 
@@ -33,31 +32,28 @@ from backends.api import (
 )
 from backends.engine import listings, paths, responses
 from backends.engine.counter import Counter
+from backends.engine.http import HttpClient, OpenResponse
 from backends.engine.limits import Timeouts
 from backends.engine.pool import CallPool
 from backends.engine.prefetch import FIRST_PAINT_TIMEOUT, Prefetch
-from backends.engine.request_defaults import RequestDefaults, api_version, defaults_for
+from backends.engine.request_defaults import api_version, defaults_for
 from backends.engine.responses import EngineResponse, clock_offset
+from backends.engine.threads import LoopCalls
 from backends.errors import BackendError, Disconnected
 from backends.model import EngineInfo, Event, Key, Kind, Network, Swarm, Value
 from backends.wire import decode
 
 if TYPE_CHECKING:
     from backends.engine.exec import HijackedExec
-    from backends.engine.sdk import HttpSession, ResponseStream
-    from backends.engine.streams import Channel, Parser, Reader
-    from backends.ssh.direct import DirectClient
+    from backends.engine.sdk import SdkRequest
+    from backends.engine.streams import Parser, Reader
 
 
 _log = logging.getLogger(__name__)
-_VERSION = re.compile(r"\A/v\d+\.\d+(?=/)")
 #: Responses up to this many bytes are decoded inline, which is faster than handing them to a thread.
 _MAX_INLINE_BYTES = 32 * 1024
-
-
-def unversioned(path: str) -> str:
-    """Removes the API version prefix from a path."""
-    return _VERSION.sub("", path)
+#: Threads for an engine's other blocking work: decoding, and waiting for a pull to start or for the first paint.
+_MAX_HELPERS = 64
 
 
 @contextmanager
@@ -73,7 +69,7 @@ def log_request(method: str, path: str) -> Iterator[None]:
     finally:
         if _log.isEnabledFor(logging.DEBUG):
             elapsed_ms = (time.monotonic() - started) * 1000
-            _log.debug("%s %s: %s after %.0f ms", method, unversioned(path).partition("?")[0], outcome, elapsed_ms)
+            _log.debug("%s: %s after %.0f ms", paths.request_name(method, path), outcome, elapsed_ms)
 
 
 _T = TypeVar("_T")
@@ -83,7 +79,7 @@ _Decoder = Callable[[bytes, str, float], _T]
 
 
 class SdkEngine:
-    """Client for one Docker engine, built on the docker SDK. Implements ``backends.api.Engine``.
+    """Client for the Docker engine behind a link. Implements ``backends.api.Engine``.
 
     It must be used in the event loop in which it was created.
     """
@@ -99,15 +95,14 @@ class SdkEngine:
         self._link, self._prefetch, self._clock = link, prefetch, clock
         self._timeouts = timeouts or Timeouts()
         self._counter = Counter()
-        self._pool = CallPool(excluded_time=lambda: self._counter.arriving)
-        self._socket_path = ""
-        self._session: HttpSession | None = None
-        self._session_lock = threading.Lock()
+        self._writes = CallPool(excluded_time=lambda: self._counter.arriving)
+        self._helpers = CallPool(_MAX_HELPERS, excluded_time=lambda: self._counter.arriving)
+        self._http: HttpClient | None = None
+        self._sdk_loaded = False
         self._api_version = ""
         self._version_body = b""
         self._node_id: str | None = None
         self._readers: set[Reader[Any]] = set()
-        self._following: set[asyncio.Task[None]] = set()
         self._execs: set[HijackedExec] = set()
         self._closed = False
 
@@ -124,14 +119,11 @@ class SdkEngine:
         return self._api_version
 
     @property
-    def socket_path(self) -> str:
-        """Path of the Unix socket on this machine that leads to the engine; empty before ``connect``."""
-        return self._socket_path
-
-    @functools.cached_property
-    def defaults(self) -> RequestDefaults:
-        """Path prefix and headers for all requests; loaded on first use."""
-        return defaults_for(self.endpoint)
+    def http(self) -> HttpClient:
+        """The current HTTP client. Raises ``Disconnected`` before ``connect`` and after ``aclose``."""
+        if self._http is None:
+            raise Disconnected("There is no connection to the engine.")
+        return self._http
 
     @property
     def shared(self) -> SharedConnection | None:
@@ -145,31 +137,23 @@ class SdkEngine:
         self._counter.slow(since)
 
     async def accepts_connections(self) -> bool:
-        from backends.engine.sdk import HttpSession
-
-        def ping(left: float) -> None:
-            session = HttpSession(self._socket_path, self.defaults, self._counter)
-            try:
-                session.request("GET", self._versioned("/_ping"), limit=left)
-            finally:
-                session.close()
-
         try:
-            await self._pool.run(ping, self._timeouts.read, "/_ping")
+            with contextlib.closing(HttpClient(self._link, self.http.defaults, self._counter)) as fresh:
+                await fresh.request("GET", self._target("/_ping"), self._timeouts.read)
         except BackendError:
             return False
         return True
 
     async def connect(self) -> None:
-        """Opens or reopens the transport and negotiates the API version. Raises ``Unreachable`` and similar errors."""
+        """Opens or reopens the link and negotiates the API version. Raises ``Unreachable`` and similar errors."""
         if self._closed:
             raise Disconnected("The connection to the engine has been closed.")
-        path = await self._link.open()
-        if path != self._socket_path:
-            self._socket_path, session = path, self._session
-            self._session = None
-            if session is not None:
-                session.close()
+        await self._link.open()
+        previous = self._http
+        defaults = defaults_for(self.endpoint) if previous is None else previous.defaults
+        self._http = HttpClient(self._link, defaults, self._counter)
+        if previous is not None:
+            previous.close()
         body = await self._fetch(listings.VERSION, self._timeouts.read, bytes, prefix=False)
         self._api_version, self._version_body = api_version(body), body
 
@@ -196,7 +180,7 @@ class SdkEngine:
         path = paths.listing(kind)
         if filters:
             text = msgspec.json.encode({name: list(values) for name, values in filters.items()}).decode()
-            path += ("&" if "?" in path else "?") + urlencode({"filters": text})
+            path = paths.target(path, "", {"filters": text})
         node_id = await self._node()
         return await self._fetch(
             path, self._timeouts.listing, lambda body: responses.decode_listing(kind, body, node_id, self._clock())
@@ -228,14 +212,32 @@ class SdkEngine:
         If the body has several JSON documents, returns them as a list. Returns ``None`` for an empty body, and a string
         for a body that is not JSON.
         """
+        if method in ("GET", "HEAD"):
+            return await self.request(method, path, params=params, body=body, headers=headers, timeout=timeout)
+
+        async def send(request: SdkRequest, left: float) -> EngineResponse:
+            assert not callable(request.body)
+            return await self._send(request.method, request.target, left, request.headers, request.body)
+
+        # A write that is on its way is not interrupted, because the engine might then stop halfway through it.
+        target, limit = self._target(path, params), timeout or self._timeouts.write
+        response = await self._through_sdk(method, target, limit, headers, _encode(body), send, interrupt=False)
+        return await self._decode(response, responses.json_or_text)
+
+    async def request(
+        self,
+        method: str,
+        path: str,
+        *,
+        params: Mapping[str, str] | None = None,
+        body: Json | bytes = None,
+        headers: Mapping[str, str] | None = None,
+        timeout: float | None = None,
+    ) -> Json:
+        """Like ``call``, but never uses the SDK. Exec uses it, so that a shell does not wait for the SDK's import."""
         limit = timeout or (self._timeouts.read if method in ("GET", "HEAD") else self._timeouts.write)
-        encoded = body if body is None or isinstance(body, bytes) else msgspec.json.encode(body)
-
-        def send(left: float) -> Json:
-            response = self._send(method, self._versioned(path), left, params, encoded, headers)
-            return responses.json_or_text(response)
-
-        return await self._pool.run(send, limit, f"{method} {path.partition('?')[0]}")
+        response = await self._send(method, self._target(path, params), limit, headers, _encode(body))
+        return await self._decode(response, responses.json_or_text)
 
     @contextlib.asynccontextmanager
     async def events(self, since: float | None = None) -> AsyncIterator[AsyncIterator[Sequence[Event]]]:
@@ -244,7 +246,12 @@ class SdkEngine:
         params = {} if since is None else {"since": f"{since:.9f}"}
         parser = EventParser(await self._node(), self._clock)
         async with self._stream(
-            "/events", params, parser, lambda events, _: events, EVENT_CAPACITY, what="events", endless=True
+            await self._open("/events", params, self._timeouts.header("events")),
+            parser,
+            lambda events, _: events,
+            EVENT_CAPACITY,
+            what="events",
+            endless=True,
         ) as batches:
             yield batches
 
@@ -263,7 +270,13 @@ class SdkEngine:
         def batch(lines: Sequence[LogLine], skipped: int) -> LogBatch:
             return LogBatch(tuple(lines), skipped)
 
-        async with self._stream(paths.logs(key), params, parser, batch, LOG_CAPACITY, what="log") as batches:
+        async with self._stream(
+            await self._open(paths.logs(key), params, self._timeouts.header("log")),
+            parser,
+            batch,
+            LOG_CAPACITY,
+            what="log",
+        ) as batches:
             yield batches
 
     @contextlib.asynccontextmanager
@@ -275,7 +288,11 @@ class SdkEngine:
 
         path = f"/containers/{paths.segment(container_id)}/stats"
         async with self._stream(
-            path, {"stream": "1"}, SampleParser(), lambda samples, _: samples[-1], STATS_CAPACITY, what="statistics"
+            await self._open(path, {"stream": "1"}, self._timeouts.header("statistics")),
+            SampleParser(),
+            lambda samples, _: samples[-1],
+            STATS_CAPACITY,
+            what="statistics",
         ) as batches:
             yield batches
 
@@ -294,7 +311,7 @@ class SdkEngine:
             return lines
 
         async with self._stream(
-            path, {}, SampleParser(), raise_on_error, LOG_CAPACITY, what="progress", method="POST", headers=headers
+            await self._open_with_sdk(path, headers), SampleParser(), raise_on_error, LOG_CAPACITY, what="progress"
         ) as batches:
             yield batches
 
@@ -337,21 +354,19 @@ class SdkEngine:
             self._prefetch.shown.set()
         for reader in tuple(self._readers):
             reader.stop(Disconnected("The connection to the engine has been closed."))
-        for reading in self._following:
-            reading.cancel()
         for session in tuple(self._execs):
             await session.close()
-        self._pool.close()
-        if self._session is not None:
-            self._session.close()
-            self._session = None
+        self._writes.close()
+        self._helpers.close()
+        if self._http is not None:
+            self._http.close()
+            self._http = None
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(2.0):
                 await self._link.close()
 
-    def _versioned(self, path: str) -> str:
-        """Prefixes ``path`` with the negotiated API version, such as ``/v1.51``, unless it already has one."""
-        return f"/v{self._api_version}{path}" if self._api_version and not _VERSION.match(path) else path
+    def _target(self, path: str, params: Mapping[str, str] | None = None) -> str:
+        return paths.target(path, self._api_version, params)
 
     async def _node(self) -> str:
         """Returns the engine's swarm node ID, fetching ``/info`` on first use; empty outside a swarm."""
@@ -367,164 +382,140 @@ class SdkEngine:
 
         The two times let the caller work out how far off the engine's clock is.
         """
-        prefetched = self._prefetch if self._prefetch and self._prefetch.socket_path == self._socket_path else None
-        small = prefetched.take_small(path) if prefetched is not None else None
-        cached: _T | None = prefetched.decoded.pop(path, None) if prefetched is not None else None
-        if prefetched is not None and small is not None:
-            self._count_prefetched(path, small)
-            return cached or parse(small, "", prefetched.started)
-        if (direct := self._direct) is not None:
-            sent, name = self._clock(), path.partition("?")[0]
-            self._counter.request("GET", path)
-            with log_request("GET", path):
-                request = self._build_get(self._versioned(path) if prefix else path)
-                response = await direct.get(request, f"GET {name}", limit, self._counter)
-            self._counter.received(len(response.body))
-            if len(response.body) <= _MAX_INLINE_BYTES:
-                return parse(response.body, response.date, sent)
-            return await self._pool.run(lambda _: parse(response.body, response.date, sent), limit, name)
-
-        def fetch(left: float) -> _T:
-            if prefetched is not None and prefetched.has(path):
-                body = prefetched.take(path, left)
-                if body is not None:
-                    return parse(self._count_prefetched(path, body), "", prefetched.started)
-            sent = self._clock()
-            response = self._send("GET", self._versioned(path) if prefix else path, left)
-            return parse(response.body, response.date, sent)
-
-        return await self._pool.run(fetch, limit, path.partition("?")[0])
+        if (prefetched := self._own_prefetch) is not None and prefetched.has(path):
+            small, cached = prefetched.take_small(path), prefetched.decoded.pop(path, None)
+            body = small if small is not None else await self._helpers.run(partial(prefetched.take, path), limit, path)
+            if body is not None:
+                self._counter.request("GET", path)
+                self._counter.received(len(body))
+                finish = partial(parse, body, "", prefetched.started)
+                return (cached or finish()) if small is not None else await self._helpers.compute(finish)
+        await self._wait_for_first_paint()
+        sent = self._clock()
+        response = await self._send("GET", self._target(path) if prefix else path, limit)
+        return await self._decode(response, lambda _: parse(response.body, response.headers.get("date", ""), sent))
 
     @property
-    def _direct(self) -> DirectClient | None:
-        """The asyncio HTTP client that sends GET requests without needing a worker thread.
+    def _own_prefetch(self) -> Prefetch | None:
+        prefetch = self._prefetch
+        return prefetch if prefetch is not None and prefetch.socket_path == self._link.socket_path else None
 
-        Only SSH transports have one; otherwise this is ``None``.
-        """
-        return getattr(self._link, "direct", None)
+    async def _wait_for_first_paint(self) -> None:
+        if (prefetch := self._prefetch) is not None and not prefetch.shown.is_set():
+            await self._helpers.compute(partial(prefetch.shown.wait, FIRST_PAINT_TIMEOUT))
+            prefetch.shown.set()
 
-    def _build_get(self, path: str) -> bytes:
-        return self.defaults.request("GET", path, {"Accept-Encoding": "identity"})
+    async def _decode(self, response: EngineResponse, decode: Callable[[EngineResponse], _T]) -> _T:
+        if len(response.body) <= _MAX_INLINE_BYTES:
+            return decode(response)
+        return await self._helpers.compute(partial(decode, response))
 
-    def _count_prefetched(self, path: str, body: bytes) -> bytes:
-        self._counter.request("GET", path)
-        self._counter.received(len(body))
-        return body
-
-    def _send(
+    async def _send(
         self,
         method: str,
-        path: str,
+        target: str,
         limit: float,
-        params: Mapping[str, str] | None = None,
-        body: bytes | None = None,
         headers: Mapping[str, str] | None = None,
+        body: bytes | None = None,
     ) -> EngineResponse:
-        """Sends one request; runs on a pool thread."""
-        self._counter.request(method, unversioned(path))
-        with log_request(method, path):
-            response = self._http().request(method, path, limit=limit, params=params, body=body, headers=headers)
+        await self._wait_for_first_paint()
+        self._counter.request(method, paths.unversioned(target))
+        with log_request(method, target):
+            response = await self.http.request(method, target, limit, headers, body)
         self._counter.received(len(response.body))
         return response
 
-    def _http(self) -> HttpSession:
-        if self._session is None and self._prefetch is not None:
-            self._prefetch.shown.wait(FIRST_PAINT_TIMEOUT)
-        from backends.engine.sdk import HttpSession
+    async def _open(
+        self,
+        path: str,
+        params: Mapping[str, str] | None,
+        limit: float,
+        method: str = "GET",
+        headers: Mapping[str, str] | None = None,
+    ) -> OpenResponse:
+        await self._wait_for_first_paint()
+        self._counter.request(method, paths.unversioned(path))
+        with log_request(method, path):
+            return await self.http.open(method, self._target(path, params), limit, headers)
 
-        with self._session_lock:
-            if self._session is None:
-                if not self._socket_path or self._closed:
-                    raise Disconnected("There is no connection to the engine.")
-                self._session = HttpSession(self._socket_path, self.defaults, self._counter)
-            return self._session
+    async def _open_with_sdk(self, path: str, headers: Mapping[str, str] | None) -> OpenResponse:
+        opened: list[OpenResponse] = []
+
+        async def send(request: SdkRequest, left: float) -> EngineResponse:
+            opened.append(await self._open(request.target, None, left, request.method, request.headers))
+            return EngineResponse(opened[0].parser.status, b"", opened[0].parser.headers)
+
+        try:
+            target, limit = self._target(path), self._timeouts.header("progress")
+            await self._through_sdk("POST", target, limit, headers, None, send, interrupt=True)
+        except BaseException:
+            for response in opened:
+                response.stream.close()
+            raise
+        return opened[0]
+
+    async def _through_sdk(
+        self,
+        method: str,
+        target: str,
+        limit: float,
+        headers: Mapping[str, str] | None,
+        body: bytes | None,
+        send: Callable[[SdkRequest, float], Coroutine[Any, Any, EngineResponse]],
+        *,
+        interrupt: bool,
+    ) -> EngineResponse:
+        """Has the SDK perform a request on a thread. Its adapter runs ``send(request, seconds left)`` on the loop.
+
+        Once this call is cancelled or has timed out, the request is no longer sent. ``interrupt`` also aborts it if it
+        is already on its way.
+        """
+        if not self._sdk_loaded:
+            await self._helpers.compute(partial(importlib.import_module, "backends.engine.sdk"))
+            self._sdk_loaded = True
+        from backends.engine import sdk
+
+        calls, request = LoopCalls(), sdk.SdkRequest(method, target, headers or {}, body)
+
+        def perform(left: float) -> EngineResponse:
+            return sdk.perform(request, self._api_version, lambda built: calls.run(lambda: send(built, left)))
+
+        try:
+            threads = self._helpers if interrupt else self._writes
+            return await threads.run(perform, limit, paths.request_name(method, target))
+        finally:
+            calls.stop(interrupt=interrupt)
 
     @contextlib.asynccontextmanager
     async def _stream(
         self,
-        path: str,
-        params: Mapping[str, str],
+        response: OpenResponse,
         parser: Parser[_T],
         shape: _Shape[_T, _B],
         capacity: int,
         *,
         what: str,
         endless: bool = False,
-        method: str = "GET",
-        headers: Mapping[str, str] | None = None,
     ) -> AsyncIterator[AsyncIterator[_B]]:
-        """Opens a streaming API request and yields an iterator over batches of parsed items.
+        """Yields an iterator over batches of the items in a streaming response, and closes the response afterwards.
 
         An ``endless`` stream, such as ``/events``, never drops items, and its end counts as a lost connection.
         """
         from backends.engine.streams import Batches, Channel, Reader
 
         channel: Channel[_T] = Channel(capacity, dropping=not endless)
-        self._counter.request(method, path)
-        if endless and (direct := self._direct) is not None:
-            reading = await self._follow(direct, path, params, parser, channel, what)
-            try:
-                yield Batches(channel, shape)
-            finally:
-                channel.end()
-                reading.cancel()
-            return
-
-        def open_stream(path: str, *, limit: float, params: Mapping[str, str]) -> ResponseStream:
-            return self._http().stream(path, limit=limit, params=params, method=method, headers=headers)
-
         reader = Reader(
-            open_stream,
-            self._versioned(path),
-            params,
-            parser,
-            channel,
-            what=what,
-            limit=self._timeouts.header(what),
-            endless=endless,
-            count=self._counter.received,
+            response, parser, channel, what=what, endless=endless, count=self._counter.received, threads=self._helpers
         )
         self._readers.add(reader)
         try:
-            with log_request(method, path):
-                await reader.open()
+            if self._closed:  # while the stream was opening
+                raise Disconnected("The connection to the engine has been closed.")
             yield Batches(channel, shape)
         finally:
             reader.stop()
             self._readers.discard(reader)
-            await reader.join()
 
-    async def _follow(
-        self,
-        direct: DirectClient,
-        path: str,
-        params: Mapping[str, str],
-        parser: Parser[_T],
-        channel: Channel[_T],
-        what: str,
-    ) -> asyncio.Task[None]:
-        """Opens an endless stream, such as ``/events``, and reads it on the event loop instead of in a thread.
 
-        Returns the asyncio task that puts the parsed items into ``channel``.
-        """
-        from backends.engine.streams import Overflow
-
-        def on_data(data: bytes) -> None:
-            self._counter.received(len(data))
-            try:
-                channel.put(parser.feed(data))
-            except Overflow:
-                raise Disconnected(f"The engine sent the {what} faster than dnet-tui could handle.") from None
-
-        def on_done(reading: asyncio.Task[None]) -> None:
-            self._following.discard(reading)
-            error = None if reading.cancelled() else reading.exception()
-            lost = Disconnected(f"The connection closed while reading the {what}.", original=str(error or ""))
-            channel.end(error if isinstance(error, BackendError) else lost)
-
-        request = self._build_get(self._versioned(f"{path}?{urlencode(params)}" if params else path))
-        with log_request("GET", path):
-            reading = await direct.follow(request, f"GET {path}", self._timeouts.header(what), self._counter, on_data)
-        self._following.add(reading)
-        reading.add_done_callback(on_done)
-        return reading
+def _encode(body: Json | bytes) -> bytes | None:
+    return body if body is None or isinstance(body, bytes) else msgspec.json.encode(body)

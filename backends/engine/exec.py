@@ -1,7 +1,7 @@
 """Runs commands in a container: input and output, window size and exit code.
 
 The Docker SDK sometimes loses output that arrives together with the response headers. So ``POST /exec/ID/start`` is
-sent without the SDK, on a dedicated connection with ``Upgrade: tcp``.
+sent by our own HTTP client, with ``Upgrade: tcp``.
 """
 
 from __future__ import annotations
@@ -16,56 +16,24 @@ from typing import Protocol
 import msgspec
 
 from backends.api import ExecRequest, Json
-from backends.engine.chunks import STDOUT, Chunked, Frames
-from backends.engine.paths import segment
-from backends.engine.request_defaults import RequestDefaults
-from backends.engine.responses import error_message, parse_head, status_error
+from backends.engine.chunks import STDOUT, Frames
+from backends.engine.http import HttpClient, OpenResponse
+from backends.engine.paths import segment, target
 from backends.errors import ApiError, BackendError, Disconnected, NotFound, TimedOut
 
-#: Bytes per read; twice as much is buffered before back pressure applies.
+#: Bytes that one read returns at most from a local engine.
 CHUNK = 256 * 1024
 
 
-async def hijack(
-    socket_path: str, defaults: RequestDefaults, path: str, body: bytes, limit: float
-) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """Sends an exec or attach request, and returns its connection as a raw two-way stream.
-
-    The request is a ``POST`` with ``Upgrade: tcp``. The response headers are consumed, so the returned reader starts at
-    the command's output.
-    """
-    headers = {"Content-Type": "application/json", "Connection": "Upgrade", "Upgrade": "tcp"}
+async def hijack(engine: Caller, path: str, body: bytes) -> OpenResponse:
+    """Sends an exec or attach request. What follows the response's head is a raw two-way stream."""
+    headers = {"Connection": "Upgrade", "Upgrade": "tcp"}
     try:
-        async with asyncio.timeout(limit):
-            reader, writer = await asyncio.open_unix_connection(socket_path, limit=CHUNK)
-            try:
-                writer.write(defaults.request("POST", path, headers, body))
-                await writer.drain()
-                status, headers = parse_head(await reader.readuntil(b"\r\n\r\n"))
-                if status in (101, 200):
-                    return reader, writer
-                text = await _error_body(reader, headers)
-            except BaseException:
-                writer.close()
-                raise
-            writer.close()
-    except TimeoutError as error:
-        raise TimedOut(f"The engine did not start the command within {limit:.3g} s.") from error
-    except (OSError, asyncio.IncompleteReadError, asyncio.LimitOverrunError, ValueError) as error:
+        return await engine.http.open("POST", target(path, engine.api_version), _START_LIMIT, headers, body)
+    except TimedOut as error:
+        raise TimedOut(f"The engine did not start the command within {_START_LIMIT:.3g} s.") from error
+    except Disconnected as error:
         raise Disconnected("The engine closed the connection instead of starting the command.") from error
-    raise status_error(status, error_message(text))
-
-
-async def _error_body(reader: asyncio.StreamReader, headers: dict[str, str]) -> bytes:
-    length = headers.get("content-length", "")
-    if length.isdigit():
-        return await reader.readexactly(min(int(length), CHUNK))
-    if headers.get("transfer-encoding", "").lower() != "chunked":
-        return await reader.read(CHUNK)
-    chunks, body = Chunked(), b""
-    while not chunks.ended and len(body) < CHUNK and (data := await reader.read(CHUNK)):
-        body += chunks.feed(data)
-    return body
 
 
 #: Shells in the order in which they are tried.
@@ -103,19 +71,15 @@ class Caller(Protocol):
     """The subset of the engine interface that this module uses; ``SdkEngine`` implements it."""
 
     @property
-    def socket_path(self) -> str:
-        """Path of the local Unix socket that leads to the engine."""
+    def http(self) -> HttpClient:
+        """The engine's HTTP client. Raises ``Disconnected`` if the engine is not connected."""
 
     @property
     def api_version(self) -> str:
         """Negotiated API version."""
 
-    @property
-    def defaults(self) -> RequestDefaults:
-        """Path prefix and headers for all requests."""
-
-    async def call(self, method: str, path: str, *, body: Json = None, timeout: float | None = None) -> Json:
-        """Sends an Engine API request and returns the decoded response."""
+    async def request(self, method: str, path: str, *, body: Json = None, timeout: float | None = None) -> Json:
+        """Sends an Engine API request without the SDK, and returns the decoded response."""
 
 
 class HijackedExec:
@@ -129,11 +93,10 @@ class HijackedExec:
         exec_id: str,
         command: tuple[str, ...],
         tty: bool,
-        reader: asyncio.StreamReader,
-        writer: asyncio.StreamWriter,
+        response: OpenResponse,
     ) -> None:
         self._engine, self._id, self._command, self._tty = engine, exec_id, command, tty
-        self._reader, self._writer = reader, writer
+        self._response, self._stream = response, response.stream
         self._frames = None if tty else Frames()
         self._pieces: deque[tuple[str, bytes]] = deque()
         self._ended = asyncio.Event()
@@ -158,13 +121,16 @@ class HijackedExec:
         ``_EXEC_SHELL_SCRIPT`` prints the shell's path as the first output line. Returns ``False`` if that line is not a
         known shell.
         """
+        output = b""
         try:
             async with asyncio.timeout(_PROBE_LIMIT):
-                line = await self._reader.readline()
+                while b"\n" not in output and len(output) < CHUNK and (data := await self._response.receive()):
+                    output += data
         except TimeoutError as error:
             raise TimedOut(_PROBE_TIMED_OUT) from error
-        except (OSError, ValueError):
+        except OSError:
             return False
+        line, _, self._response.rest = output.partition(b"\n")
         self._command = (line.decode("utf-8", "replace").strip().rpartition("/")[2],)
         return self._command[0] in SHELLS
 
@@ -179,7 +145,7 @@ class HijackedExec:
         """
         while not self._pieces:
             try:
-                data = await self._reader.read(CHUNK)
+                data = await self._response.receive()
             except OSError:
                 data = b""  # the engine dropped the connection: the exit code tells how it ended
             if not data:
@@ -196,14 +162,12 @@ class HijackedExec:
         Raises ``Disconnected`` if the command no longer accepts input.
         """
         try:
-            self._writer.write(data)
-            await self._writer.drain()
+            await self._stream.write(data)
         except OSError as error:
             raise Disconnected("The command has exited and accepts no more input.", original=str(error)) from error
 
     async def write_eof(self) -> None:
-        with contextlib.suppress(OSError):
-            self._writer.write_eof()
+        await self._stream.write_eof()
 
     async def resize(self, columns: int, rows: int) -> None:
         """Sets the terminal size of the running command.
@@ -215,7 +179,9 @@ class HijackedExec:
             return
         for pause in _RESIZE_DELAYS:
             try:
-                await self._engine.call("POST", f"/exec/{self._id}/resize?h={rows}&w={columns}", timeout=_START_LIMIT)
+                await self._engine.request(
+                    "POST", f"/exec/{self._id}/resize?h={rows}&w={columns}", timeout=_START_LIMIT
+                )
                 return
             except ApiError:
                 await asyncio.sleep(pause)
@@ -260,24 +226,21 @@ class HijackedExec:
             return
         self._closed = True
         try:
-            if self._tty and not self._ended.is_set() and not self._writer.is_closing():
+            if self._tty and not self._ended.is_set():
                 await self._send_exit_keys()
         finally:
             self._ended.set()
-            if self._writer.transport.get_write_buffer_size():
-                self._writer.transport.abort()  # the peer is not reading: close() would wait forever to flush
-            else:
-                self._writer.close()
+            self._stream.close()
             for listener in self._listeners:
                 if (work := listener()) is not None:
                     await work
 
     async def _send_exit_keys(self) -> None:
         for number, seconds in enumerate(_KEY_DELAYS):
-            self._writer.write(b"\x04" if number else b"\x03")
             try:
                 async with asyncio.timeout(seconds):
-                    while await self._reader.read(CHUNK):
+                    await self._stream.write(b"\x04" if number else b"\x03")
+                    while await self._response.receive():
                         pass
                 return
             except TimeoutError:
@@ -287,7 +250,7 @@ class HijackedExec:
 
     async def _state(self) -> dict[str, Json]:
         try:
-            state = await self._engine.call("GET", f"/exec/{self._id}/json")
+            state = await self._engine.request("GET", f"/exec/{self._id}/json")
         except NotFound as error:
             raise ContainerGone(
                 "The container no longer exists; the command ended with it.", original=error.original
@@ -305,8 +268,8 @@ class AttachedContainer(HijackedExec):
     There is no TTY. Closing the connection removes the container.
     """
 
-    def __init__(self, engine: Caller, id: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        super().__init__(engine, id, (), False, reader, writer)
+    def __init__(self, engine: Caller, id: str, response: OpenResponse) -> None:
+        super().__init__(engine, id, (), False, response)
         self.on_close(self._remove)
 
     async def wait(self) -> int:
@@ -319,17 +282,15 @@ class AttachedContainer(HijackedExec):
 
     async def _remove(self) -> None:
         with contextlib.suppress(BackendError):
-            await self._engine.call("DELETE", f"/containers/{segment(self._id)}?force=1")
+            await self._engine.request("DELETE", f"/containers/{segment(self._id)}?force=1")
 
 
 async def attach(engine: Caller, container_id: str) -> AttachedContainer:
     """Attaches to a created container and then starts it, so no output is missed. Raises ``BackendError``."""
-    path = f"/v{engine.api_version}/containers/{segment(container_id)}/attach?stream=1&stdin=1&stdout=1&stderr=1"
-    session = AttachedContainer(
-        engine, container_id, *await hijack(engine.socket_path, engine.defaults, path, b"", _START_LIMIT)
-    )
+    path = f"/containers/{segment(container_id)}/attach?stream=1&stdin=1&stdout=1&stderr=1"
+    session = AttachedContainer(engine, container_id, await hijack(engine, path, b""))
     try:
-        await engine.call("POST", f"/containers/{segment(container_id)}/start", timeout=_START_LIMIT)
+        await engine.request("POST", f"/containers/{segment(container_id)}/start", timeout=_START_LIMIT)
     except BaseException:
         await session.close()
         raise
@@ -359,7 +320,7 @@ async def _start_shell_directly(engine: Caller, container_id: str, request: Exec
     ``node.role``.
     """
     try:
-        container = await engine.call("GET", f"/containers/{segment(container_id)}/json")
+        container = await engine.request("GET", f"/containers/{segment(container_id)}/json")
         config = container.get("Config") if isinstance(container, dict) else None
         env = config.get("Env") or [] if isinstance(config, dict) else None
         if not isinstance(env, list) or not all(
@@ -447,15 +408,12 @@ async def _start(engine: Caller, container_id: str, request: ExecRequest, comman
     start_spec: dict[str, Json] = {"Detach": False, "Tty": request.tty}
     if sized and _has_console_size(engine.api_version):
         spec["ConsoleSize"] = start_spec["ConsoleSize"] = [rows, columns]
-    created = await engine.call("POST", f"/containers/{segment(container_id)}/exec", body=spec)
+    created = await engine.request("POST", f"/containers/{segment(container_id)}/exec", body=spec)
     exec_id = created.get("Id") if isinstance(created, dict) else None
     if not isinstance(exec_id, str) or not exec_id:
         raise Disconnected("The engine did not create an exec instance.", original=str(created)[:400])
-    path = f"/v{engine.api_version}/exec/{segment(exec_id)}/start"
-    reader, writer = await hijack(
-        engine.socket_path, engine.defaults, path, msgspec.json.encode(start_spec), _START_LIMIT
-    )
-    return HijackedExec(engine, exec_id, command, request.tty, reader, writer)
+    response = await hijack(engine, f"/exec/{segment(exec_id)}/start", msgspec.json.encode(start_spec))
+    return HijackedExec(engine, exec_id, command, request.tty, response)
 
 
 def _has_console_size(version: str) -> bool:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
-from urllib.parse import quote
+from collections.abc import Mapping
+from urllib.parse import quote, urlencode
 
-from backends.api import LogOptions
+from backends.api import LogOptions, StreamUse
 from backends.engine.listings import INFO as INFO
 from backends.engine.listings import LISTINGS as LISTINGS
 from backends.engine.listings import SWARM as SWARM
@@ -35,6 +36,41 @@ _COLLECTIONS = frozenset(
     ("nodes", "services", "tasks", "containers", "networks", "volumes", "images", "configs", "secrets", "exec")
 )
 _ACTIONS = frozenset(("json", "create", "prune", "search", "get", "load"))
+_VERSIONED = re.compile(r"\A/v\d+\.\d+(?=/)")
+_FOLLOWS = re.compile(r"(^|&)follow=(1|true)\b", re.IGNORECASE)
+_ONCE = re.compile(r"(^|&)stream=(0|false)\b", re.IGNORECASE)
+#: Path suffixes of long-lived requests, which end only when the client or the work does.
+_LONG_LIVED = ("/attach", "/attach/ws", "/session", "/grpc", "/build", "/images/create", "/images/load", "/wait")
+
+
+def target(path: str, api_version: str, params: Mapping[str, str] | None = None) -> str:
+    """Returns a request's target: ``path`` with the version prefix, unless it has one, and a query."""
+    prefix = f"/v{api_version}" if api_version and not _VERSIONED.match(path) else ""
+    query = ("&" if "?" in path else "?") + urlencode(params, errors="surrogateescape") if params else ""
+    return prefix + quote(path, safe="%/?:@!$&'()*+,;=", errors="surrogateescape") + query
+
+
+def unversioned(path: str) -> str:
+    """Removes the API version prefix from a path."""
+    return _VERSIONED.sub("", path)
+
+
+def request_name(method: str, path: str) -> str:
+    """Names a request in messages, such as ``GET /services``."""
+    return f"{method} {unversioned(path).partition('?')[0]}"
+
+
+def stream_use(target: str) -> StreamUse:
+    """Classifies a request as short-lived, long-lived (``docker logs -f``) or an optional stream."""
+    path, _, query = target.partition("?")
+    if path.endswith("/events"):
+        return StreamUse.SPARE
+    if path.endswith("/stats"):
+        return StreamUse.SHORT if _ONCE.search(query) else StreamUse.SPARE
+    if path.endswith("/logs"):
+        return StreamUse.LONG if _FOLLOWS.search(query) else StreamUse.SHORT
+    hijacked = path.endswith("/start") and "/exec/" in path
+    return StreamUse.LONG if hijacked or path.endswith(_LONG_LIVED) else StreamUse.SHORT
 
 
 def segment(text: str) -> str:

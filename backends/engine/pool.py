@@ -1,4 +1,4 @@
-"""Runs blocking Docker API calls on background threads.
+"""Runs blocking calls on background threads.
 
 All Docker engines share the threads. Each engine may run only a few calls at once, so a hung engine cannot take them
 all.
@@ -19,6 +19,8 @@ from backends.errors import Disconnected, TimedOut
 _T = TypeVar("_T")
 #: Seconds past a call's timeout after which its thread is abandoned.
 _GRACE = 0.5
+#: Timeout for work that does not wait for an engine, and is slow only on an overloaded machine.
+_COMPUTE_TIMEOUT = 600.0
 
 
 class _Job:
@@ -78,6 +80,10 @@ class CallPool:
         finally:
             future.cancel()
         raise TimedOut(f"The engine did not respond to {what} within {limit:.3g} s.")
+
+    async def compute(self, function: Callable[[], _T]) -> _T:
+        """Runs work that would stall the event loop, such as decoding a large response."""
+        return await self.run(lambda _: function(), _COMPUTE_TIMEOUT, "the request")
 
     def close(self) -> None:
         """Rejects new calls. Calls that are already running are not interrupted."""

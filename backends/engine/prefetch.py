@@ -1,7 +1,6 @@
 """Sends the first Engine API requests at startup, while the UI is still being imported.
 
-Uses only standard library sockets: importing the docker SDK takes about 100 ms, longer than the engine needs to list a
-thousand containers.
+Uses only standard library sockets: the regular client needs asyncio, which is slow to import.
 """
 
 from __future__ import annotations
@@ -10,10 +9,10 @@ import socket
 import struct
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
-from backends.engine.chunks import Chunked
+from backends.engine.chunks import ResponseParser
 from backends.engine.listings import VERSION
 from backends.engine.request_defaults import HIGHEST_API, RequestDefaults, defaults_for, is_too_new
 from backends.errors import BadResponse
@@ -52,9 +51,9 @@ class Prefetch:
         self.shown = threading.Event()
         """Set by the UI after the first paint.
 
-        Until then, for at most :data:`FIRST_PAINT_TIMEOUT` seconds, requests that were not prefetched wait: they need
-        the Docker SDK, and importing it on another thread would compete with the first paint for the GIL. The wait also
-        ends if a prefetched response is missing or invalid.
+        Until then, for at most :data:`FIRST_PAINT_TIMEOUT` seconds, requests that were not prefetched wait:
+        handling their responses would compete with the first paint. The wait also ends if a prefetched response is
+        missing or invalid.
         """
         self.decoded: dict[str, Any] = {}
         """Listings already decoded for the first paint, by path, so that they are not decoded twice."""
@@ -150,17 +149,33 @@ def get(socket_path: str, defaults: RequestDefaults, path: str, timeout: float) 
         _set_timeout(connection, timeout)
         connection.connect(socket_path)
         connection.sendall(defaults.request("GET", path, {"Accept": "application/json", "Connection": "close"}))
-        response = ResponseParser()
-        while not response.complete:
+
+        def receive(left: int) -> bytes:
             _set_timeout(connection, deadline - time.monotonic())
-            left = response.left
             # Let the kernel wait for the rest of the body: each wake-up for a small part would have to wait for the
             # importing thread to release the GIL.
-            data = connection.recv(min(left, _CHUNK), socket.MSG_WAITALL) if left else connection.recv(_CHUNK)
-            if not data:
-                break
-            response.feed(data)
-    return response.finish()
+            return connection.recv(min(left, _CHUNK), socket.MSG_WAITALL) if left else connection.recv(_CHUNK)
+
+        return read_body(receive)
+
+
+def read_body(receive: Callable[[int], bytes]) -> bytes:
+    """Reads a response and returns its body. ``receive`` is passed the number of bytes that are certain to follow.
+
+    Raises ``ValueError`` if the status is not 200, or if the response is incomplete, garbled or too large.
+    """
+    response, parts, size = ResponseParser(), [], 0
+    while not response.complete and (data := receive(response.left)):
+        try:
+            parts.append(response.feed(data))
+        except BadResponse as error:
+            raise ValueError("bad response") from error
+        if (size := size + len(data)) > _MAX_RESPONSE_BYTES:
+            raise ValueError("the response is too large")
+    response.finish()
+    if response.status != 200:
+        raise ValueError("bad response")
+    return b"".join(parts)
 
 
 def _set_timeout(connection: socket.socket, left: float) -> None:
@@ -174,68 +189,3 @@ def _set_timeout(connection: socket.socket, left: float) -> None:
     span = struct.pack("@ll", int(seconds), int(seconds % 1 * 1e6))
     for option in (socket.SO_RCVTIMEO, socket.SO_SNDTIMEO):
         connection.setsockopt(socket.SOL_SOCKET, option, span)
-
-
-class ResponseParser:
-    """Incremental HTTP/1.1 response parser."""
-
-    def __init__(self) -> None:
-        self.complete = False
-        """True once the framing shows that the response is complete."""
-        self._head = b""
-        self._body: list[bytes] = []
-        self._size = 0
-        self._head_parsed = False
-        self._chunks: Chunked | None = None
-        self._length: int | None = None
-
-    @property
-    def left(self) -> int:
-        """Bytes still expected; 0 if unknown."""
-        if self._chunks is not None:
-            return self._chunks.left
-        return max(0, self._length - self._size) if self._length is not None else 0
-
-    def feed(self, data: bytes) -> None:
-        """Parses received bytes. Raises ``ValueError`` if the status is not 200 or the response is too large."""
-        if not self._head_parsed:
-            head, separator, data = (self._head + data).partition(b"\r\n\r\n")
-            self._head = head
-            if not separator:
-                if len(head) > _CHUNK:
-                    raise ValueError("bad response")
-                return
-            self._parse_head(head)
-        if self._chunks is not None:
-            try:
-                data = self._chunks.feed(data)
-            except BadResponse as error:
-                raise ValueError("bad response") from error
-            self.complete = self._chunks.ended
-        self._body.append(data)
-        self._size += len(data)
-        if self._size > _MAX_RESPONSE_BYTES:
-            raise ValueError("the response is too large")
-        if self._length is not None:
-            self.complete = self._size >= self._length
-
-    def finish(self) -> bytes:
-        """Returns the body. Raises ``ValueError`` if it is incomplete."""
-        framed = self._chunks is not None or self._length is not None
-        if not self._head_parsed or (framed and not self.complete):
-            raise ValueError("the response is truncated")
-        return b"".join(self._body)
-
-    def _parse_head(self, head: bytes) -> None:
-        self._head_parsed = True
-        lines = head.split(b"\r\n")
-        status = lines[0].split(b" ", 2)
-        if len(status) < 2 or not status[0].startswith(b"HTTP/1.") or status[1] != b"200":
-            raise ValueError("bad response")
-        for line in lines[1:]:
-            name, _, value = line.partition(b":")
-            name, value = name.strip().lower(), value.strip().lower()
-            if name == b"transfer-encoding" and value == b"chunked":
-                self._chunks = Chunked()
-            elif name == b"content-length":
-                self._length = int(value)

@@ -34,11 +34,17 @@ class RequestDefaults:
     prefix: str = ""
     headers: Mapping[str, str] = field(default_factory=dict, repr=False)
 
-    def request(self, method: str, path: str, headers: Mapping[str, str], body: bytes = b"") -> bytes:
-        """Returns a raw HTTP/1.1 request, for connections that bypass the Docker SDK."""
-        length = {"Content-Length": str(len(body))} if body else {}
-        lines = [f"{name}: {text}" for name, text in {**self.headers, **headers, **length}.items()]
-        return "\r\n".join([f"{method} {self.prefix}{path} HTTP/1.1", *lines, "", ""]).encode() + body
+    def request(self, method: str, target: str, headers: Mapping[str, str], body: bytes | None = None) -> bytes:
+        """Returns a raw HTTP/1.1 request. Raises ``ValueError`` if a line break would change its meaning."""
+        # Streams are parsed as they arrive, so they must not be compressed.
+        own = {"Accept-Encoding": "identity"} | ({} if body is None else {"Content-Type": "application/json"})
+        fields = {name.title(): text for part in (self.headers, own, headers) for name, text in part.items()}
+        if body is not None or method == "POST":
+            fields["Content-Length"] = str(len(body or b""))
+        lines = [f"{method} {self.prefix}{target} HTTP/1.1", *(f"{name}: {text}" for name, text in fields.items())]
+        if any("\r" in line or "\n" in line for line in lines):
+            raise ValueError("a request header contains a line break")
+        return "\r\n".join([*lines, "", ""]).encode() + (body or b"")
 
 
 def defaults_for(endpoint: str) -> RequestDefaults:

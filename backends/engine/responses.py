@@ -30,26 +30,12 @@ _JSON_TYPES = ("application/json", "application/x-ndjson", "application/json-seq
 
 
 class EngineResponse(Struct, frozen=True):
-    """Complete, successful HTTP response."""
+    """Successful HTTP response."""
 
     status: int
     body: bytes
-    content_type: str
-    date: str
-    """``Date`` header."""
-
-
-def parse_head(head: bytes) -> tuple[int, dict[str, str]]:
-    """Parses the head of an HTTP response into (status, headers with lower-case names). Raises ``ValueError``."""
-    lines = head.decode("latin-1").split("\r\n")
-    version, _, rest = lines[0].partition(" ")
-    if not version.startswith("HTTP/1."):
-        raise ValueError("not an HTTP response")
-    headers = {}
-    for line in lines[1:]:
-        name, _, value = line.partition(":")
-        headers[name.strip().lower()] = value.strip()
-    return int(rest.split(" ", 1)[0]), headers
+    headers: Mapping[str, str]
+    """Headers by lower-case name."""
 
 
 def timeout_error(what: str, limit: float, error: Exception) -> TimedOut:
@@ -102,7 +88,7 @@ def json_or_text(response: EngineResponse) -> Json:
     """
     if not response.body.strip():
         return None
-    if response.content_type.partition(";")[0].strip() not in _JSON_TYPES:
+    if response.headers.get("content-type", "").partition(";")[0].strip() not in _JSON_TYPES:
         return response.body.decode("utf-8", "replace")
     try:
         return plain_json(response.body)

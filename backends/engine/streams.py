@@ -1,6 +1,6 @@
-"""Event, log and stats streams, each read on a thread and consumed by an asyncio task.
+"""Event, log and stats streams. Each is read by one asyncio task and consumed in batches by another.
 
-Each open log or stats stream has its own thread. Event streams, which are always open and mostly idle, share one.
+Large pieces are parsed on a worker thread, so that a flood does not delay keys.
 """
 
 from __future__ import annotations
@@ -10,15 +10,16 @@ import sys
 import threading
 import time
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+from functools import partial
 from typing import Generic, Protocol, TypeVar
 
 import msgspec
 
 from backends.api import Json, LogLine
-from backends.engine.chunks import Chunked, LineSplitter
-from backends.engine.sdk import ResponseStream
-from backends.engine.threads import POLLER, THREAD_POOL
+from backends.engine.chunks import LineSplitter
+from backends.engine.http import OpenResponse
+from backends.engine.pool import CallPool
 from backends.errors import BackendError, BadResponse, Disconnected
 from backends.model import Event, EventSource
 from backends.wire import decode
@@ -39,7 +40,7 @@ def _log_bytes(items: Iterable[object]) -> int:
 
 
 class Channel(Generic[_T]):
-    """Bounded queue that passes items from a thread to the event loop that created the queue.
+    """Bounded queue that passes items from any thread to the event loop that created the queue.
 
     It holds ``capacity`` items, and at most ``CHANNEL_BYTES`` of log lines. If it is full and ``dropping`` is set, the
     oldest items are discarded and counted. Without ``dropping``, ``put`` raises ``Overflow``.
@@ -57,7 +58,7 @@ class Channel(Generic[_T]):
         self._error: BaseException | None = None
 
     def put(self, items: Sequence[_T]) -> None:
-        """Adds items to the queue. Called from the producer thread.
+        """Adds items to the queue.
 
         If the queue is full, drops the oldest items if that is allowed, and otherwise raises ``Overflow``.
         """
@@ -188,8 +189,6 @@ class SampleParser:
 
 _B = TypeVar("_B")
 _P = TypeVar("_P", covariant=True)
-#: Maximum seconds to wait for a stream's thread, which ends within milliseconds once its socket is shut down.
-_JOIN_TIMEOUT = 1.0
 #: Minimum seconds between batches, so that a busy stream does not wake its consumer for every few items.
 BATCH_INTERVAL = 0.03
 #: Seconds between reads of a continuous event stream: waking up for each event costs more than decoding it.
@@ -201,8 +200,10 @@ _BURST_ALLOWANCE = 1.5
 #: Bytes at which the socket buffer may have been full (on Linux it holds at least 33 kB), and the seconds that the
 #: engine then needs to send what it held back.
 _FULL_BUFFER_BYTES, _REFILL_DELAY = 24_000 if sys.platform == "linux" else 8_000, 0.004
-#: Bytes after which other streams get their turn.
-_MAX_BYTES_PER_TURN = 256_000
+#: Pieces up to this many bytes are parsed on the event loop, which takes less than a millisecond.
+_MAX_INLINE_BYTES = 8 * 1024
+#: A piece of a log below this many bytes is followed by a pause of so many seconds, so that lines accumulate.
+_TRICKLE_BYTES, _TRICKLE_PAUSE = 1024, 0.005
 #: Maximum queued events: 20 s without a consumer at a thousand events per second.
 EVENT_CAPACITY = 20_000
 LOG_CAPACITY = 50_000
@@ -245,197 +246,71 @@ class Parser(Protocol[_P]):
         """Returns the items still buffered once the HTTP response body has ended normally."""
 
 
-class StreamOpener(Protocol):
-    """Opens a streaming response, like ``HttpSession.stream``."""
-
-    def __call__(self, path: str, *, limit: float, params: Mapping[str, str]) -> ResponseStream: ...
-
-
 class Reader(Generic[_T]):
-    """Reads a streaming API response on a thread, and queues the parsed items in ``channel`` for asyncio code.
+    """Reads the body of a streaming response in the background, and queues the parsed items in ``channel``.
 
     Set ``endless`` for a stream that should never end, such as ``/events``. Any EOF then counts as a lost connection.
     """
 
     def __init__(
         self,
-        opener: StreamOpener,
-        path: str,
-        params: Mapping[str, str],
+        response: OpenResponse,
         parser: Parser[_T],
         channel: Channel[_T],
         *,
         what: str,
-        limit: float,
         endless: bool,
         count: Callable[[int], None],
+        threads: CallPool,
     ) -> None:
-        self._open, self._path, self._params = opener, path, params
-        self._parser, self._channel = parser, channel
-        self._what, self._limit, self._endless, self._count = what, limit, endless, count
-        self._loop = asyncio.get_running_loop()
-        self._opened: asyncio.Future[None] = self._loop.create_future()
-        self._done = asyncio.Event()
-        self._lock = threading.Lock()
-        self._response: ResponseStream | None = None
-        self._chunks: Chunked | None = None
-        self._left: int | None = None
-        self._error: BaseException | None = None
-        self._stopping = False
-        self._throttle = ReadThrottle()
-
-    async def open(self) -> None:
-        """Starts the thread that reads the stream, and waits until the engine has accepted the request.
-
-        Raises the engine's error if the request fails.
-        """
-        THREAD_POOL.run(self._run)
-        await self._opened
+        self._response, self._parser, self._channel = response, parser, channel
+        self._what, self._endless, self._count, self._threads = what, endless, count, threads
+        self._task = asyncio.create_task(self._run(), name=f"read {what}")
 
     def stop(self, error: BackendError | None = None) -> None:
-        """Stops reading the stream. Its consumers get ``error`` if given, or else a normal end of stream."""
-        with self._lock:
-            self._stopping = True
-            response = self._response
-            if response is not None:
-                response.shutdown()
+        """Closes the stream. Its consumers get ``error`` if given, or else a normal end of stream."""
         self._channel.end(error)
+        self._task.cancel()
+        self._response.stream.close()
 
-    async def join(self) -> None:
-        """Waits briefly for the thread that reads the stream to end."""
+    async def _run(self) -> None:
         try:
-            async with asyncio.timeout(_JOIN_TIMEOUT):
-                await self._done.wait()
-        except TimeoutError:
-            pass
-
-    def _run(self) -> None:
-        try:
-            response = self._open(self._path, limit=self._limit, params=self._params)
-        except BaseException as refused:
-            self._call_in_loop(self._refuse, refused)
-            return
-        self._chunks = Chunked() if response.chunked else None
-        self._left = response.length
-        with self._lock:
-            self._response = response
-            stopping = self._stopping
-        if stopping:
-            self._close(None)
-            return
-        if self._endless and response.pollable:
-            response.unblock()
-            POLLER.add(self)
-            self._call_in_loop(self._accept)
-            return
-        self._call_in_loop(self._accept)
-        self._close(self._catch_error(lambda: self._read(response)))
-
-    def fileno(self) -> int:
-        """Returns the socket's file descriptor, or -1 once the stream is closed."""
-        response = self._response
-        return response.fileno() if response is not None else -1
-
-    def on_readable(self) -> bool:
-        response = self._response
-        if response is None:
-            return False
-
-        def drain() -> bool:
-            size = 0
-            while size < _MAX_BYTES_PER_TURN:
-                data = response.receive()
-                if data is None:
-                    break
-                if not self._handle_data(data):
-                    return False
-                size += len(data)
-            self._throttle.record_read(size, time.monotonic())
-            return True
-
-        # The pauses of all streams overlap, so together they delay another stream no longer than a single one does.
-        if not self._stopping and (pause := self._throttle.until - time.monotonic()) > 0:
-            time.sleep(pause)
-        keep_reading: list[bool] = []
-        self._error = self._catch_error(lambda: keep_reading.append(drain()))
-        return self._error is None and keep_reading == [True]
-
-    def on_unregistered(self) -> None:
-        self._close(self._error)
-
-    def _catch_error(self, work: Callable[[], object]) -> BaseException | None:
-        """Runs ``work`` and returns any exception it raises, converted to a ``BackendError``; ``None`` on success."""
-        try:
-            work()
+            await self._read()
         except Overflow:
-            return Disconnected(f"The engine sent the {self._what} faster than dnet-tui could handle.")
+            self.stop(Disconnected(f"The engine sent the {self._what} faster than dnet-tui could handle."))
         except BackendError as known:
-            return known
+            self.stop(known)
         except Exception as unknown:
-            return Disconnected(f"The connection was lost while reading the {self._what}.", original=str(unknown))
-        return None
-
-    def _close(self, error: BaseException | None) -> None:
-        with self._lock:
-            response, self._response = self._response, None
-            # After this, stop() must not touch the descriptor, which may have been reused.
-            if response is not None:
-                response.close()
-        self._channel.end(error)
-        self._call_in_loop(self._done.set)
-
-    def _read(self, response: ResponseStream) -> None:
-        """Reads the response to its end. Raises ``Disconnected`` if it is cut short.
-
-        Also raises ``Disconnected`` if the engine ends a stream that should never end.
-        """
-        keep_reading = self._finish() if self._left == 0 else True
-        while keep_reading:
-            keep_reading = self._handle_data(response.read())
-
-    def _handle_data(self, data: bytes) -> bool:
-        """Handles received bytes (``b""`` at EOF) and returns whether more will follow.
-
-        Raises ``Disconnected`` for an unexpected end.
-        """
-        if self._stopping:
-            return False
-        if not data:
-            if self._chunks is not None or self._left:
-                raise Disconnected(f"The engine closed the connection while sending the {self._what}.")
-            return self._finish()
-        self._count(len(data))
-        if self._left is not None:
-            self._left -= len(data)
-        if self._chunks is None:
-            self._channel.put(self._parser.feed(data))
+            self.stop(Disconnected(f"The connection was lost while reading the {self._what}.", original=str(unknown)))
         else:
-            body = self._chunks.feed(data)
-            self._channel.put(self._parser.feed(body, self._chunks.ends))
-        if (self._chunks is not None and self._chunks.ended) or self._left == 0:
-            return self._finish()
-        return True
+            self.stop(Disconnected(f"The engine stopped sending the {self._what}.") if self._endless else None)
 
-    def _finish(self) -> bool:
-        self._channel.put(self._parser.finish())
-        if self._endless:
-            raise Disconnected(f"The engine stopped sending the {self._what}.")
-        return False
-
-    def _call_in_loop(self, callback: Callable[..., object], *arguments: object) -> None:
+    async def _read(self) -> None:
+        http, throttle = self._response.parser, ReadThrottle()
+        while not http.complete and (data := await self._response.receive()):
+            self._count(len(data))
+            if len(data) <= _MAX_INLINE_BYTES:
+                self.parse(data)
+            else:
+                await self._threads.compute(partial(self.parse, data))
+            if self._endless:
+                throttle.record_read(len(data), now := time.monotonic())
+                pause = throttle.until - now
+            else:
+                pause = _TRICKLE_PAUSE if len(data) < _TRICKLE_BYTES else 0
+            if pause > 0 and not http.complete:
+                await asyncio.sleep(pause)
         try:
-            self._loop.call_soon_threadsafe(callback, *arguments)
-        except RuntimeError:
-            pass  # the event loop is closed, so nothing is waiting
+            http.finish()
+        except ValueError:
+            raise Disconnected(f"The engine closed the connection while sending the {self._what}.") from None
+        self._channel.put(self._parser.finish())
 
-    def _accept(self) -> None:
-        if not self._opened.done():
-            self._opened.set_result(None)
-
-    def _refuse(self, error: BaseException) -> None:
-        if not self._opened.done():
-            self._opened.set_exception(error)
-        self._done.set()
+    def parse(self, data: bytes) -> None:
+        """Queues the items in received bytes."""
+        http = self._response.parser
+        body = http.feed(data)
+        self._channel.put(self._parser.feed(body, http.ends))
 
 
 class Batches(Generic[_T, _B]):

@@ -1,19 +1,19 @@
-"""Daemon threads shared by all engines: a pool for blocking calls, and one thread that reads all event streams.
+"""Daemon threads that all engines share for blocking calls.
 
-Without sharing, 300 engines would need about a thousand mostly idle threads. ``concurrent.futures`` is not used because
-it joins its threads at interpreter exit, so one hung engine would block the exit.
+The pool of ``concurrent.futures`` is not used because it joins its threads at interpreter exit, so one hung engine
+would block the exit.
 """
 
 from __future__ import annotations
 
-import contextlib
+import asyncio
 import queue
-import selectors
-import socket
 import threading
-from collections.abc import Callable
-from typing import Protocol
+from collections.abc import Callable, Coroutine
+from concurrent.futures import Future
+from typing import Any, TypeVar
 
+_T = TypeVar("_T")
 Work = Callable[[], None]
 #: Seconds that an idle thread waits for more work before it ends.
 IDLE_TIMEOUT = 5.0
@@ -60,70 +60,33 @@ class ThreadPool:
 THREAD_POOL = ThreadPool()
 
 
-class PolledStream(Protocol):
-    """Interface of a stream that ``StreamPoller`` reads through a non-blocking socket."""
-
-    def fileno(self) -> int: ...
-
-    def on_readable(self) -> bool:
-        """Reads the available bytes; returns whether to keep polling. Must not raise."""
-
-    def on_unregistered(self) -> None:
-        """Called when polling has ended and it is safe to close the descriptor. Must not raise."""
-
-
-class StreamPoller:
-    """Reads many streams on one thread. The thread runs only while there is at least one stream."""
+class LoopCalls:
+    """Lets one worker thread run coroutines on the event loop in which this object was created."""
 
     def __init__(self) -> None:
-        self._lock = threading.Lock()
-        self._new: list[PolledStream] = []
-        self._wake_writer: socket.socket | None = None
+        self._loop = asyncio.get_running_loop()
+        self._task: asyncio.Task[Any] | None = None
+        self._stopped = False
 
-    def add(self, stream: PolledStream) -> None:
-        """Starts polling a stream; thread-safe."""
-        with self._lock:
-            self._new.append(stream)
-            if self._wake_writer is not None:
-                with contextlib.suppress(BlockingIOError):  # enough wake-ups are already pending
-                    self._wake_writer.send(b"x")
+    def run(self, work: Callable[[], Coroutine[Any, Any, _T]]) -> _T:
+        """Blocks until ``work()`` has finished. Raises its error, or ``ConnectionAbortedError`` after ``stop``."""
+        finished: Future[asyncio.Task[_T] | None] = Future()
+
+        def start() -> None:
+            if self._stopped:
+                finished.set_result(None)
                 return
-            self._wake_writer, wake_reader = socket.socketpair()
-            self._wake_writer.setblocking(False)
-            wake_reader.setblocking(False)
-            threading.Thread(target=self._run, args=(wake_reader,), name="events", daemon=True).start()
+            self._task = task = self._loop.create_task(work())
+            task.add_done_callback(finished.set_result)
 
-    def _run(self, wake_reader: socket.socket) -> None:
-        with wake_reader, selectors.DefaultSelector() as selector:
-            selector.register(wake_reader, selectors.EVENT_READ)
-            while self._register_new(selector):
-                for key, _ in selector.select():
-                    if key.data is None:
-                        with contextlib.suppress(BlockingIOError):
-                            wake_reader.recv(4096)
-                    elif not key.data.on_readable():
-                        selector.unregister(key.fd)
-                        key.data.on_unregistered()
+        self._loop.call_soon_threadsafe(start)
+        task = finished.result()
+        if task is None or task.cancelled():
+            raise ConnectionAbortedError("the request was abandoned")
+        return task.result()
 
-    def _register_new(self, selector: selectors.BaseSelector) -> bool:
-        """Adds newly queued streams to ``selector``. Returns ``False`` if there are no streams left to poll."""
-        while True:
-            with self._lock:
-                new, self._new = self._new, []
-                if not new:
-                    if len(selector.get_map()) > 1:
-                        return True
-                    assert self._wake_writer is not None
-                    self._wake_writer.close()
-                    self._wake_writer = None
-                    return False
-            for stream in new:
-                # Bytes that arrived with the response headers are already buffered: the selector would not report them.
-                if stream.on_readable():
-                    selector.register(stream.fileno(), selectors.EVENT_READ, stream)
-                else:
-                    stream.on_unregistered()
-
-
-#: Shared by the process.
-POLLER = StreamPoller()
+    def stop(self, *, interrupt: bool) -> None:
+        """Refuses further work. With ``interrupt``, also cancels the work in progress. Call it on the event loop."""
+        self._stopped = True
+        if interrupt and self._task is not None:
+            self._task.cancel()

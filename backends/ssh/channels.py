@@ -11,11 +11,11 @@ import contextlib
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, cast
 
-from backends.api import TcpPipe
+from backends.api import StreamUse, TcpPipe
 from backends.errors import Disconnected, TimedOut, Unreachable
 from backends.ssh import problems
 from backends.ssh.pool import SshLink
-from backends.ssh.sessions import RELEASE_DELAY, SessionSlot, SessionUse
+from backends.ssh.sessions import RELEASE_DELAY, SessionSlot
 from backends.transport.pipe import PlainPipe
 
 if TYPE_CHECKING:
@@ -27,6 +27,8 @@ WINDOW = 4 * 1024 * 1024
 PACKET = 8 * 1024
 #: Timeout in seconds for opening a channel, including the wait for a session slot.
 CHANNEL_TIMEOUT = 15.0
+#: Bytes buffered for a channel's reader before the channel is paused.
+_HIGH_WATER = 512 * 1024
 
 
 class ChannelSession:
@@ -63,6 +65,75 @@ class ChannelSession:
         on_end, self.on_end = self.on_end, None
         if on_end is not None:
             on_end()
+
+
+class BufferedChannel(ChannelSession):
+    """Makes an SSH channel readable and writable by tasks, with back pressure in both directions."""
+
+    def __init__(self) -> None:
+        self._channel: SSHClientChannel[bytes] | None = None
+        self._pieces: list[bytes] = []
+        self._buffered_bytes = 0
+        self._at_eof = self._stopped = False
+        self._arrived, self._writable = asyncio.Event(), asyncio.Event()
+        self._writable.set()
+
+    async def read(self) -> bytes:
+        """Returns all output that has arrived, waiting if there is none; ``b""`` at the end."""
+        while not self._pieces:
+            if self._at_eof:
+                return b""
+            self._arrived.clear()
+            await self._arrived.wait()
+        data, self._buffered_bytes = b"".join(self._pieces), 0
+        self._pieces.clear()
+        if len(data) >= _HIGH_WATER and self._channel is not None:
+            self._channel.resume_reading()
+        return data
+
+    async def write(self, data: bytes) -> None:
+        """Sends data, waiting while the send buffer is full. Raises ``OSError`` once the channel is closed."""
+        await self._writable.wait()
+        if self._channel is None or self._stopped:
+            raise BrokenPipeError("the channel is closed")
+        self._channel.write(data)
+
+    async def write_eof(self) -> None:
+        if self._channel is not None:
+            with contextlib.suppress(OSError):
+                self._channel.write_eof()
+
+    def _end_reading(self) -> None:
+        self._at_eof = True
+        self._arrived.set()
+
+    def _stop(self) -> None:
+        """Ends reading and writing. Output that has arrived can still be read."""
+        self._end_reading()
+        self._stopped = True
+        self._writable.set()
+
+    # -- called by asyncssh -----------------------------------------------------------------------------
+
+    def connection_made(self, chan: SSHClientChannel[bytes]) -> None:
+        self._channel = chan
+
+    def data_received(self, data: bytes, datatype: int | None) -> None:
+        self._pieces.append(data)
+        self._buffered_bytes += len(data)
+        self._arrived.set()
+        if self._buffered_bytes >= _HIGH_WATER and self._channel is not None:
+            self._channel.pause_reading()
+
+    def pause_writing(self) -> None:
+        self._writable.clear()
+
+    def resume_writing(self) -> None:
+        self._writable.set()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._stop()
+        super().connection_lost(exc)
 
 
 async def open_unix(link: SshLink, session: ChannelSession, path: str) -> SSHUNIXChannel[bytes]:
@@ -106,7 +177,7 @@ async def open_session(
     link: SshLink,
     session: ChannelSession,
     command: str | None,
-    use: SessionUse = SessionUse.SHORT,
+    use: StreamUse = StreamUse.SHORT,
     on_slot: Callable[[SessionSlot], None] = lambda _: None,
     **options: Any,
 ) -> SSHClientChannel[bytes]:

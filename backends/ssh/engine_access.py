@@ -11,12 +11,13 @@ import shlex
 from dataclasses import dataclass
 
 from backends.access.status import LoginStep
+from backends.api import StreamUse
 from backends.contexts import DEFAULT_SOCKET
 from backends.errors import BackendError, PermissionRefused, Unreachable
 from backends.quoting import command_line
-from backends.ssh.direct import DirectClient
 from backends.ssh.pool import SshLink
 from backends.ssh.shell import Collector, run, run_collecting
+from backends.ssh.streams import ChannelStream, open_stream
 
 _PING = b"GET /_ping HTTP/1.1\r\nHost: docker\r\nConnection: close\r\n\r\n"
 _TIMEOUT = 15.0
@@ -75,8 +76,8 @@ class EngineAccessFinder:
         self._explicit_socket, self._use_remote_context = bool(socket), use_remote_context and not socket
         self._started = 0.0
         self.steps: list[LoginStep] = []
-        self.direct: DirectClient | None = None
-        """Connection pool for the forwarded socket, if one was found. The caller must close it."""
+        self.stream: ChannelStream | None = None
+        """The stream that showed that the socket is forwarded, if it is. The caller must close it."""
 
     async def find(self) -> EngineAccess:
         """Returns the first working method of accessing the engine: socket forwarding or ``dial-stdio``.
@@ -113,13 +114,11 @@ class EngineAccessFinder:
     async def _try_forward(self, path: str) -> bool:
         import asyncssh
 
-        direct = DirectClient(self._link, path)
         try:
-            await direct.probe()
+            self.stream = await open_stream(self._link, StreamUse.SHORT, socket=path)
         except asyncssh.ChannelOpenError:
             self._record_step("forward", False, f"the server refused to open {path}, without a reason")
             return False
-        self.direct = direct
         self._record_step("forward", True, path)
         return True
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Callable
-from enum import StrEnum
 
+from backends.api import StreamUse
 from backends.errors import Unreachable
 
 #: Default limit of sshd (sshd_config(5)).
@@ -21,21 +21,10 @@ RELEASE_DELAY = 0.4
 _DROP_GRACE = 5.0
 
 
-class SessionUse(StrEnum):
-    """What an SSH session is used for, which decides its priority when sessions run out."""
-
-    SHORT = "short"
-    """A short-lived request."""
-    LONG = "long"
-    """Interactive or long-lived work: a shell, a command in a container, a log."""
-    SPARE = "spare"
-    """Optional stream that may be dropped: events, statistics."""
-
-
 class SessionSlot:
     """A reservation for one of the sessions that sshd allows per connection (``MaxSessions``)."""
 
-    def __init__(self, sessions: Sessions, use: SessionUse) -> None:
+    def __init__(self, sessions: Sessions, use: StreamUse) -> None:
         self._sessions: Sessions | None = sessions
         self.use = use
 
@@ -44,7 +33,7 @@ class SessionSlot:
         """True while the SSH session is reserved, that is, until ``free`` is called."""
         return self._sessions is not None
 
-    def set_use(self, use: SessionUse) -> bool:
+    def set_use(self, use: StreamUse) -> bool:
         """Changes what the SSH session is used for, such as from a short request to a long-lived stream.
 
         Returns ``False`` if the session was already released. Also returns ``False`` if the limit on long-lived
@@ -78,14 +67,14 @@ class Sessions:
 
     def __init__(self) -> None:
         self.limit = DEFAULT_LIMIT
-        self._uses: Counter[SessionUse] = Counter()
+        self._uses: Counter[StreamUse] = Counter()
         self.make_room: list[Callable[[], bool]] = []
         """Callbacks that close an idle SSH session and return whether they did. Tried in order when the limit is
         reached.
         """
         self.drop_optional: list[Callable[[], bool]] = []
         """Callbacks that close an events or stats stream to free its SSH session, and return whether they did."""
-        self._waiters: list[tuple[SessionUse, asyncio.Future[None]]] = []
+        self._waiters: list[tuple[StreamUse, asyncio.Future[None]]] = []
         self._freed_at = float("-inf")
         self._unserved_at = float("-inf")
         self._dropped_at = float("-inf")
@@ -104,37 +93,37 @@ class Sessions:
     def is_saturated(self) -> bool:
         """True if no SSH session is available for a long-lived stream, such as ``docker events``."""
         just_dropped = asyncio.get_running_loop().time() - self._dropped_at < _DROP_GRACE
-        return just_dropped or self._uses[SessionUse.LONG] >= self._long_lived_slots
+        return just_dropped or self._uses[StreamUse.LONG] >= self._long_lived_slots
 
     def starved(self, since: float) -> bool:
         """Returns whether short-lived requests are being held up because all SSH sessions are in use.
 
         True if such a request is waiting now, or if one gave up waiting after ``since`` (event loop time).
         """
-        return self._unserved_at > since or any(use is SessionUse.SHORT for use, _ in self._waiters)
+        return self._unserved_at > since or any(use is StreamUse.SHORT for use, _ in self._waiters)
 
     @property
     def _long_lived_slots(self) -> int:
         return max(1, self.limit - 1)
 
-    def has_room_for(self, use: SessionUse) -> bool:
+    def has_room_for(self, use: StreamUse) -> bool:
         """Returns whether another SSH session may be opened for ``use``.
 
         Short requests are always allowed. Long-lived sessions are limited, so that they leave room for short requests.
         """
-        long_lived = self._uses[SessionUse.LONG] + (self._uses[SessionUse.SPARE] if use is SessionUse.SPARE else 0)
-        return use is SessionUse.SHORT or long_lived < self._long_lived_slots
+        long_lived = self._uses[StreamUse.LONG] + (self._uses[StreamUse.SPARE] if use is StreamUse.SPARE else 0)
+        return use is StreamUse.SHORT or long_lived < self._long_lived_slots
 
-    async def take(self, use: SessionUse = SessionUse.SHORT) -> SessionSlot:
+    async def take(self, use: StreamUse = StreamUse.SHORT) -> SessionSlot:
         """Reserves a session on this SSH connection, waiting until one is free.
 
-        A low-priority caller (``SessionUse.SPARE``) may get ``Unreachable`` instead.
+        A low-priority caller (``StreamUse.SPARE``) may get ``Unreachable`` instead.
         """
         while self.used >= self.limit or not self.has_room_for(use):
-            if use is SessionUse.SPARE and not self.has_room_for(use):
+            if use is StreamUse.SPARE and not self.has_room_for(use):
                 raise Unreachable("The server allows no more sessions.")
             if self.used >= self.limit and not any(release() for release in tuple(self.make_room)):
-                self._drop_excess(self._long_lived_slots - (use is SessionUse.LONG and self.has_room_for(use)))
+                self._drop_excess(self._long_lived_slots - (use is StreamUse.LONG and self.has_room_for(use)))
             waiter = asyncio.get_running_loop().create_future()
             self._waiters.append((use, waiter))
             try:
@@ -142,7 +131,7 @@ class Sessions:
             except asyncio.CancelledError:
                 if (use, waiter) in self._waiters:
                     self._waiters.remove((use, waiter))
-                    if use is SessionUse.SHORT:
+                    if use is StreamUse.SHORT:
                         self._unserved_at = asyncio.get_running_loop().time()
                 else:
                     self._wake_next()  # cancelled after being woken: pass the slot on
@@ -151,14 +140,14 @@ class Sessions:
         self._drop_excess(self._long_lived_slots)
         return SessionSlot(self, use)
 
-    def on_use_changed(self, old: SessionUse, new: SessionUse) -> None:
+    def on_use_changed(self, old: StreamUse, new: StreamUse) -> None:
         """Updates the session counts when an SSH session changes use, such as from a request to a log stream."""
         self._uses[old] -= 1
         self._uses[new] += 1
         self._drop_excess(self._long_lived_slots)
         self._wake_next()
 
-    def on_freed(self, use: SessionUse, opened: bool) -> None:
+    def on_freed(self, use: StreamUse, opened: bool) -> None:
         """Counts an SSH session as closed, and wakes a caller that is waiting for a free session.
 
         ``opened`` is false if the server refused to open the session.
@@ -185,8 +174,8 @@ class Sessions:
 
     def _drop_excess(self, max_sessions: int) -> None:
         """Closes an events or stats stream if needed to keep an SSH session free for short requests."""
-        spare = self._uses[SessionUse.SPARE]
-        too_many = spare > 0 and self._uses[SessionUse.LONG] + spare > max_sessions
+        spare = self._uses[StreamUse.SPARE]
+        too_many = spare > 0 and self._uses[StreamUse.LONG] + spare > max_sessions
         if too_many and any(drop() for drop in tuple(self.drop_optional)):
             self._dropped_at = asyncio.get_running_loop().time()
 
@@ -194,7 +183,7 @@ class Sessions:
         """Wakes the first caller of ``take`` that can stop waiting, either to get an SSH session or to give up."""
         for use, waiter in tuple(self._waiters):
             has_room = self.has_room_for(use)
-            if (self.used < self.limit and has_room) or (use is SessionUse.SPARE and not has_room):
+            if (self.used < self.limit and has_room) or (use is StreamUse.SPARE and not has_room):
                 self._waiters.remove((use, waiter))
                 if not waiter.done():
                     waiter.set_result(None)

@@ -11,20 +11,14 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import signal
-from collections import deque
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from backends.access.target import SshTarget
-from backends.api import Completed
+from backends.api import Completed, StreamUse
 from backends.errors import BackendError, Disconnected, TimedOut, Unreachable
 from backends.ssh import problems
-from backends.ssh.channels import ChannelSession, open_session
+from backends.ssh.channels import BufferedChannel, ChannelSession, open_session
 from backends.ssh.pool import SshLink, SshPool
-from backends.ssh.sessions import SessionUse
-
-if TYPE_CHECKING:
-    from asyncssh import SSHClientChannel
-
 
 #: Bytes that are kept of each stream; the rest is only counted.
 DEFAULT_CAP = 256 * 1024
@@ -124,22 +118,12 @@ async def run_collecting(
         channel.close()
 
 
-#: Bytes buffered for the reader before the channel is paused.
-_HIGH_WATER = 512 * 1024
-
-
-class SshShell(ChannelSession):
+class SshShell(BufferedChannel):
     """``ExecSession`` for a shell or command that runs on a remote machine over SSH."""
 
     def __init__(self, link: SshLink, command: tuple[str, ...], stack: contextlib.AsyncExitStack) -> None:
         self._link, self._command, self._stack = link, command, stack
-        self._channel: SSHClientChannel[bytes] | None = None
-        self._pieces: deque[bytes] = deque()
-        self._buffered_bytes = 0
-        self._paused = False
-        self._arrived = asyncio.Event()
-        self._writable = asyncio.Event()
-        self._writable.set()
+        super().__init__()
         self._ended = asyncio.Event()
         self._code: int | None = None
         self._error: Exception | None = None
@@ -149,33 +133,12 @@ class SshShell(ChannelSession):
         """The command being run; empty for the login shell."""
         return self._command
 
-    async def read(self) -> bytes:
-        while not self._pieces:
-            if self._ended.is_set():
-                return b""
-            self._arrived.clear()
-            await self._arrived.wait()
-        data = self._pieces.popleft()
-        self._buffered_bytes -= len(data)
-        if self._paused and self._buffered_bytes < _HIGH_WATER // 2 and self._channel is not None:
-            self._paused = False
-            self._channel.resume_reading()
-        return data
-
     async def write(self, data: bytes) -> None:
         """Sends input with back pressure. Raises ``Disconnected`` once the shell no longer accepts input."""
-        await self._writable.wait()
-        if self._channel is None or self._ended.is_set():
-            raise Disconnected("The shell has exited and accepts no more input.")
         try:
-            self._channel.write(data)
+            await super().write(data)
         except OSError as error:
             raise Disconnected("The shell has exited and accepts no more input.", original=str(error)) from error
-
-    async def write_eof(self) -> None:
-        if self._channel is not None:
-            with contextlib.suppress(OSError):
-                self._channel.write_eof()
 
     async def resize(self, columns: int, rows: int) -> None:
         if self._channel is not None and columns > 0 and rows > 0:
@@ -211,7 +174,7 @@ class SshShell(ChannelSession):
             options = {"term_type": term, "term_size": (columns, rows)}
         try:
             command = self._command[0] if self._command else None
-            self._channel = await open_session(self._link, self, command, SessionUse.LONG, **options)
+            await open_session(self._link, self, command, StreamUse.LONG, **options)
         except asyncssh.ChannelOpenError as error:
             target = self._link.target
             raise Unreachable(
@@ -221,25 +184,6 @@ class SshShell(ChannelSession):
             ) from error
 
     # -- called by asyncssh -----------------------------------------------------------------------------
-
-    def connection_made(self, chan: SSHClientChannel[bytes]) -> None:
-        """Stores the channel early, because data may arrive before ``start`` receives the channel."""
-        self._channel = chan
-
-    def data_received(self, data: bytes, datatype: int | None) -> None:
-        """Buffers stdout and stderr for ``read``, and pauses the channel while the buffer is full."""
-        self._pieces.append(data)
-        self._buffered_bytes += len(data)
-        self._arrived.set()
-        if not self._paused and self._buffered_bytes >= _HIGH_WATER and self._channel is not None:
-            self._paused = True
-            self._channel.pause_reading()
-
-    def pause_writing(self) -> None:
-        self._writable.clear()
-
-    def resume_writing(self) -> None:
-        self._writable.set()
 
     def exit_status_received(self, status: int) -> None:
         self._code = status
@@ -251,8 +195,6 @@ class SshShell(ChannelSession):
     def connection_lost(self, exc: Exception | None) -> None:
         self._error = exc or self._link.abort_reason
         self._ended.set()
-        self._arrived.set()
-        self._writable.set()
         super().connection_lost(exc)
 
 

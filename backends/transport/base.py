@@ -1,10 +1,11 @@
 """Chooses how to connect to an engine from the scheme of its URL, such as ``unix://`` or ``ssh://``.
 
-Also manages the private directories for the local sockets that forward to remote engines.
+Also provides private local sockets, through which the docker CLI reaches an engine.
 """
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
 import shutil
@@ -12,10 +13,12 @@ import socket
 import stat
 import tempfile
 import time
+from collections.abc import AsyncIterator
 
 from backends.api import NodeLink
 from backends.contexts import EndpointSpec
-from backends.errors import Unreachable, Unsupported
+from backends.errors import BackendError, Unreachable, Unsupported
+from backends.transport.pipe import PlainPipe, relay
 
 #: Longest path that fits into ``sockaddr_un.sun_path`` with its terminating NUL (unix(7)).
 MAX_SOCKET_PATH = 107
@@ -46,6 +49,35 @@ def transport_for(spec: EndpointSpec) -> NodeLink:
         f"{spec.url} from {spec.origin} uses the unsupported scheme {spec.scheme}.",
         hint="Use unix:///path, tcp://host:port or ssh://user@host.",
     )
+
+
+@contextlib.asynccontextmanager
+async def local_socket(link: NodeLink) -> AsyncIterator[str]:
+    """Yields the path of a unix socket that leads to the engine of an open link. Raises ``Unreachable``."""
+    if link.socket_path:
+        yield link.socket_path
+        return
+    clients: set[asyncio.Task[None]] = set()
+
+    async def forward(client: PlainPipe) -> None:
+        with contextlib.suppress(OSError, BackendError), contextlib.closing(await link.dial()) as stream:
+            await relay(client, stream)
+
+    def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        task = asyncio.create_task(forward(PlainPipe(reader, writer)))
+        task.add_done_callback(lambda _: writer.close())
+        clients.add(task)
+
+    directory = PrivateDirectory()
+    try:
+        path = directory.socket("engine.sock")
+        with contextlib.closing(await asyncio.start_unix_server(accept, path)):
+            yield path
+    finally:
+        directory.remove()
+        for task in clients:
+            task.cancel()
+        await asyncio.gather(*clients, return_exceptions=True)
 
 
 class PrivateDirectory:

@@ -12,7 +12,17 @@ import stat
 from socket import gethostname
 
 from backends import own_container
-from backends.api import Capability, Completed, ExecRequest, ExecSession, NodeLink, TcpPipe, not_local
+from backends.api import (
+    Capability,
+    Completed,
+    EngineStream,
+    ExecRequest,
+    ExecSession,
+    NodeLink,
+    StreamUse,
+    TcpPipe,
+    not_local,
+)
 from backends.contexts import EndpointSpec
 from backends.errors import BackendError, PermissionRefused, TimedOut, Unreachable
 from backends.local_machine import LocalMachine, connect_local, open_local_shell, run_local, why_not_local
@@ -20,14 +30,43 @@ from backends.model import EngineInfo
 from backends.own_container import HostResource
 from backends.quoting import command_line
 from backends.transport.base import MAX_SOCKET_PATH, PrivateDirectory
+from backends.transport.pipe import SocketStream
 
 _CONNECT_TIMEOUT = 5.0
-#: Socket paths that the docker SDK takes literally.
+#: Socket paths that the docker CLI takes literally.
 _PLAIN = re.compile(r"[\w./@+=,-]+\Z", re.ASCII)
 
 
 class SocketLink(NodeLink):
-    """Base class of links whose engine listens on a unix socket of this machine."""
+    """Base class of links whose engine listens on a unix socket of this machine. ``open`` sets ``socket_path``."""
+
+    async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
+        try:
+            return await _connect(self.socket_path)
+        except FileNotFoundError as error:
+            raise Unreachable("The engine's socket no longer exists.", original=str(error)) from error
+        except PermissionError as error:
+            raise PermissionRefused(
+                "Permission to use the engine's socket is now denied.", original=str(error)
+            ) from error
+        except ConnectionRefusedError as error:
+            raise Unreachable("Nothing is listening on the engine's socket any more.", original=str(error)) from error
+
+
+async def _connect(path: str) -> SocketStream:
+    """Connects to a unix socket, waiting for as long as the listener's queue is full. Raises ``OSError``."""
+    connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    try:
+        connection.setblocking(False)
+        while True:
+            try:
+                connection.connect(path)
+                return SocketStream(connection)
+            except BlockingIOError:
+                await asyncio.sleep(0.1)
+    except BaseException:
+        connection.close()
+        raise
 
 
 class LocalNodeLink(SocketLink):
@@ -42,26 +81,19 @@ class LocalNodeLink(SocketLink):
         self._spec, self.endpoint = spec, spec.url
         self._directory: PrivateDirectory | None = None
 
-    async def open(self) -> str:
+    async def open(self) -> None:
         path = self._reachable_path()
-        deadline = asyncio.get_running_loop().time() + _CONNECT_TIMEOUT
-        while True:
-            try:
-                # Connecting to a unix socket never waits: it succeeds, or fails, or the queue of the listener is full.
-                with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as probe:
-                    probe.setblocking(False)
-                    probe.connect(path)
-                    return path
-            except BlockingIOError as error:
-                if asyncio.get_running_loop().time() >= deadline:
-                    raise TimedOut(
-                        f"{self._spec.path} does not accept connections: the engine is hung.",
-                        hint="See systemctl status docker and the engine's log.",
-                        original=str(error),
-                    ) from error
-                await asyncio.sleep(0.1)
-            except OSError as error:
-                raise explain(self._spec.path, error) from error
+        try:
+            async with asyncio.timeout(_CONNECT_TIMEOUT):
+                (await _connect(path)).close()
+        except TimeoutError as error:
+            raise TimedOut(
+                f"{self._spec.path} does not accept connections: the engine is hung.",
+                hint="See systemctl status docker and the engine's log.",
+            ) from error
+        except OSError as error:
+            raise explain(self._spec.path, error) from error
+        self.socket_path = path
 
     def lacks(self, capability: Capability, engine: EngineInfo | None = None) -> Unreachable | None:
         """The socket may be forwarded from another machine, or mounted into a container that sees little else."""

@@ -1,4 +1,4 @@
-"""Byte streams over TCP or TLS that can stop sending while they keep receiving (half-close).
+"""Byte streams over sockets or TLS that can stop sending while they keep receiving (half-close).
 
 ``docker exec`` needs this to close a command's stdin and still read its output. asyncio's TLS transport cannot
 half-close, so ``TlsPipe`` runs TLS itself on memory buffers. It can then keep reading after it has sent TLS's
@@ -9,11 +9,15 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import socket
 import ssl
+from collections.abc import Callable
 
-from backends.api import TcpPipe
+from backends.api import EngineStream, StreamUse, TcpPipe
 
 _CHUNK = 64 * 1024
+#: More than a socket's buffer usually holds, so that one read empties it.
+_READ_SIZE = 256 * 1024
 
 
 class PlainPipe:
@@ -37,16 +41,79 @@ class PlainPipe:
         self._writer.close()
 
 
-class TlsPipe:
-    """A TLS connection over an asyncio stream, with the same interface as ``TcpPipe``.
+class SocketStream(EngineStream):
+    """``EngineStream`` on a connected, non-blocking socket.
+
+    Unlike asyncio's streams, it reads only on request. A reader that pauses therefore costs no wake-ups, and the socket
+    can be handed to a thread.
+    """
+
+    def __init__(self, connected: socket.socket) -> None:
+        self.socket = self._socket = connected
+        self._loop = asyncio.get_running_loop()
+        self._reading, self._writing = asyncio.Lock(), asyncio.Lock()
+        self._waiting: dict[Callable[[int], object], asyncio.Event] = {}
+        self._closed = False
+
+    async def read(self) -> bytes:
+        await asyncio.sleep(0)  # a fast sender must not keep other tasks from running
+        async with self._reading:
+            while not self._closed:
+                try:
+                    return self._socket.recv(_READ_SIZE)
+                except BlockingIOError:
+                    await self._wait(self._loop.add_reader, self._loop.remove_reader)
+        return b""
+
+    async def write(self, data: bytes) -> None:
+        view = memoryview(data)
+        async with self._writing:
+            while view:
+                if self._closed:
+                    raise BrokenPipeError("the connection is closed")
+                try:
+                    view = view[self._socket.send(view) :]
+                except BlockingIOError:
+                    await self._wait(self._loop.add_writer, self._loop.remove_writer)
+
+    async def write_eof(self) -> None:
+        async with self._writing:
+            with contextlib.suppress(OSError):
+                self._socket.shutdown(socket.SHUT_WR)
+
+    def reuse(self, use: StreamUse) -> bool:
+        try:
+            self._socket.recv(1, socket.MSG_PEEK)
+        except OSError as error:
+            return isinstance(error, BlockingIOError)
+        return False
+
+    def close(self) -> None:
+        self._closed = True
+        while self._waiting:
+            unregister, ready = self._waiting.popitem()
+            unregister(self._socket.fileno())  # now, since the next socket may get the same descriptor
+            ready.set()
+        self._socket.close()
+
+    async def _wait(self, register: Callable[..., object], unregister: Callable[[int], object]) -> None:
+        ready = self._waiting[unregister] = asyncio.Event()
+        register(self._socket.fileno(), ready.set)
+        try:
+            await ready.wait()
+        finally:
+            if self._waiting.pop(unregister, None) is not None:
+                unregister(self._socket.fileno())
+
+
+class TlsPipe(EngineStream):
+    """``EngineStream`` that runs TLS over another stream.
 
     Unlike asyncio's own TLS, it supports half-close: it can end its output and still receive data.
     """
 
-    def __init__(
-        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, context: ssl.SSLContext, host: str
-    ) -> None:
-        self._reader, self._writer = reader, writer
+    def __init__(self, inner: EngineStream, context: ssl.SSLContext, host: str) -> None:
+        self._inner = inner
         self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         self._tls = context.wrap_bio(self._incoming, self._outgoing, server_hostname=host)
         self._ended = False
@@ -101,16 +168,18 @@ class TlsPipe:
         with contextlib.suppress(OSError):
             await self._flush()
 
+    def reuse(self, use: StreamUse) -> bool:
+        return not (self._ended or self._incoming.pending) and self._inner.reuse(use)
+
     def close(self) -> None:
-        self._writer.close()
+        self._inner.close()
 
     async def _flush(self) -> None:
         if self._outgoing.pending:
-            self._writer.write(self._outgoing.read())
-        await self._writer.drain()
+            await self._inner.write(self._outgoing.read())
 
     async def _fill(self) -> None:
-        data = await self._reader.read(_CHUNK)
+        data = await self._inner.read()
         if not data:
             raise ConnectionResetError("the connection was closed")
         self._incoming.write(data)

@@ -1,18 +1,18 @@
-"""Makes a remote Docker engine available on a private local unix socket, by forwarding over SSH."""
+"""The link to a node over SSH."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Iterator
-from typing import TYPE_CHECKING
 from urllib.parse import unquote, urlsplit
+from weakref import WeakSet
 
 from msgspec.structs import replace
 
 from backends.access.status import LinkPhase, NodeAccessStatus
 from backends.access.target import SshTarget
-from backends.api import Capability, Completed, ExecRequest, ExecSession, NodeLink, TcpPipe
+from backends.api import Capability, Completed, EngineStream, ExecRequest, ExecSession, NodeLink, StreamUse, TcpPipe
 from backends.contexts import EndpointSpec
 from backends.errors import (
     AuthRefused,
@@ -25,18 +25,13 @@ from backends.errors import (
     Unreachable,
 )
 from backends.model import EngineInfo
-from backends.ssh.channels import open_session, open_tcp, open_unix
-from backends.ssh.direct import DirectClient
+from backends.ssh.channels import open_tcp
 from backends.ssh.engine_access import EngineAccess, EngineAccessFinder
 from backends.ssh.pool import SshLink, SshPool
-from backends.ssh.relay import Client, Relay
 from backends.ssh.resolve import Resolution, TargetResolver
-from backends.ssh.sessions import Sessions, SessionSlot
+from backends.ssh.sessions import Sessions
 from backends.ssh.shell import open_shell, run_on
-from backends.transport.base import PrivateDirectory
-
-if TYPE_CHECKING:
-    from asyncssh.channel import SSHChannel
+from backends.ssh.streams import ChannelStream, open_stream
 
 Resolve = Callable[[], Awaitable[Resolution]]
 
@@ -67,12 +62,11 @@ class SshNodeLink(NodeLink):
         self._stack = contextlib.AsyncExitStack()
         self._link: SshLink | None = None
         self._access: EngineAccess | None = None
-        self._directory: PrivateDirectory | None = None
-        self._relay: Relay | None = None
+        self._streams: WeakSet[ChannelStream] = WeakSet()
+        self._unused: ChannelStream | None = None
+        """The stream with which ``open`` tested the engine's socket. It serves the first request."""
         self._opening = asyncio.Lock()
         self._was_up = False
-        self.direct: DirectClient | None = None
-        """HTTP client for read requests that bypasses the local relay; set only if SSH forwards the engine's socket."""
         self.access_status = NodeAccessStatus()
         self.on_change: Callable[[], None] = lambda: None
         """Called whenever ``access_status``, the status of the SSH connection, changes."""
@@ -91,8 +85,8 @@ class SshNodeLink(NodeLink):
         """The SSH connection in use; ``None`` until a login has succeeded."""
         return self._link
 
-    async def open(self) -> str:
-        """Connects to a Docker engine over SSH. Returns the path of a local socket that forwards to the engine.
+    async def open(self) -> None:
+        """Logs in, and finds out how the engine can be reached on the host.
 
         Waits for the user to answer any login prompts. Raises ``PermissionRefused``, ``Unreachable`` or ``TimedOut``.
 
@@ -100,10 +94,26 @@ class SshNodeLink(NodeLink):
         """
         async with self._opening:
             try:
-                return await self._open()
+                await self._open()
             except BackendError as error:
                 self._update_reach(problem=error)
                 raise
+
+    async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
+        link, access = self._link, self._access
+        if link is None or access is None or link.report.phase is not LinkPhase.UP:
+            raise ConnectionError("there is no SSH connection")
+        if (unused := self._unused) is not None and unused.reuse(use):
+            self._unused = None
+            return unused
+        import asyncssh
+
+        try:
+            stream = await open_stream(link, use, socket=access.socket, command=access.command)
+        except (asyncssh.ChannelOpenError, Unreachable) as error:
+            raise ConnectionError(str(error)) from error
+        self._streams.add(stream)
+        return stream
 
     def lacks(self, capability: Capability, engine: EngineInfo | None = None) -> Unreachable | None:
         """Everything is available once the login has succeeded, even if the engine then refuses the user."""
@@ -129,13 +139,9 @@ class SshNodeLink(NodeLink):
         return Unreachable(f"{self._endpoint.removeprefix('ssh://')} is not connected.")
 
     async def close(self) -> None:
-        if self._relay is not None:
-            await self._relay.close()
-            self._relay = None
+        for stream in tuple(self._streams):
+            stream.close()
         await self._release_link()
-        if self._directory is not None:
-            self._directory.remove()
-            self._directory = None
 
     async def allow(self) -> None:
         """Forgets earlier SSH failures, so that a retry requested by the user starts afresh.
@@ -149,7 +155,7 @@ class SshNodeLink(NodeLink):
         if self._link is None or self._link.report.phase is not LinkPhase.UP or self._single_session:
             await self._release_link()  # also where the server's session limit may have changed
 
-    async def _open(self) -> str:
+    async def _open(self) -> None:
         if self._resolution is None:
             self._resolution = await self._resolve()
             self.sudo = self._sudo if self._resolution.sudo is None else self._resolution.sudo
@@ -171,25 +177,21 @@ class SshNodeLink(NodeLink):
         )
         try:
             self._access = await finder.find()
-            self._set_direct(finder.direct)
+            self._set_unused(finder.stream)
         finally:
             self._update_reach(link=link.report, steps=(*link.report.steps, *finder.steps))
         self._update_reach(access_method=self._access.access_method, note=self._access.note, problem=None)
-        if self._relay is None or self._directory is None:
-            self._directory = PrivateDirectory()
-            self._relay = Relay(
-                self._channel, self._has_session_waiters, lambda: self._access is not None and not self._access.socket
-            )
-            await self._relay.listen(self._directory.socket("engine.sock"))
-        return self._directory.socket("engine.sock")
 
-    def _set_direct(self, direct: DirectClient | None) -> None:
-        if self.direct is not None:
-            self.direct.close()
-        self.direct = direct
+    def _set_unused(self, stream: ChannelStream | None) -> None:
+        if self._unused is not None:
+            self._unused.close()
+        self._unused = stream
+        if stream is not None:
+            stream.rest()
+            self._streams.add(stream)
 
     async def _release_link(self) -> None:
-        self._set_direct(None)
+        self._set_unused(None)
         self._link, self.endpoint = None, self._endpoint
         await self._stack.aclose()
 
@@ -273,18 +275,6 @@ class SshNodeLink(NodeLink):
             if self.on_reconnect is not None:
                 self.on_reconnect()
 
-    async def _channel(self, client: Client) -> SSHChannel[bytes]:
-        link, access = self._link, self._access
-        if link is None or access is None or link.report.phase is not LinkPhase.UP:
-            raise Disconnected("There is no SSH connection.")  # open() reconnects, and knows the reason
-        if access.socket:
-            return await open_unix(link, client.remote, access.socket)
-
-        def on_slot(slot: SessionSlot) -> None:
-            client.slot = slot
-
-        return await open_session(link, client.remote, access.command, client.use, on_slot)
-
     @property
     def _single_session(self) -> bool:
         """True if sshd allows only one session and the Docker socket is not forwarded.
@@ -294,14 +284,11 @@ class SshNodeLink(NodeLink):
         link, access = self._link, self._access
         return link is not None and access is not None and bool(access.command) and link.sessions.limit < 2
 
-    def _has_session_waiters(self) -> bool:
-        return self._link is not None and self._link.sessions.has_waiters
-
     def _make_room(self) -> bool:
-        return self._relay is not None and self._relay.make_room()
+        return any(stream.close_if_idle() for stream in tuple(self._streams))
 
     def _drop_optional(self) -> bool:
-        return self._relay is not None and self._relay.drop_optional()
+        return any(stream.drop_if_optional() for stream in tuple(self._streams))
 
     @property
     def saturation_reason(self) -> str:

@@ -1,73 +1,45 @@
-"""Connects to a Docker engine over TCP, with or without TLS, and exposes it on a private local unix socket."""
+"""The link to a Docker engine over TCP, with or without TLS."""
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import socket
 import ssl
 
-from backends.api import NodeLink, TcpPipe
+from backends.api import EngineStream, NodeLink, StreamUse
 from backends.contexts import EndpointSpec, TlsMaterial
 from backends.engine.request_defaults import defaults_for
 from backends.errors import BackendError, PermissionRefused, TimedOut, Unreachable, last_address
-from backends.transport.base import PrivateDirectory
-from backends.transport.pipe import PlainPipe, TlsPipe, relay
+from backends.transport.pipe import SocketStream, TlsPipe
 
 _CONNECT_TIMEOUT = 10.0
 
 
 class TcpNodeLink(NodeLink):
-    """Link to an engine at a ``tcp://`` endpoint, with or without TLS.
-
-    It works as a local proxy. It listens on a private unix socket, and forwards each client over a separate TCP
-    connection.
-    """
+    """Link to an engine at a ``tcp://`` endpoint, with or without TLS. It cannot reach the engine's host."""
 
     def __init__(self, spec: EndpointSpec) -> None:
         self._spec, self.endpoint = spec, spec.url
-        self._directory: PrivateDirectory | None = None
-        self._server: asyncio.Server | None = None
         self._context: ssl.SSLContext | None = None
-        self._clients: set[asyncio.Task[None]] = set()
 
-    async def open(self) -> str:
-        """Checks that the engine responds, and returns the path of a local unix socket that relays to it.
-
-        Raises ``Unreachable``, ``PermissionRefused`` or ``TimedOut``.
-        """
+    async def open(self) -> None:
         if self._spec.tls is not None:
             self._context = ssl_context(self._spec.tls, self._spec.url)
         await self._probe()
-        if self._server is None or self._directory is None:
-            self._directory = PrivateDirectory()
-            path = self._directory.socket("engine.sock")
-            self._server = await asyncio.start_unix_server(self._serve, path)
-        return self._directory.socket("engine.sock")
 
-    async def close(self) -> None:
-        if self._server is not None:
-            self._server.close()
-            self._server = None
-        for task in self._clients:
-            task.cancel()
-        if self._clients:
-            await asyncio.wait(self._clients, timeout=1.0)
-        if self._directory is not None:
-            self._directory.remove()
-            self._directory = None
+    async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
+        if self._spec.tls is not None and self._context is None:
+            raise ConnectionError("the certificates are not loaded")
+        async with asyncio.timeout(_CONNECT_TIMEOUT):
+            return await self._connect()
 
-    async def _connect(self) -> TcpPipe:
-        reader, writer = await asyncio.open_connection(self._spec.host, self._spec.port)
-        connection = writer.get_extra_info("socket")
-        # Keepalives, since a machine that vanished would leave an event stream waiting for ever.
-        connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        for option, seconds in (("TCP_KEEPIDLE", 5), ("TCP_KEEPINTVL", 3), ("TCP_KEEPCNT", 3)):
-            if hasattr(socket, option):
-                connection.setsockopt(socket.IPPROTO_TCP, getattr(socket, option), seconds)
+    async def _connect(self) -> EngineStream:
+        stream = SocketStream(await _connect_tcp(self._spec.host, self._spec.port))
         if self._context is None:
-            return PlainPipe(reader, writer)
-        pipe = TlsPipe(reader, writer, self._context, self._spec.host)
+            return stream
+        pipe = TlsPipe(stream, self._context, self._spec.host)
         try:
             await pipe.handshake()
         except BaseException:
@@ -109,23 +81,27 @@ class TcpNodeLink(NodeLink):
                 original=response[:200].decode(errors="replace"),
             )
 
-    async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        task = asyncio.current_task()
-        assert task is not None
-        self._clients.add(task)
-        client = PlainPipe(reader, writer)
+
+async def _connect_tcp(host: str, port: int | None) -> socket.socket:
+    """Connects to the first address of ``host`` that accepts. Raises the ``OSError`` of the last one."""
+    loop, failure = asyncio.get_running_loop(), OSError(f"{host} has no address")
+    for family, kind, protocol, _, address in await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM):
         try:
-            async with asyncio.timeout(_CONNECT_TIMEOUT):
-                server = await self._connect()
-            try:
-                await relay(client, server)
-            finally:
-                server.close()
-        except (OSError, ssl.SSLError, TimeoutError, asyncio.CancelledError):
-            pass  # the client sees the disconnect, and gets the reason from open()
-        finally:
-            client.close()
-            self._clients.discard(task)
+            with contextlib.ExitStack() as stack:
+                connection = stack.enter_context(socket.socket(family, kind, protocol))
+                connection.setblocking(False)
+                connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                # Keepalives, since a machine that vanished would leave an event stream waiting for ever.
+                connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+                for option, seconds in (("TCP_KEEPIDLE", 5), ("TCP_KEEPINTVL", 3), ("TCP_KEEPCNT", 3)):
+                    if hasattr(socket, option):
+                        connection.setsockopt(socket.IPPROTO_TCP, getattr(socket, option), seconds)
+                await loop.sock_connect(connection, address)
+                stack.pop_all()
+                return connection
+        except OSError as error:
+            failure = error
+    raise failure
 
 
 #: The self-contained build's OpenSSL looks for the system's certificates where Debian has them.

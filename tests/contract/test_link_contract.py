@@ -19,7 +19,17 @@ from typing import Any, BinaryIO
 import pytest
 
 import backends.transport
-from backends.api import Capability, Completed, ExecRequest, Interest, LinkListener, LinkProvider, NodeLink
+from backends.api import (
+    Capability,
+    Completed,
+    EngineStream,
+    ExecRequest,
+    Interest,
+    LinkListener,
+    LinkProvider,
+    NodeLink,
+    StreamUse,
+)
 from backends.contexts import EndpointSpec, TlsMaterial
 from backends.engine.client import SdkEngine
 from backends.errors import TimedOut, Unreachable
@@ -28,10 +38,10 @@ from backends.model import Kind, LinkState, Node
 from backends.ssh.pool import SshPool
 from backends.ssh.resolve import Resolution
 from backends.swarm import open_swarm
-from backends.transport.base import transport_for
+from backends.transport.base import local_socket, transport_for
 from backends.transport.local import SocketLink
 from backends.transport.ssh import SshNodeLink
-from tests.contract.conftest import Target, over_tcp, simulated
+from tests.contract.conftest import Target, connectable, over_tcp, simulated
 from tests.contract.support import output, run
 from tests.unit.engine.test_transport_tls import Authority, server_context
 from tests.unit.ssh.ssh_double import Rules, dial_stdio, ssh_host, until
@@ -146,6 +156,38 @@ async def test_archives_pass_in_both_directions(engine: SdkEngine) -> None:
     assert await engine.read_files(container, "/tmp/large", take) == content
 
 
+async def test_streams_are_independent_and_reusable(link: NodeLink) -> None:
+    async def ping(stream: EngineStream) -> None:
+        await stream.write(b"GET /_ping HTTP/1.1\r\nHost: docker\r\n\r\n")
+        response = b""
+        while not response.endswith(b"OK"):
+            response += await stream.read()
+
+    async with asyncio.timeout(60):
+        first, second = await link.dial(), await link.dial(StreamUse.LONG)
+        # WHEN one is closed during a read, THEN that read ends and the other stream goes on
+        waiting = asyncio.create_task(second.read())
+        await ping(first)
+        second.close()
+        with contextlib.suppress(OSError):
+            assert await waiting == b""
+        first.rest()
+        assert first.reuse(StreamUse.SHORT)
+        await ping(first)
+        first.close()
+        assert not first.reuse(StreamUse.SHORT)
+        with pytest.raises(OSError, match="closed"):
+            await first.write(b"late")
+
+
+async def test_docker_cli_gets_a_local_socket(link: NodeLink) -> None:
+    async with local_socket(link) as path:
+        engine = connectable(path)
+        await engine.connect()
+        assert await engine.list(Kind.NODE)
+        await engine.aclose()
+
+
 async def test_link_can_be_reopened_and_closed_twice(engine: SdkEngine, link: NodeLink) -> None:
     await engine.connect()
     await link.allow()
@@ -206,8 +248,8 @@ class ToyLink(SocketLink):
     def __init__(self, server: FakeServer, hostname: str) -> None:
         self._server, self._hostname = server, hostname
 
-    async def open(self) -> str:
-        return await self._server.engine_of(self._hostname)
+    async def open(self) -> None:
+        self.socket_path = await self._server.engine_of(self._hostname)
 
     def lacks(self, capability: Capability, engine: object = None) -> Unreachable | None:
         return None if capability is Capability.COMMANDS else Unreachable("Toys have no network.")

@@ -3,20 +3,19 @@
 from __future__ import annotations
 
 import asyncio
-import socket
 import threading
 import time
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
 from backends.engine import pool as pools
 from backends.engine.counter import Counter
+from backends.engine.limits import Timeouts
 from backends.engine.pool import CallPool
-from backends.engine.sdk import TransferAwareSocket
 from backends.engine.threads import ThreadPool
 from backends.errors import Disconnected, TimedOut
+from tests.unit.engine.engine_double import Exchange, engine_double
 
 
 @pytest.fixture
@@ -124,23 +123,20 @@ async def test_transfer_time_does_not_count_towards_the_timeout() -> None:
     pool.close()
 
 
-def test_socket_timeout_is_extended_during_transfers(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    counter = Counter()
+@pytest.mark.parametrize("method", ["GET", "POST"])
+async def test_request_timeout_is_extended_during_transfers(monkeypatch: pytest.MonkeyPatch, method: str) -> None:
+    async def late(exchange: Exchange) -> None:
+        await asyncio.sleep(0.2)
+        await exchange.reply("late")
+
     monkeypatch.setattr(Counter, "arriving", property(lambda _: time.monotonic()))
-    with socket.socket(socket.AF_UNIX) as server, TransferAwareSocket(counter) as client:
-        server.bind(str(tmp_path / "s"))
-        server.listen()
-        client.connect(str(tmp_path / "s"))
-        # GIVEN a read timeout that expires long before the response arrives
-        client.settimeout(0.01)
-        other, _ = server.accept()
-        threading.Timer(0.2, other.sendall, (b"late",)).start()
-        # THEN the response is read, and the timeout is unchanged
-        buffer = bytearray(8)
-        assert client.recv_into(buffer) == 4
-        assert client.gettimeout() == 0.01
-        other.close()
-    assert counter.request_stats.parts == 1
+    # GIVEN a timeout that expires long before the response arrives
+    async with engine_double() as double, double.engine(Timeouts(read=0.01, write=0.01)) as engine:
+        double.on(f"{method} /late", late)
+        parts = engine.request_stats.parts
+        # THEN the response is read
+        assert await engine.call(method, "/late") == "late"
+        assert engine.request_stats.parts == parts + 1
 
 
 def test_transfer_time_excludes_overlaps_and_engine_delays(

@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from backends.engine import prefetch as prefetches
-from backends.engine.prefetch import ResponseParser, prefetch
+from backends.engine.prefetch import prefetch, read_body
 from backends.model import Kind
 from tests.unit.engine.engine_double import Exchange, engine_double
 
@@ -15,11 +15,8 @@ LISTING = "/containers/json?all=true"
 
 
 def parse(data: bytes, size: int = 7) -> bytes:
-    parser = ResponseParser()
-    while data and not parser.complete:
-        parser.feed(data[:size])
-        data = data[size:]
-    return parser.finish()
+    pieces = (data[start : start + size] for start in range(0, len(data), size))
+    return read_body(lambda left: next(pieces, b""))
 
 
 @pytest.mark.parametrize(

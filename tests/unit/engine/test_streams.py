@@ -58,8 +58,8 @@ async def all_events(engine: SdkEngine, into: list[Event]) -> None:
             into += batch
 
 
-def thread_names() -> set[str]:
-    return {thread.name for thread in threading.enumerate()}
+def task_names() -> set[str]:
+    return {task.get_name() for task in asyncio.all_tasks()}
 
 
 async def until(condition: Callable[[], bool]) -> None:
@@ -109,7 +109,7 @@ async def test_event_overflow_raises_disconnected(monkeypatch: pytest.MonkeyPatc
             await all_events(engine, [])
 
 
-async def test_leaving_the_context_ends_the_thread_and_the_connection() -> None:
+async def test_leaving_the_context_ends_the_task_and_the_connection() -> None:
     gone = asyncio.Event()
 
     async def watch(exchange: Exchange) -> None:
@@ -119,13 +119,13 @@ async def test_leaving_the_context_ends_the_thread_and_the_connection() -> None:
     async with engine_double() as double, double.engine() as engine:
         double.on("GET /events", chunks(then=watch))
         async with engine.events():
-            assert "events" in thread_names()
-        await until(lambda: "events" not in thread_names())
+            assert "read events" in task_names()
+        await until(lambda: "read events" not in task_names())
         async with asyncio.timeout(60):
             await gone.wait()
 
 
-async def test_cancelling_the_reader_stops_the_thread() -> None:
+async def test_cancelling_the_reader_stops_the_task() -> None:
     async with engine_double() as double, double.engine() as engine:
         double.on("GET /events", chunks(then=hang))
         task = asyncio.create_task(all_events(engine, []))
@@ -133,7 +133,7 @@ async def test_cancelling_the_reader_stops_the_thread() -> None:
         task.cancel()
         with pytest.raises(asyncio.CancelledError):
             await task
-        await until(lambda: "events" not in thread_names())
+        await until(lambda: "read events" not in task_names())
 
 
 async def test_closing_the_engine_interrupts_the_reader() -> None:

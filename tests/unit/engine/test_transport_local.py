@@ -30,7 +30,8 @@ def spec(path: Path | str) -> EndpointSpec:
 
 async def test_listening_socket_is_used_directly(listener: Path) -> None:
     transport = transport_for(spec(listener))
-    assert await transport.open() == str(listener)
+    await transport.open()
+    assert transport.socket_path == str(listener)
     assert transport.endpoint == f"unix://{listener}"
     await transport.close()
 
@@ -86,7 +87,8 @@ async def test_an_awkward_path_is_reached_through_a_private_link(tmp_path: Path,
         server.bind(f"/proc/self/fd/{here}/engine.sock")
         server.listen()
         transport = transport_for(spec(folder / "engine.sock"))
-        path = await transport.open()
+        await transport.open()
+        path = transport.socket_path
         assert len(path) <= base.MAX_SOCKET_PATH
         assert os.stat(os.path.dirname(path)).st_mode & 0o777 == 0o700
         await transport.close()

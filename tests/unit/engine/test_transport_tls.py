@@ -1,4 +1,4 @@
-"""TCP and TLS relayed to a private unix socket."""
+"""The TCP and TLS link, and the private unix socket that the docker CLI gets for it."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from backends.api import NodeLink
 from backends.contexts import EndpointSpec, TlsMaterial
 from backends.errors import PermissionRefused, TimedOut, Unreachable
 from backends.transport import tls
-from backends.transport.base import transport_for
+from backends.transport.base import local_socket, transport_for
 
 PONG = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\nOK"
 
@@ -144,7 +144,9 @@ def material(authority: Authority, *, client: bool = True) -> TlsMaterial:
 async def opened(port: int, tls_material: TlsMaterial | None) -> AsyncIterator[tuple[NodeLink, str]]:
     transport = transport_for(EndpointSpec(f"tcp://127.0.0.1:{port}", tls=tls_material))
     try:
-        yield transport, await transport.open()
+        await transport.open()
+        async with local_socket(transport) as path:
+            yield transport, path
     finally:
         await transport.close()
 
@@ -172,7 +174,8 @@ async def test_socket_is_private_and_removed_on_close(servers: list[TcpDouble]) 
     async with opened(servers[0].port, None) as (transport, path):
         assert os.stat(os.path.dirname(path)).st_mode & 0o777 == 0o700
         assert len(path) <= 107
-        assert await transport.open() == path
+        await transport.open()
+        assert os.path.exists(path)
     assert not os.path.exists(os.path.dirname(path))
 
 

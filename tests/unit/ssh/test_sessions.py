@@ -11,18 +11,18 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from backends.api import Interest
+from backends.api import Interest, StreamUse
 from backends.cluster import EngineCluster
 from backends.engine.client import SdkEngine
+from backends.engine.paths import stream_use
 from backends.errors import Unreachable
 from backends.fake import FakeServer
 from backends.model import EventSource, Kind, LinkState
-from backends.ssh.exchange import IdleTracker, classify_request
 from backends.ssh.pool import SshPool
-from backends.ssh.relay import Client, Relay
 from backends.ssh.resolve import Resolution
-from backends.ssh.sessions import Sessions, SessionUse
+from backends.ssh.sessions import Sessions
 from backends.ssh.shell import open_shell
+from backends.ssh.streams import ChannelStream
 from backends.state.feed import watchdog
 from backends.state.feed.fetcher import Fetcher
 from backends.state.feed.watchdog import EngineWatchdog
@@ -32,27 +32,24 @@ from tests.unit.ssh.ssh_double import Rules, SshHost, dial_stdio, ssh_host, unti
 
 
 @pytest.mark.parametrize(
-    ("line", "use"),
+    ("target", "use"),
     [
-        (b"GET /v1.41/containers/json?all=true HTTP/1.1\r\n", SessionUse.SHORT),
-        (b"GET /v1.41/events?since=1.5 HTTP/1.1\r\nHost: x", SessionUse.SPARE),
-        (b"GET /containers/a/stats?stream=1 HTTP/1.1\r\n", SessionUse.SPARE),
-        (b"GET /containers/a/stats?stream=0 HTTP/1.1\r\n", SessionUse.SHORT),
-        (b"GET /services/a/logs?tail=5&follow=1 HTTP/1.1\r\n", SessionUse.LONG),
-        (b"GET /services/a/logs?follow=0 HTTP/1.1\r\n", SessionUse.SHORT),
-        (b"POST /v1.41/exec/a/start HTTP/1.1\r\n", SessionUse.LONG),
-        (b"POST /v1.41/containers/a/exec HTTP/1.1\r\n", SessionUse.SHORT),
-        (b"POST /v1.41/containers/a/start HTTP/1.1\r\n", SessionUse.SHORT),
-        (b"POST /v1.41/containers/a/attach?stream=1 HTTP/1.1\r\n", SessionUse.LONG),
-        (b"POST /v1.41/images/create?fromImage=a HTTP/1.1\r\n", SessionUse.LONG),
-        (b"POST /v1.41/services/create HTTP/1.1\r\n", SessionUse.SHORT),
-        (b"GET /eve", None),
-        (b"nonsense\r\n", SessionUse.LONG),
-        (b"\x00\x01", SessionUse.LONG),
+        ("/v1.41/containers/json?all=true", StreamUse.SHORT),
+        ("/v1.41/events?since=1.5", StreamUse.SPARE),
+        ("/containers/a/stats?stream=1", StreamUse.SPARE),
+        ("/containers/a/stats?stream=0", StreamUse.SHORT),
+        ("/services/a/logs?tail=5&follow=1", StreamUse.LONG),
+        ("/services/a/logs?follow=0", StreamUse.SHORT),
+        ("/v1.41/exec/a/start", StreamUse.LONG),
+        ("/v1.41/containers/a/exec", StreamUse.SHORT),
+        ("/v1.41/containers/a/start", StreamUse.SHORT),
+        ("/v1.41/containers/a/attach?stream=1", StreamUse.LONG),
+        ("/v1.41/images/create?fromImage=a", StreamUse.LONG),
+        ("/v1.41/services/create", StreamUse.SHORT),
     ],
 )
-def test_request_is_classified_by_its_first_line(line: bytes, use: SessionUse | None) -> None:
-    assert classify_request(line) is use
+def test_request_is_classified_by_its_target(target: str, use: StreamUse) -> None:
+    assert stream_use(target) is use
 
 
 async def test_long_sessions_leave_one_slot_for_requests() -> None:
@@ -61,15 +58,15 @@ async def test_long_sessions_leave_one_slot_for_requests() -> None:
     given_up: list[bool] = []
     sessions.drop_optional.append(lambda: bool(given_up) or not given_up.append(True))  # type: ignore[func-returns-value]
     # GIVEN an optional event stream and a shell
-    events = await sessions.take(SessionUse.SPARE)
-    shell = await sessions.take(SessionUse.LONG)
+    events = await sessions.take(StreamUse.SPARE)
+    shell = await sessions.take(StreamUse.LONG)
     assert not given_up
     # THEN there is no slot for another stream, but one for a short request
     with pytest.raises(Unreachable):
-        await sessions.take(SessionUse.SPARE)
+        await sessions.take(StreamUse.SPARE)
     request = await sessions.take()
     # WHEN another shell is opened THEN the stream is dropped, and the shell takes its slot
-    second = asyncio.ensure_future(sessions.take(SessionUse.LONG))
+    second = asyncio.ensure_future(sessions.take(StreamUse.LONG))
     await until(lambda: bool(given_up))
     assert not second.done()
     events.free()
@@ -77,7 +74,7 @@ async def test_long_sessions_leave_one_slot_for_requests() -> None:
     assert (sessions.used, sessions.is_saturated) == (3, True)
     request.free()
     # AND a third one waits, while the next short request overtakes it
-    third = asyncio.ensure_future(sessions.take(SessionUse.LONG))
+    third = asyncio.ensure_future(sessions.take(StreamUse.LONG))
     await asyncio.sleep(0)
     (await sessions.take()).free()
     assert not third.done()
@@ -108,11 +105,11 @@ async def test_slot_changes_use_only_if_one_stays_free() -> None:
     sessions = Sessions()
     sessions.limit = 2
     first, second = await sessions.take(), await sessions.take()
-    assert first.set_use(SessionUse.LONG)
-    assert not second.set_use(SessionUse.LONG)
-    assert not second.set_use(SessionUse.SPARE)
-    assert first.set_use(SessionUse.SHORT)
-    assert second.set_use(SessionUse.SPARE)
+    assert first.set_use(StreamUse.LONG)
+    assert not second.set_use(StreamUse.LONG)
+    assert not second.set_use(StreamUse.SPARE)
+    assert first.set_use(StreamUse.SHORT)
+    assert second.set_use(StreamUse.SPARE)
 
 
 async def test_ping_without_free_slot_does_not_count_as_failure(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -212,10 +209,9 @@ async def test_client_that_disconnects_while_waiting_leaks_no_slot(tmp_path: Pat
             # WHEN another client waits and disconnects
             engine = cluster.engine
             assert isinstance(engine, SdkEngine)
-            _, writer = await asyncio.open_unix_connection(engine.socket_path)
-            writer.write(b"GET /_ping HTTP/1.1\r\nHost: x\r\n\r\n")
+            waiting = asyncio.ensure_future(engine.link.dial())
             await until(lambda: link.sessions.has_waiters)
-            writer.close()
+            waiting.cancel()
             # THEN it stops waiting, and the next request gets the slot
             server.faults.clear()
             pending.cancel()
@@ -229,19 +225,18 @@ async def test_closing_streams_do_not_block_new_ones() -> None:
     # GIVEN all the streams that a server's sessions allow, each with its channel
     sessions = Sessions()
     sessions.limit = 4
-    clients = [Client(Relay(_no_opener)) for _ in range(3)]
+    clients = [ChannelStream(sessions) for _ in range(3)]
     for client in clients:
-        client.exchange, client.use = IdleTracker(), SessionUse.SPARE
-        client.slot = await sessions.take(SessionUse.SPARE)
-        client.attach(MagicMock())
+        client.slot = await sessions.take(StreamUse.SPARE)
+        client.connection_made(MagicMock())
     with pytest.raises(Unreachable):
-        await sessions.take(SessionUse.SPARE)
+        await sessions.take(StreamUse.SPARE)
     # WHEN their readers have left, and the server has not freed their sessions yet
-    assert clients[0].eof_received()
-    clients[1].connection_lost(None)
+    clients[0].close()
+    clients[1].close()
     # THEN a new stream takes the free slot, and the next one waits for theirs
-    await sessions.take(SessionUse.SPARE)
-    waiting = asyncio.ensure_future(sessions.take(SessionUse.SPARE))
+    await sessions.take(StreamUse.SPARE)
+    waiting = asyncio.ensure_future(sessions.take(StreamUse.SPARE))
     await until(lambda: sessions.has_waiters)
     assert clients[0].slot is not None
     clients[0].slot.free()
@@ -249,20 +244,29 @@ async def test_closing_streams_do_not_block_new_ones() -> None:
         await waiting
 
 
-async def _no_opener(client: Client) -> Any:
-    raise AssertionError("nothing is opened here")
+async def test_only_an_idle_stream_gives_up_its_session() -> None:
+    # GIVEN a stream in the middle of a request
+    sessions = Sessions()
+    stream, channel = ChannelStream(sessions), MagicMock()
+    stream.slot = await sessions.take()
+    stream.connection_made(channel)
+    assert not stream.close_if_idle()
+    # WHEN it is claimed for the next one, THEN it keeps its session
+    stream.rest()
+    assert stream.reuse(StreamUse.SHORT)
+    assert not stream.close_if_idle()
+    # WHEN it is closed between two requests, THEN no further request is sent on it
+    stream.rest()
+    assert stream.close_if_idle()
+    assert not stream.reuse(StreamUse.SHORT)
+    channel.close.assert_called_once_with()
 
 
-async def test_data_received_before_channel_opens_is_kept() -> None:
-    # GIVEN a channel that is slow to open, and a Python version that reads despite pause_reading
-    relay = Relay(lambda _client: asyncio.Future())
-    client, channel = Client(relay), MagicMock()
-    transport = MagicMock(spec=asyncio.Transport)
-    transport.is_closing.return_value = False
-    client.connection_made(transport)
-    client.data_received(b"GET /ver")
-    client.data_received(b"sion")
-    # WHEN it is there, THEN it gets the whole request
-    client.attach(channel)
-    channel.write.assert_called_once_with(b"GET /version")
-    await relay.close()
+async def test_data_received_before_the_first_read_is_kept() -> None:
+    stream = ChannelStream(Sessions())
+    stream.connection_made(MagicMock())
+    stream.data_received(b"HTTP/1.1 ", None)
+    stream.data_received(b"a warning on stderr", 1)
+    stream.data_received(b"200", None)
+    stream.connection_lost(None)
+    assert (await stream.read(), await stream.read()) == (b"HTTP/1.1 200", b"")

@@ -1,4 +1,4 @@
-"""The engine behind SSH on a private socket: socket forwarding, dial-stdio, and their errors."""
+"""The engine behind SSH: socket forwarding, dial-stdio, and their errors."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ import pytest
 from backends.access.questions import YES
 from backends.access.status import LinkPhase
 from backends.access.target import SshTarget
+from backends.api import StreamUse
 from backends.contexts import EndpointSpec
 from backends.errors import (
     AuthRefused,
@@ -30,8 +31,9 @@ from backends.ssh.engine_access import facts_command
 from backends.ssh.pool import SshLink, SshPool
 from backends.ssh.resolve import Resolution
 from backends.ssh.shell import run
-from backends.transport.base import transport_for
+from backends.transport.base import local_socket, transport_for
 from backends.transport.ssh import SshNodeLink
+from tests.contract.support import output
 from tests.unit.ssh.ssh_double import Rules, ScriptedUser, SshHost, dial_stdio, key, prints, ssh_host, until
 
 PING = b"GET /_ping HTTP/1.1\r\n\r\n"
@@ -89,18 +91,12 @@ async def transported(
         await pool.close()
 
 
-async def exchange(path: str, sent: bytes) -> bytes:
+async def exchange(transport: SshNodeLink, sent: bytes) -> bytes:
     """Sends, closes the input, and reads to the end."""
-    reader, writer = await asyncio.open_unix_connection(path)
-    writer.write(sent)
-    writer.write_eof()
-    try:
-        async with asyncio.timeout(60):
-            return await reader.read()
-    except ConnectionResetError:
-        return b"reset"
-    finally:
-        writer.close()
+    with contextlib.closing(await transport.dial()) as stream:
+        await stream.write(sent)
+        await stream.write_eof()
+        return await output(stream)
 
 
 def commands(socket_path: str) -> dict[str, Any]:
@@ -111,14 +107,15 @@ async def test_a_forwarded_socket(tmp_path: Path, engine: str) -> None:
     async with ssh_host(Rules(no_auth=True, sockets={SOCKET: engine})) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
-            path = await transport.open()
+            await transport.open()
             assert transport.access_method == "ssh"
             assert transport.endpoint == f"ssh://ops@127.0.0.1:{host.port}"
-            assert (await exchange(path, b"GET / HTTP/1.1\r\n\r\n")).endswith(b"OK")
-            assert os.stat(os.path.dirname(path)).st_mode & 0o777 == 0o700
-            assert len(path.encode()) <= 107
-            assert await transport.open() == path
-        assert not os.path.exists(os.path.dirname(path))
+            assert (await exchange(transport, b"GET / HTTP/1.1\r\n\r\n")).endswith(b"OK")
+            async with local_socket(transport) as path:
+                assert os.stat(os.path.dirname(path)).st_mode & 0o777 == 0o700
+                assert len(path.encode()) <= 107
+            assert not os.path.exists(os.path.dirname(path))
+            await transport.open()
         await until(lambda: not host.connections)
 
 
@@ -128,10 +125,10 @@ async def test_all_bytes_pass_and_half_close_works(tmp_path: Path, engine: str, 
     async with ssh_host(rules) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
-            path = await transport.open()
+            await transport.open()
             assert transport.access_method == ("ssh" if forwarding else "ssh, dial-stdio")
             sent = bytes(range(256)) * 20_000
-            received = await asyncio.gather(*(exchange(path, b"RAW" + sent) for _ in range(3)))
+            received = await asyncio.gather(*(exchange(transport, b"RAW" + sent) for _ in range(3)))
     assert all(data == sent + b"the end" for data in received)
 
 
@@ -139,15 +136,15 @@ async def test_a_reader_that_does_not_read_stops_the_sender(tmp_path: Path, engi
     async with ssh_host(Rules(no_auth=True, sockets={SOCKET: engine})) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
-            reader, writer = await asyncio.open_unix_connection(await transport.open(), limit=65536)
+            await transport.open()
+            stream = await transport.dial()
             sent = 0
 
             async def flood() -> None:
                 nonlocal sent
-                writer.write(b"RAW")
+                await stream.write(b"RAW")
                 while True:
-                    writer.write(bytes(65536))
-                    await writer.drain()
+                    await stream.write(bytes(65536))
                     sent += 65536
 
             flooding = asyncio.create_task(flood())
@@ -158,18 +155,18 @@ async def test_a_reader_that_does_not_read_stops_the_sender(tmp_path: Path, engi
                 await asyncio.sleep(0.5)
             assert 0 < sent < 64 * 1024 * 1024
             # AND others are served meanwhile
-            assert (await exchange(await transport.open(), b"GET / HTTP/1.1\r\n\r\n")).endswith(b"OK")
+            assert (await exchange(transport, b"GET / HTTP/1.1\r\n\r\n")).endswith(b"OK")
             flooding.cancel()
-            writer.close()
-            assert reader.at_eof() is False
+            assert await stream.read()
+            stream.close()
 
 
 async def test_dial_stdio_is_used_without_socket_forwarding(tmp_path: Path, engine: str) -> None:
     async with ssh_host(Rules(no_auth=True, commands=commands(engine))) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
-            path = await transport.open()
-            assert (await exchange(path, b"GET / HTTP/1.1\r\n\r\n")).endswith(b"OK")
+            await transport.open()
+            assert (await exchange(transport, b"GET / HTTP/1.1\r\n\r\n")).endswith(b"OK")
             assert [(step.name, step.ok) for step in transport.access_status.steps] == [
                 ("connect", True),
                 ("host key", True),
@@ -252,15 +249,14 @@ async def test_single_session_server_is_reported(tmp_path: Path, engine: str) ->
     async with ssh_host(rules) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
-            path = await transport.open()
-            _, stream = await asyncio.open_unix_connection(path)
-            stream.write(b"RAW\r\n")
+            await transport.open()
+            stream = await transport.dial(StreamUse.LONG)
+            await stream.write(b"RAW\r\n")
             link = transport.link
             assert link is not None
             await until(lambda: host.running == 1 and link.sessions.used == 1)
             # WHEN a request finds no free slot, and the transport is reopened
-            _, request = await asyncio.open_unix_connection(path)
-            request.write(PING)
+            request = asyncio.create_task(exchange(transport, PING))
             await until(lambda: link.sessions.limit == 1)
             with pytest.raises(Unreachable, match="allows only one session") as caught:
                 await transport.open()
@@ -269,7 +265,7 @@ async def test_single_session_server_is_reported(tmp_path: Path, engine: str) ->
             with pytest.raises(Unreachable, match="allows only one session"):
                 await transport.open()
             stream.close()
-            request.close()
+            request.cancel()
             rules.sessions = 10
             await transport.allow()
             await transport.open()
@@ -447,19 +443,19 @@ async def test_lost_connection_ends_streams_and_reconnects(tmp_path: Path, engin
     async with ssh_host(Rules(no_auth=True, sockets={SOCKET: engine})) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path), on_reconnect=lambda: returned.append("back")) as transport:
-            path = await transport.open()
-            reader, writer = await asyncio.open_unix_connection(path)
-            writer.write(b"RAWx")
-            assert await reader.read(1) == b"x"
+            await transport.open()
+            stream = await transport.dial()
+            await stream.write(b"RAWx")
+            assert await stream.read() == b"x"
             # WHEN the connection is lost
             host.hang_up()
             # THEN the stream ends, and on_reconnect is called once it is back
             async with asyncio.timeout(60):
-                assert await reader.read() == b""
+                assert await stream.read() == b""
             await until(lambda: returned == ["back"])
-            assert await transport.open() == path
-            assert (await exchange(path, b"GET / HTTP/1.1\r\n\r\n")).endswith(b"OK")
-            writer.close()
+            await transport.open()
+            assert (await exchange(transport, b"GET / HTTP/1.1\r\n\r\n")).endswith(b"OK")
+            stream.close()
 
 
 async def test_clients_fail_fast_while_disconnected(tmp_path: Path, engine: str) -> None:
@@ -467,11 +463,12 @@ async def test_clients_fail_fast_while_disconnected(tmp_path: Path, engine: str)
         async with ssh_host(Rules(no_auth=True, sockets={SOCKET: engine})) as host:
             host.known(tmp_path)
             transport = await stack.enter_async_context(transported(host.target(tmp_path)))
-            path = await transport.open()
+            await transport.open()
         await until(
             lambda: transport.access_status.link is not None and transport.access_status.link.phase is LinkPhase.LOST
         )
-        assert await exchange(path, b"GET / HTTP/1.1\r\n\r\n") in (b"", b"reset")
+        with pytest.raises(ConnectionError):
+            await transport.dial()
         with pytest.raises(BackendError):
             await transport.open()
         assert transport.access_status.problem is not None

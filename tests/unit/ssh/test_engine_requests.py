@@ -12,6 +12,7 @@ import pytest
 
 from backends.engine.client import SdkEngine
 from backends.engine.counter import Counter
+from backends.engine.http import HttpClient
 from backends.engine.threads import THREAD_POOL
 from backends.errors import Disconnected, NotFound, TimedOut
 from backends.model import Key, Kind
@@ -91,10 +92,9 @@ async def test_timeout_applies_to_silence_not_to_slow_responses(pair: Pair) -> N
     double, engine = pair
     double.on("GET /never", Exchange.hang)
     double.on("GET /late", late)
-    assert engine._direct is not None
     with pytest.raises(TimedOut):
-        await engine._direct.get(engine._build_get("/never"), "it", 0.01, Counter())
-    assert (await engine._direct.get(engine._build_get("/late"), "it", 0.01, Slow())).body == b"late"
+        await engine.http.request("GET", "/never", 0.01)
+    assert (await HttpClient(engine.link, engine.http.defaults, Slow()).request("GET", "/late", 0.01)).body == b"late"
 
 
 async def test_end_of_event_stream_raises_disconnected(pair: Pair) -> None:

@@ -1,0 +1,102 @@
+"""Streams to a remote engine: SSH channels to its forwarded socket, or sessions that run ``dial-stdio``.
+
+A session counts against the server's ``MaxSessions`` even between requests. When sessions run out, an idle stream is
+closed to free one. HTTP allows this (RFC 9112, 9.3.1), and the client dials again when needed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+
+from backends.api import EngineStream, StreamUse
+from backends.ssh.channels import BufferedChannel, open_session, open_unix
+from backends.ssh.pool import SshLink
+from backends.ssh.sessions import Sessions, SessionSlot
+
+
+class ChannelStream(BufferedChannel, EngineStream):
+    """``EngineStream`` on an SSH channel."""
+
+    def __init__(self, sessions: Sessions) -> None:
+        super().__init__()
+        self._sessions = sessions
+        self.slot: SessionSlot | None = None
+        """The session that the stream occupies; ``None`` for a forwarded socket, which needs none."""
+        self._idle = self._closed = False
+
+    def reuse(self, use: StreamUse) -> bool:
+        self._idle = False
+        return not (self._at_eof or self._pieces) and (self.slot is None or self.slot.set_use(use))
+
+    def rest(self) -> None:
+        self._idle = True
+        self._mark_short()
+        if self._at_eof or (self.slot is not None and self._sessions.has_waiters):
+            self.close()
+
+    def close(self) -> None:
+        self._closed = True
+        self._stop()
+        if self._channel is not None:
+            self._channel.close()
+        self._mark_short()
+
+    def close_if_idle(self) -> bool:
+        """Frees the stream's session if no request is using it. Returns whether it did."""
+        return self._idle and self._give_up_session()
+
+    def drop_if_optional(self) -> bool:
+        """Frees the stream's session if dnet-tui can do without it, as with statistics. Returns whether it did."""
+        return self.slot is not None and self.slot.use is StreamUse.SPARE and self._give_up_session()
+
+    def _give_up_session(self) -> bool:
+        if self._closed or self.slot is None or not self.slot.held:
+            return False
+        self.close()
+        return True
+
+    def _mark_short(self) -> None:
+        """Stops counting the session as long-lived. sshd takes a moment to close one, and a new stream may wait."""
+        if self.slot is not None:
+            self.slot.set_use(StreamUse.SHORT)
+
+    # -- called by asyncssh -----------------------------------------------------------------------------
+
+    def data_received(self, data: bytes, datatype: int | None) -> None:
+        """Buffers the engine's output, and discards the stderr of ``dial-stdio``."""
+        if datatype is None:
+            super().data_received(data, None)
+
+    def eof_received(self) -> bool:
+        self._end_reading()
+        if self._idle:
+            self.close()
+        return True
+
+
+async def open_stream(link: SshLink, use: StreamUse, *, socket: str = "", command: str = "") -> ChannelStream:
+    """Opens a stream to the remote ``socket``, or else to ``command``.
+
+    Raises the errors of ``open_unix`` and ``open_session``.
+    """
+    stream = ChannelStream(link.sessions)
+
+    def on_slot(slot: SessionSlot) -> None:
+        stream.slot = slot
+
+    def discard(opened: asyncio.Task[object]) -> None:
+        if not opened.cancelled() and opened.exception() is None:
+            stream.close()
+
+    opening = asyncio.create_task(
+        open_unix(link, stream, socket) if socket else open_session(link, stream, command, use, on_slot)
+    )
+    try:
+        await asyncio.shield(opening)
+    except asyncio.CancelledError:
+        # Cancelling a channel that is already opening would leak it. Only the wait for a session is cancelled.
+        if not socket and not (stream.slot is not None and stream.slot.held):
+            opening.cancel()
+        opening.add_done_callback(discard)
+        raise
+    return stream
