@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import functools
+import importlib
 import logging
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
@@ -31,7 +32,16 @@ def _import_future() -> Future[None]:
 
 
 def _import_and_patch() -> None:
-    """Imports asyncssh and patches it, for the whole process, to do less work per packet.
+    """Imports asyncssh. The patches only save CPU time, so a version that they do not fit is used as it is."""
+    importlib.import_module("asyncssh")
+    try:
+        _patch()
+    except (ImportError, AttributeError) as error:
+        logging.getLogger(__name__).info("asyncssh is used without patches: %s", error)
+
+
+def _patch() -> None:
+    """Patches asyncssh, for the whole process, to do less work per packet.
 
     One patch turns off the packet log. asyncssh formats a line for each packet even when that log is disabled.
 

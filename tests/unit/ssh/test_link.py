@@ -11,6 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from asyncssh.connection import SSHConnection
 from asyncssh.constants import MSG_GLOBAL_REQUEST
 from asyncssh.logging import SSHLogger
 from asyncssh.packet import Boolean, String
@@ -29,7 +30,7 @@ from backends.errors import (
     TimedOut,
     Unreachable,
 )
-from backends.ssh import attempt, dial
+from backends.ssh import attempt, dial, library
 from backends.ssh.pool import SshPool
 from tests.unit.ssh.ssh_double import Rules, ScriptedUser, key, rsa_key, ssh_host, until
 
@@ -72,6 +73,14 @@ async def test_packets_are_not_logged_and_only_cbc_sends_empty_ones(
             connection.send_packet(MSG_GLOBAL_REQUEST, String("nothing"), Boolean(False))
             assert connection._send_seq - before == 1 + empty
     assert not logged
+
+
+@pytest.mark.parametrize("moved", ["asyncssh.packet.SSHPacketLogger", "asyncssh.constants.MSG_IGNORE"])
+def test_asyncssh_is_used_unpatched_if_its_internals_have_moved(monkeypatch: pytest.MonkeyPatch, moved: str) -> None:
+    before = SSHConnection.send_packet
+    monkeypatch.delattr(moved)
+    library._import_and_patch()
+    assert SSHConnection.send_packet is before
 
 
 async def test_concurrent_handshakes_are_limited(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
