@@ -20,8 +20,7 @@ from backends.transport.ssh import SshNodeLink, link_of
 
 _log = logging.getLogger(__name__)
 
-#: Open file limit that suffices for any swarm, at up to eight files per node. The usual 1024 is too low for a hundred
-#: nodes.
+#: Open file limit that suffices for any swarm. The usual 1024 is too low for a few hundred nodes.
 _MAX_OPEN_FILES = 65_536
 
 

@@ -146,9 +146,9 @@ class SdkEngine:
 
     async def connect(self) -> None:
         """Opens or reopens the link and negotiates the API version. Raises ``Unreachable`` and similar errors."""
-        if self._closed:
-            raise Disconnected("The connection to the engine has been closed.")
+        self._raise_if_closed()
         await self._link.open()
+        self._raise_if_closed()
         previous = self._http
         defaults = defaults_for(self.endpoint) if previous is None else previous.defaults
         self._http = HttpClient(self._link, defaults, self._counter)
@@ -365,6 +365,10 @@ class SdkEngine:
             async with asyncio.timeout(2.0):
                 await self._link.close()
 
+    def _raise_if_closed(self) -> None:
+        if self._closed:
+            raise Disconnected("The connection to the engine has been closed.")
+
     def _target(self, path: str, params: Mapping[str, str] | None = None) -> str:
         return paths.target(path, self._api_version, params)
 
@@ -509,8 +513,7 @@ class SdkEngine:
         )
         self._readers.add(reader)
         try:
-            if self._closed:  # while the stream was opening
-                raise Disconnected("The connection to the engine has been closed.")
+            self._raise_if_closed()  # it may have been while the stream was opening
             yield Batches(channel, shape)
         finally:
             reader.stop()

@@ -47,7 +47,7 @@ class Channel(Generic[_T]):
     """
 
     def __init__(self, capacity: int, *, dropping: bool) -> None:
-        self._loop = asyncio.get_running_loop()
+        self._loop, self._loop_thread = asyncio.get_running_loop(), threading.get_ident()
         self._capacity, self._dropping = capacity, dropping
         self._items: deque[_T] = deque()
         self._skipped = self._bytes = 0
@@ -117,6 +117,9 @@ class Channel(Generic[_T]):
             await self._ready.wait()
 
     def _wake(self) -> None:
+        if threading.get_ident() == self._loop_thread:
+            self._ready.set()
+            return
         try:
             self._loop.call_soon_threadsafe(self._ready.set)
         except RuntimeError:

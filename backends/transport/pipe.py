@@ -18,6 +18,8 @@ from backends.api import EngineStream, StreamUse, TcpPipe
 _CHUNK = 64 * 1024
 #: More than a socket's buffer usually holds, so that one read empties it.
 _READ_SIZE = 256 * 1024
+#: After a larger read, the next one first lets other tasks run. A fast sender would otherwise hold up the event loop.
+_SMALL_READ = 4096
 
 
 class PlainPipe:
@@ -54,13 +56,17 @@ class SocketStream(EngineStream):
         self._reading, self._writing = asyncio.Lock(), asyncio.Lock()
         self._waiting: dict[Callable[[int], object], asyncio.Event] = {}
         self._closed = False
+        self._last_read = 0
 
     async def read(self) -> bytes:
-        await asyncio.sleep(0)  # a fast sender must not keep other tasks from running
+        if self._last_read > _SMALL_READ:
+            await asyncio.sleep(0)
         async with self._reading:
             while not self._closed:
                 try:
-                    return self._socket.recv(_READ_SIZE)
+                    data = self._socket.recv(_READ_SIZE)
+                    self._last_read = len(data)
+                    return data
                 except BlockingIOError:
                     await self._wait(self._loop.add_reader, self._loop.remove_reader)
         return b""

@@ -232,6 +232,26 @@ async def test_slow_reader_gets_the_skipped_line_count(monkeypatch: pytest.Monke
         assert batch.skipped == 90
 
 
+@pytest.mark.parametrize(("lines", "on_loop"), [(1, True), (1000, False)])
+async def test_only_small_responses_are_decoded_on_the_event_loop(
+    monkeypatch: pytest.MonkeyPatch, lines: int, on_loop: bool
+) -> None:
+    seen: list[bool] = []
+
+    def record(*_: object) -> list[object]:
+        seen.append(threading.current_thread() is threading.main_thread())
+        return []
+
+    monkeypatch.setattr("backends.engine.responses.decode_listing", record)
+    monkeypatch.setattr("backends.engine.loglines.LogParser.feed", record)
+    async with engine_double() as double, double.engine() as engine:
+        for route in ("GET /nodes", "GET /containers/c1/logs"):
+            double.replies(route, frame("a line") * lines)
+        await engine.list(Kind.NODE)
+        await texts(double, engine)
+    assert seen[:2] == [on_loop, on_loop]
+
+
 async def test_stats_yield_the_newest_sample() -> None:
     async with engine_double() as double, double.engine() as engine:
         double.on("GET /containers/c1/stats", chunks(b'{"n":1}\n{"n":2}\n', then=hang))
