@@ -1,15 +1,18 @@
-"""Makes a remote Docker engine available on a private local unix socket, by forwarding over SSH."""
+"""The link to a node over SSH."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Iterator
-from typing import TYPE_CHECKING
 from urllib.parse import unquote, urlsplit
+from weakref import WeakSet
 
 from msgspec.structs import replace
 
+from backends.access.status import LinkPhase, NodeAccessStatus
+from backends.access.target import SshTarget
+from backends.api import Capability, Completed, EngineStream, ExecRequest, ExecSession, NodeLink, StreamUse, TcpPipe
 from backends.contexts import EndpointSpec
 from backends.errors import (
     AuthRefused,
@@ -21,28 +24,22 @@ from backends.errors import (
     TimedOut,
     Unreachable,
 )
-from backends.ssh.channels import open_session, open_unix
-from backends.ssh.direct import DirectClient
+from backends.model import EngineInfo
+from backends.ssh.channels import open_tcp
 from backends.ssh.engine_access import EngineAccess, EngineAccessFinder
 from backends.ssh.pool import SshLink, SshPool
-from backends.ssh.relay import Client, Relay
-from backends.ssh.report import LinkPhase, NodeAccessStatus
 from backends.ssh.resolve import Resolution, TargetResolver
-from backends.ssh.sessions import Sessions, SessionSlot
-from backends.ssh.target import SshTarget
-from backends.transport.base import PrivateDirectory
-
-if TYPE_CHECKING:
-    from asyncssh.channel import SSHChannel
+from backends.ssh.sessions import Sessions
+from backends.ssh.shell import open_shell, run_on
+from backends.ssh.streams import ChannelStream, open_stream
 
 Resolve = Callable[[], Awaitable[Resolution]]
 
 
-class SshTransport:
-    """Makes a remote Docker engine available on a local unix socket, relayed over SSH.
+class SshNodeLink(NodeLink):
+    """Link to a node over SSH. Holds its SSH connection from ``open`` to ``close``."""
 
-    Implements ``backends.api.Transport``. Holds its SSH connection from ``open`` to ``close``.
-    """
+    access_status: NodeAccessStatus
 
     def __init__(
         self,
@@ -52,28 +49,27 @@ class SshTransport:
         endpoint: str,
         sudo: bool = False,
         on_reconnect: Callable[[], None] | None = None,
+        on_retry: Callable[[], None] = lambda: None,
     ) -> None:
-        """``resolve`` returns the SSH destinations to try; ``sudo`` allows ``sudo -n docker``."""
+        """``resolve`` returns the SSH destinations to try; ``sudo`` allows ``sudo -n docker``.
+
+        ``on_reconnect`` is called when a lost connection is restored, and ``on_retry`` when the user asks for a retry.
+        """
+        self.endpoint, self.sudo, self.shared, self._on_retry = endpoint, sudo, self, on_retry
         self._resolve, self._pool, self._endpoint, self._sudo = resolve, pool, endpoint, sudo
         self.on_reconnect = on_reconnect
         self._resolution: Resolution | None = None
         self._stack = contextlib.AsyncExitStack()
         self._link: SshLink | None = None
         self._access: EngineAccess | None = None
-        self._directory: PrivateDirectory | None = None
-        self._relay: Relay | None = None
+        self._streams: WeakSet[ChannelStream] = WeakSet()
+        self._unused: ChannelStream | None = None
+        """The stream with which ``open`` tested the engine's socket. It serves the first request."""
         self._opening = asyncio.Lock()
         self._was_up = False
-        self.direct: DirectClient | None = None
-        """HTTP client for read requests that bypasses the local relay; set only if SSH forwards the engine's socket."""
         self.access_status = NodeAccessStatus()
         self.on_change: Callable[[], None] = lambda: None
         """Called whenever ``access_status``, the status of the SSH connection, changes."""
-
-    @property
-    def endpoint(self) -> str:
-        """The endpoint as ``ssh://user@host:port``, or as originally given if it has not been resolved yet."""
-        return self._link.target.url if self._link is not None else self._endpoint
 
     @property
     def access_method(self) -> str:
@@ -86,11 +82,11 @@ class SshTransport:
 
     @property
     def link(self) -> SshLink | None:
-        """The SSH connection in use, on which shells and commands can also be run on the remote machine."""
+        """The SSH connection in use; ``None`` until a login has succeeded."""
         return self._link
 
-    async def open(self) -> str:
-        """Connects to a Docker engine over SSH. Returns the path of a local socket that forwards to the engine.
+    async def open(self) -> None:
+        """Logs in, and finds out how the engine can be reached on the host.
 
         Waits for the user to answer any login prompts. Raises ``PermissionRefused``, ``Unreachable`` or ``TimedOut``.
 
@@ -98,40 +94,71 @@ class SshTransport:
         """
         async with self._opening:
             try:
-                return await self._open()
+                await self._open()
             except BackendError as error:
                 self._update_reach(problem=error)
                 raise
 
+    async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
+        link, access = self._link, self._access
+        if link is None or access is None or link.report.phase is not LinkPhase.UP:
+            raise ConnectionError("there is no SSH connection")
+        if (unused := self._unused) is not None and unused.reuse(use):
+            self._unused = None
+            return unused
+        import asyncssh
+
+        try:
+            stream = await open_stream(link, use, socket=access.socket, command=access.command)
+        except (asyncssh.ChannelOpenError, Unreachable) as error:
+            raise ConnectionError(str(error)) from error
+        self._streams.add(stream)
+        return stream
+
+    def lacks(self, capability: Capability, engine: EngineInfo | None = None) -> Unreachable | None:
+        """Everything is available once the login has succeeded, even if the engine then refuses the user."""
+        return self._not_connected() if self._link is None else None
+
+    async def run(self, command: str, *, limit: float = 30.0) -> Completed:
+        return await run_on(self._pool, self._target(), command, limit=limit)
+
+    async def shell(self, request: ExecRequest) -> ExecSession:
+        command, term = " ".join(request.command), "xterm-256color" if request.tty else ""
+        return await open_shell(self._pool, self._target(), command=command, size=request.size, term=term)
+
+    async def connect(self, host: str, port: int) -> TcpPipe:
+        async with self._pool.lease(self._target()) as link:
+            return await open_tcp(link, host, port)
+
+    def _target(self) -> SshTarget:
+        if self._link is None:
+            raise self._not_connected()
+        return self._link.target
+
+    def _not_connected(self) -> Unreachable:
+        return Unreachable(f"{self._endpoint.removeprefix('ssh://')} is not connected.")
+
     async def close(self) -> None:
-        if self._relay is not None:
-            await self._relay.close()
-            self._relay = None
+        for stream in tuple(self._streams):
+            stream.close()
         await self._release_link()
-        if self._directory is not None:
-            self._directory.remove()
-            self._directory = None
 
     async def allow(self) -> None:
         """Forgets earlier SSH failures, so that a retry requested by the user starts afresh.
 
         Rejected logins and declined prompts are cleared, and the host's SSH settings will be looked up again.
         """
+        self._on_retry()
         for target in self.access_status.targets:
             self._pool.allow(target)
-        self._resolution = None
+        self._resolution, self.sudo = None, self._sudo
         if self._link is None or self._link.report.phase is not LinkPhase.UP or self._single_session:
             await self._release_link()  # also where the server's session limit may have changed
 
-    @property
-    def sudo(self) -> bool:
-        """Whether ``sudo -n`` may be used on the remote machine."""
-        chosen = self._resolution.sudo if self._resolution is not None else None
-        return self._sudo if chosen is None else chosen
-
-    async def _open(self) -> str:
+    async def _open(self) -> None:
         if self._resolution is None:
             self._resolution = await self._resolve()
+            self.sudo = self._sudo if self._resolution.sudo is None else self._resolution.sudo
             self._update_reach(targets=self._resolution.targets, skipped=self._resolution.skipped)
             if self._link is not None and self._link.target not in self._resolution.targets:
                 await self._release_link()  # the target has changed
@@ -139,6 +166,7 @@ class SshTransport:
                 raise Unreachable("This is the local node: it is not reached over SSH.")
         if self._link is None:
             self._link = await self._connect(self._resolution.targets)
+            self.endpoint = self._link.target.url
         link = self._link
         await link.connect()
         self._was_up = True
@@ -149,26 +177,22 @@ class SshTransport:
         )
         try:
             self._access = await finder.find()
-            self._set_direct(finder.direct)
+            self._set_unused(finder.stream)
         finally:
             self._update_reach(link=link.report, steps=(*link.report.steps, *finder.steps))
         self._update_reach(access_method=self._access.access_method, note=self._access.note, problem=None)
-        if self._relay is None or self._directory is None:
-            self._directory = PrivateDirectory()
-            self._relay = Relay(
-                self._channel, self._has_session_waiters, lambda: self._access is not None and not self._access.socket
-            )
-            await self._relay.listen(self._directory.socket("engine.sock"))
-        return self._directory.socket("engine.sock")
 
-    def _set_direct(self, direct: DirectClient | None) -> None:
-        if self.direct is not None:
-            self.direct.close()
-        self.direct = direct
+    def _set_unused(self, stream: ChannelStream | None) -> None:
+        if self._unused is not None:
+            self._unused.close()
+        self._unused = stream
+        if stream is not None:
+            stream.rest()
+            self._streams.add(stream)
 
     async def _release_link(self) -> None:
-        self._set_direct(None)
-        self._link = None
+        self._set_unused(None)
+        self._link, self.endpoint = None, self._endpoint
         await self._stack.aclose()
 
     async def _connect(self, targets: tuple[SshTarget, ...]) -> SshLink:
@@ -251,18 +275,6 @@ class SshTransport:
             if self.on_reconnect is not None:
                 self.on_reconnect()
 
-    async def _channel(self, client: Client) -> SSHChannel[bytes]:
-        link, access = self._link, self._access
-        if link is None or access is None or link.report.phase is not LinkPhase.UP:
-            raise Disconnected("There is no SSH connection.")  # open() reconnects, and knows the reason
-        if access.socket:
-            return await open_unix(link, client.remote, access.socket)
-
-        def on_slot(slot: SessionSlot) -> None:
-            client.slot = slot
-
-        return await open_session(link, client.remote, access.command, client.use, on_slot)
-
     @property
     def _single_session(self) -> bool:
         """True if sshd allows only one session and the Docker socket is not forwarded.
@@ -272,18 +284,11 @@ class SshTransport:
         link, access = self._link, self._access
         return link is not None and access is not None and bool(access.command) and link.sessions.limit < 2
 
-    def _has_session_waiters(self) -> bool:
-        return self._link is not None and self._link.sessions.has_waiters
-
     def _make_room(self) -> bool:
-        return self._relay is not None and self._relay.make_room()
+        return any(stream.close_if_idle() for stream in tuple(self._streams))
 
     def _drop_optional(self) -> bool:
-        return self._relay is not None and self._relay.drop_optional()
-
-    @property
-    def shared(self) -> SshTransport:
-        return self
+        return any(stream.drop_if_optional() for stream in tuple(self._streams))
 
     @property
     def saturation_reason(self) -> str:
@@ -327,8 +332,8 @@ def _single_session_error(link: SshLink) -> Unreachable:
     )
 
 
-def transport_of(spec: EndpointSpec, pool: SshPool, resolver: TargetResolver, *, sudo: bool = False) -> SshTransport:
-    """Creates an unopened transport for an ``ssh://`` endpoint."""
+def link_of(spec: EndpointSpec, pool: SshPool, resolver: TargetResolver, *, sudo: bool = False) -> SshNodeLink:
+    """Creates an unopened link for an ``ssh://`` endpoint."""
 
     parts = urlsplit(spec.url)
 
@@ -347,12 +352,12 @@ def transport_of(spec: EndpointSpec, pool: SshPool, resolver: TargetResolver, *,
         return Resolution((target,), socket=path, use_remote_context=True)
 
     shown = f"ssh://{parts.netloc.rpartition('@')[2]}" if parts.password else spec.url
-    return SshTransport(resolve, pool, endpoint=shown, sudo=sudo)
+    return SshNodeLink(resolve, pool, endpoint=shown, sudo=sudo)
 
 
-def default_transport(spec: EndpointSpec) -> SshTransport:
-    """Creates a non-interactive SSH transport, which never prompts for a password or host key.
+def default_link(spec: EndpointSpec) -> SshNodeLink:
+    """Creates a non-interactive SSH link, which never prompts for a password or host key.
 
-    The transport gets its own connection pool.
+    The link gets its own connection pool.
     """
-    return transport_of(spec, SshPool(), TargetResolver())
+    return link_of(spec, SshPool(), TargetResolver())
