@@ -18,7 +18,7 @@ from errno import EADDRNOTAVAIL
 from ipaddress import ip_address
 
 from backends import own_container, peers
-from backends.api import Cluster, ExecRequest, ExecSession, Json
+from backends.api import Cluster, ExecRequest, ExecSession, Json, TcpPipe
 from backends.change.spec import as_object, nested
 from backends.engine.exec import HijackedExec
 from backends.errors import BackendError, NotFound, TimedOut, Unreachable
@@ -26,7 +26,7 @@ from backends.model import Container, Key, Kind, Snapshot
 from backends.on_node.procfs import socket_rows
 from backends.on_node.tables import parse_endpoint
 from backends.state.wording import listing
-from backends.transport.pipe import PlainPipe, TcpPipe, relay
+from backends.transport.pipe import PlainPipe, relay
 
 #: The network through which swarm containers reach the outside; their inspect output omits it.
 _GATEWAY = "docker_gwbridge"

@@ -144,7 +144,7 @@ class RouteCache:
             results = list(zip((n.name for n in nodes), await asyncio.gather(*map(query_node, nodes)), strict=True))
         else:
             name = (snapshot.engine.name if snapshot.engine is not None else "") or "this machine"
-            over_ssh = self._cluster.nodes is not None and self._cluster.nodes.over_ssh
+            over_ssh = self._cluster.nodes is not None and self._cluster.nodes.remote
             results = [(name, await (self._query_over_ssh("", name) if over_ssh else self._query_local("", name)))]
         machines = tuple(result for _, result in results if isinstance(result, NodeRoutes))
         missing = tuple((name, result) for name, result in results if isinstance(result, str))
@@ -153,7 +153,7 @@ class RouteCache:
 
     async def _node(self, node: Node, snapshot: Snapshot) -> NodeRoutes | str:
         nodes = self._cluster.nodes
-        if node.id == snapshot.node_id and not (nodes is not None and nodes.over_ssh):
+        if node.id == snapshot.node_id and not (nodes is not None and nodes.remote):
             return await self._query_local(node.id, node.name)
         if nodes is None:
             return "not checked: SSH is off"

@@ -25,7 +25,7 @@ from tui.start.settings import banner_of, choose_theme
 from tui.start.startup import Startup
 
 if TYPE_CHECKING:
-    from backends.api import Cluster, Interest, Transport
+    from backends.api import Cluster, Interest, NodeLink
     from backends.engine.prefetch import Prefetch
     from backends.joining.connector import HostConnector
     from backends.routes import RouteSource
@@ -170,7 +170,7 @@ class Composition:
         )
 
 
-def _failing_cluster(transport: Transport) -> Cluster:
+def _failing_cluster(transport: NodeLink) -> Cluster:
     from backends.cluster import EngineCluster
     from backends.engine.client import SdkEngine
 

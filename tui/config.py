@@ -29,8 +29,8 @@ Switch = Literal["auto", "yes", "no"]
 Mark = Literal["", "production", "staging"]
 
 if TYPE_CHECKING:
+    from backends.access.target import NodeMapping
     from backends.contexts import EndpointSpec
-    from backends.ssh.target import NodeMapping
     from tui.actions.custom_commands import CustomCommand
     from tui.actions.keys.keymap import Keymap
 
@@ -147,7 +147,7 @@ class Settings:
 
         The keys are the ``NAME`` parts: a node's hostname, its ID or a name pattern.
         """
-        from backends.ssh.target import NodeMapping
+        from backends.access.target import NodeMapping
 
         return {
             name: NodeMapping(

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from backends.ssh.target import NodeMapping
+    from backends.access.target import NodeMapping
 
 
 class ConfigWriteError(Exception):

@@ -13,8 +13,8 @@ from backends.model.load import Load
 from tui.text.span import Line
 
 if TYPE_CHECKING:
-    from backends.ssh.questions import Question
-    from backends.ssh.report import NodeAccessStatus
+    from backends.access.questions import Question
+    from backends.access.status import NodeAccessStatus
     from backends.traffic.flow import Traffic
 
 

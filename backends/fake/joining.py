@@ -7,7 +7,8 @@ import contextlib
 import re
 from collections.abc import Callable
 
-from backends.api import Cluster, Completed, Engine, Transport
+from backends.access.names import parse_hop
+from backends.api import Cluster, Completed, Engine, NodeLink
 from backends.contexts import EndpointSpec
 from backends.errors import NotFound, Unreachable
 from backends.fake.engine_json import Obj
@@ -15,8 +16,8 @@ from backends.fake.program import FakeProgram
 from backends.joining.connector import JoinTarget
 from backends.joining.machine import Machine
 from backends.model import Snapshot
-from backends.ssh.names import parse_hop
 from backends.transport.base import transport_for
+from backends.transport.local import SocketLink
 
 #: (from, to, protocol, port) of blocked traffic; empty matches all.
 Rule = tuple[str, str, str, int]
@@ -110,7 +111,7 @@ class FakeJoinCandidate:
 
     reach = None
 
-    def __init__(self, text: str, machine: FakeMachine, manager: Engine, engine_for: Callable[[Transport], Engine]):
+    def __init__(self, text: str, machine: FakeMachine, manager: Engine, engine_for: Callable[[NodeLink], Engine]):
         self.login = text
         self._machine = machine
         self._transport = _CandidateTransport(manager, machine)
@@ -129,17 +130,15 @@ class FakeJoinCandidate:
         await self.engine.aclose()
 
 
-class _CandidateTransport:
-    """Transport to the engine of a simulated machine."""
-
-    shared = None
+class _CandidateTransport(SocketLink):
+    """Link to the engine of a simulated machine."""
 
     def __init__(self, manager: Engine, machine: FakeMachine) -> None:
         self._manager, self._machine = manager, machine
         self.endpoint = f"ssh://{machine.address}"
-        self._inner: Transport | None = None
+        self._inner: NodeLink | None = None
 
-    async def open(self) -> str:
+    async def open(self) -> None:
         path = f"/_fake/machine?name={self._machine.name}&address={self._machine.address}"
         try:
             response = await self._manager.call("POST", path)
@@ -147,7 +146,8 @@ class _CandidateTransport:
             raise Unreachable(f"{self._machine.address} does not respond.") from error
         socket = str(response.get("socket", "")) if isinstance(response, dict) else ""
         self._inner = transport_for(EndpointSpec(f"unix://{socket}", origin="the demo"))
-        return await self._inner.open()
+        await self._inner.open()
+        self.socket_path = self._inner.socket_path
 
     async def close(self) -> None:
         if self._inner is not None:
@@ -164,7 +164,7 @@ class FakeHostConnector:
     def __init__(
         self,
         engine: Engine,
-        engine_for: Callable[[Transport], Engine],
+        engine_for: Callable[[NodeLink], Engine],
         snapshot: Callable[[], Snapshot],
         clock: Callable[[], float],
     ) -> None:

@@ -8,8 +8,8 @@ import time
 from dataclasses import dataclass, replace
 from typing import Protocol
 
+from backends.access.names import is_address
 from backends.api import Completed, ExecSession
-from backends.ssh.names import is_address
 
 #: Seconds that a machine may take to report its facts.
 _TIMEOUT = 15.0

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Callable
 from dataclasses import replace
 
+from backends.access.names import reachable_address
 from backends.api import Cluster
 from backends.errors import BackendError
 from backends.joining.checks import PreflightResults
@@ -13,7 +14,6 @@ from backends.joining.connector import HostConnector, JoinTarget
 from backends.joining.machine import Facts, Machine, fetch_facts
 from backends.joining.ports import PortEnd, check_ports
 from backends.model import Node, Snapshot
-from backends.ssh.names import reachable_address
 from backends.swarm_ports import data_path_port, manager_port
 
 #: Maximum number of nodes whose ports are tested, managers first: a whole large swarm would take minutes.

@@ -12,12 +12,12 @@ from typing import Any, TypeVar
 
 import msgspec
 
+from backends.access.names import is_address
 from backends.api import Cluster
 from backends.doctor.measure import ports_between
 from backends.faults.view import NetworkState, read
 from backends.model import Service
 from backends.probe import responses
-from backends.ssh.names import is_address
 from backends.state.relations import relations
 from backends.swarm_ports import GOSSIP_PORT
 from backends.trace.ends import STARTING_STATES, TraceEnd, TraceEndpoint

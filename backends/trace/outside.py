@@ -6,12 +6,12 @@ import re
 from collections.abc import Callable
 from ipaddress import ip_address
 
+from backends.access.names import is_address
 from backends.change.network.subnets import read
 from backends.faults.fault import FaultCause, NetworkFault
 from backends.faults.node import delete_rule, rules
 from backends.model import Kind
 from backends.quoting import command_line
-from backends.ssh.names import is_address
 from backends.state.ports import PublishedAt
 from backends.state.relations import relations
 from backends.state.wording import listing

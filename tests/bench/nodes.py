@@ -15,6 +15,7 @@ import sys
 import time
 from pathlib import Path
 
+from backends.access.target import NodeMapping
 from backends.api import Interest
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
@@ -22,7 +23,6 @@ from backends.machines import Machines
 from backends.model import Kind
 from backends.ssh.config import SshConfig
 from backends.ssh.resolve import TargetResolver
-from backends.ssh.target import NodeMapping
 from backends.swarm import SwarmCluster
 from backends.transport.base import transport_for
 from tests.bench.measure import median, ms

@@ -21,7 +21,7 @@ from tests.bench.engine import BenchEngine
 from tests.bench.terminal import TerminalProgram
 
 PARTS = {
-    "events: read": "backends.engine.streams:Reader.on_readable",
+    "events: read": "backends.engine.streams:Reader.parse",
     "events: decode": "backends.engine.streams:EventParser.feed",
     "events: order, deduplicate": "backends.state.feed.listening:EventListener.flush",
     "events: fold, describe": "backends.state.fold.fold:fold_events",

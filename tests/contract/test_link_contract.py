@@ -33,7 +33,6 @@ from backends.api import (
 from backends.contexts import EndpointSpec, TlsMaterial
 from backends.engine.client import SdkEngine
 from backends.errors import TimedOut, Unreachable
-from backends.fake import FakeServer
 from backends.model import Kind, LinkState, Node
 from backends.ssh.pool import SshPool
 from backends.ssh.resolve import Resolution
@@ -43,6 +42,7 @@ from backends.transport.local import SocketLink
 from backends.transport.ssh import SshNodeLink
 from tests.contract.conftest import Target, connectable, over_tcp, simulated
 from tests.contract.support import output, run
+from tests.fake import FakeServer
 from tests.unit.engine.test_transport_tls import Authority, server_context
 from tests.unit.ssh.ssh_double import Rules, dial_stdio, ssh_host, until
 

@@ -37,7 +37,7 @@ async def test_every_node_is_reached_from_a_laptop(far_lab: Lab) -> None:
         addresses = [r.target.host for r in machines.pool.reports if not r.target.jump]
         assert addresses.count(far_lab.manager.address) == 1
         # THEN each of the others reports its access method
-        reached = {name: machines.access_status(id_of(s, name)) for name in ("worker1", "nostream", "sudoer")}
+        reached = {name: cluster.access_status(id_of(s, name)) for name in ("worker1", "nostream", "sudoer")}
         assert {name: reach.access_method for name, reach in reached.items() if reach} == {
             "worker1": "ssh",
             "nostream": "ssh, dial-stdio",
@@ -45,7 +45,7 @@ async def test_every_node_is_reached_from_a_laptop(far_lab: Lab) -> None:
         }
         await until(lambda: all(names_on(cluster, name) for name in (*reached, "manager1")), "containers of each")
         # THEN unreachable nodes report why
-        changed = machines.access_status(id_of(s, "changed"))
+        changed = cluster.access_status(id_of(s, "changed"))
         assert changed is not None
         assert isinstance(changed.problem, HostKeyChanged)
         assert s.links[id_of(s, "changed")].state is LinkState.DENIED
@@ -61,7 +61,7 @@ async def test_hidden_node_is_reached_through_the_manager(far_lab: Lab) -> None:
         home = laptop.folder / "root/upper"
         machines.resolver = TargetResolver(SshConfig(home=home, file=home / "none", program=""), environ={})
         await until(lambda: live(cluster, "inner"), "the node behind")
-        reach = machines.access_status(id_of(cluster.snapshot, "inner"))
+        reach = cluster.access_status(id_of(cluster.snapshot, "inner"))
         assert reach is not None
         assert reach.link is not None
         # THEN it is reached through the existing connection to the manager
@@ -92,7 +92,7 @@ async def test_hidden_jump_host_is_reached_through_the_manager(far_lab: Lab, tmp
     async with opened(far_lab, start=laptop, url=f"ssh://root@{far_lab.manager.address}") as (cluster, machines):
         machines.resolver = TargetResolver(SshConfig(home=home, file=config, program=""), environ={})
         await until(lambda: live(cluster, "worker1"), "the worker")
-        reach = machines.access_status(id_of(cluster.snapshot, "worker1"))
+        reach = cluster.access_status(id_of(cluster.snapshot, "worker1"))
         assert reach is not None
         assert reach.link is not None
         # THEN the route is manager, jump host, worker

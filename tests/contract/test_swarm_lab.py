@@ -9,9 +9,9 @@ from collections.abc import AsyncIterator, Callable
 
 import pytest
 
+from backends.access.target import NodeMapping
 from backends.errors import BackendError
 from backends.model import EventSource, LinkState, Snapshot
-from backends.ssh.target import NodeMapping
 from backends.swarm import SwarmCluster
 from tests.lab.lab import Lab
 from tests.lab.swarm import opened

@@ -12,9 +12,9 @@ from dataclasses import replace
 
 import pytest
 
+from backends.access.target import NodeMapping, SshTarget
 from backends.ssh.config import SshConfig
 from backends.ssh.resolve import TargetResolver
-from backends.ssh.target import NodeMapping, SshTarget
 from tests.lab import kernel
 from tests.lab import lab as labs
 from tests.lab.fixtures import require_lab

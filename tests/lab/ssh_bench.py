@@ -29,7 +29,7 @@ from backends.ssh.engine_access import EngineAccessFinder
 from backends.ssh.pool import SshPool
 from backends.ssh.resolve import Resolution
 from backends.transport.base import transport_for
-from backends.transport.ssh import SshTransport
+from backends.transport.ssh import SshNodeLink
 from tests.lab import lab as labs
 from tests.lab.images import FULL
 from tests.lab.lab import Lab
@@ -90,14 +90,14 @@ async def _compare(lab: Lab, local: SdkEngine, container: str, rounds: int) -> N
 
 
 @contextlib.asynccontextmanager
-async def _over_ssh(lab: Lab, forwarded: bool) -> AsyncIterator[tuple[SdkEngine, SshTransport]]:
+async def _over_ssh(lab: Lab, forwarded: bool) -> AsyncIterator[tuple[SdkEngine, SshNodeLink]]:
     target = await login(lab, NODE)
     pool = SshPool()
 
     async def resolve() -> Resolution:
         return Resolution((target,))
 
-    transport = SshTransport(resolve, pool, endpoint=f"ssh://{NODE}")
+    transport = SshNodeLink(resolve, pool, endpoint=f"ssh://{NODE}")
     opens = EngineAccessFinder._try_forward
     if not forwarded:
         EngineAccessFinder._try_forward = _never  # type: ignore[method-assign]
@@ -189,7 +189,7 @@ async def _until(condition: Callable[[], bool]) -> None:
         await asyncio.sleep(0.02)
 
 
-async def _cut(lab: Lab, engine: SdkEngine, transport: SshTransport, seconds: float) -> str:
+async def _cut(lab: Lab, engine: SdkEngine, transport: SshNodeLink, seconds: float) -> str:
     link = transport.link
     assert link is not None
     began = time.monotonic()

@@ -8,7 +8,8 @@ from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 
 import pytest
 
-from backends.api import Interest, Transport
+from backends.access.target import NodeMapping
+from backends.api import Interest, NodeLink
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.machines import Machines
@@ -16,7 +17,6 @@ from backends.model import Kind
 from backends.ssh import dial
 from backends.ssh.config import SshConfig
 from backends.ssh.resolve import TargetResolver
-from backends.ssh.target import NodeMapping
 from backends.swarm import SwarmCluster
 from backends.transport.base import transport_for
 from tests.lab import lab as labs
@@ -51,7 +51,7 @@ async def opened(
     mappings: Mapping[str, NodeMapping] | None = None,
     sudo: bool = False,
     interest: Interest = CONTAINERS,
-    engine_for: Callable[[Transport], SdkEngine] = SdkEngine,
+    engine_for: Callable[[NodeLink], SdkEngine] = SdkEngine,
 ) -> AsyncIterator[tuple[SwarmCluster, Machines]]:
     """The cluster that ``dnet-tui`` would open as root of ``start``, the first manager by default; ``url`` is the
     endpoint, its own socket by default. Names are known to the machines of the lab only, so all go by address."""
@@ -62,7 +62,7 @@ async def opened(
         SshConfig(home=home, file=home / ".ssh/config", program=""), mappings=mappings, environ={}
     )
     spec = EndpointSpec(url or f"unix://{node.socket}", origin="the test")
-    transport: Transport = made.primary_transport(spec) if spec.scheme == "ssh" else transport_for(spec)
+    transport: NodeLink = made.primary_link(spec) if spec.scheme == "ssh" else transport_for(spec)
     cluster = SwarmCluster(engine_for(transport), machines=lambda: made, engine_for=engine_for, interest=interest)
     with on_machine(node):
         cluster.watch(interest)

@@ -12,13 +12,13 @@ from typing import Any
 import pytest
 from textual.pilot import Pilot
 
+from backends.access.questions import YES, Question
+from backends.access.status import LinkPhase, NodeAccessStatus
+from backends.access.target import NodeMapping
 from backends.api import Completed, ExecRequest, ExecSession
 from backends.errors import Unreachable
 from backends.joining.connector import HostConnector
 from backends.model import Changes, Key, Kind
-from backends.ssh.questions import YES, Question
-from backends.ssh.report import LinkPhase, NodeAccessStatus
-from backends.ssh.target import NodeMapping
 from tests.tui.stage import ManualClock, cluster_of, live, make_app, screen_text
 from tests.unit.ssh import reach_world as world
 from tui.app.app import DnetApp
@@ -37,7 +37,7 @@ class FakeNodes:
     tried: list[str] = field(default_factory=list)
     mapped: list[Mapping[str, NodeMapping]] = field(default_factory=list)
     tested: list[NodeMapping] = field(default_factory=list)
-    over_ssh: bool = False
+    remote: bool = False
     local: bool = True
 
     @property

@@ -11,12 +11,12 @@ from typing import Any
 import msgspec
 import pytest
 
+from backends.access.questions import Question, QuestionKind
 from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.fake.demo_routes import DemoRoutes
 from backends.fake.joining import FakeHostConnector, demo_host_connector
-from backends.ssh.questions import Question, QuestionKind
 from backends.transport.base import transport_for
 from tests.fake import FakeServer
 from tests.tui.stage import FakeSessionFactory, screen_text

@@ -10,6 +10,7 @@ from unittest.mock import Mock
 import asyncssh
 import pytest
 
+from backends.access.target import SshTarget
 from backends.change.node.drain import drain
 from backends.change.run.engine_errors import explain_error
 from backends.change.run.journal import Journal, new_entry
@@ -20,7 +21,6 @@ from backends.model import Snapshot, Task
 from backends.routes import KnownRoutes, NodeRoutes
 from backends.ssh import problems
 from backends.ssh.hostkeys import KnownHosts
-from backends.ssh.target import SshTarget
 from backends.trace.evaluate import report
 from backends.trace.report import HopResult
 from tests.unit.change.scripted import NoWait, Scripted, compiled_line

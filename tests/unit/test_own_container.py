@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from backends import own_container, swarm
+from backends import own_container
 from backends.api import ExecRequest
 from backends.contexts import resolve
 from backends.engine.client import SdkEngine
@@ -21,6 +21,7 @@ from backends.model import Key, Kind
 from backends.own_container import HostResource
 from backends.routes import RouteCache
 from backends.swarm import SwarmCluster, open_swarm
+from backends.transport import local
 from backends.transport.local import explain
 from tests.fake import FakeServer, ThreadedFakeServer
 from tui.actions.line.paths import is_local_engine
@@ -37,7 +38,7 @@ async def cluster(monkeypatch: pytest.MonkeyPatch, tmp_path) -> AsyncIterator[Sw
         async with asyncio.timeout(60):
             while opened.snapshot.engine is None or not opened.snapshot.nodes:
                 await asyncio.sleep(0.01)
-        monkeypatch.setattr(swarm, "gethostname", lambda: opened.snapshot.engine.name)
+        monkeypatch.setattr(local, "gethostname", lambda: opened.snapshot.engine.name)
         yield opened
         await opened.aclose()
 
@@ -75,7 +76,7 @@ async def test_commands_run_on_the_host(cluster: SwarmCluster, monkeypatch) -> N
 @pytest.mark.parametrize(("parts", "read"), [("image socket", False), ("image socket network", True)])
 async def test_routes_need_the_host_s_network(cluster: SwarmCluster, monkeypatch, parts: str, read: bool) -> None:
     monkeypatch.setenv("DNET_TUI_CONTAINER", parts)
-    routes = await RouteCache(cluster, host=swarm.gethostname).fetch()
+    routes = await RouteCache(cluster, host=local.gethostname).fetch()
     assert bool(routes.machines) == read
     assert any("add --network host to docker run" in why for _, why in routes.missing) != read
 

@@ -55,7 +55,7 @@ def node_shell_error(snapshot: Snapshot, key: Key, *, can_connect: bool, local_e
 def _local_shell_error(context: ActionContext) -> str:
     """Returns why a shell cannot be opened on the node that dnet-tui first connected to, or ``""`` if it can."""
     cluster, snapshot = context.ui.cluster, context.snapshot
-    if cluster.nodes is not None and (cluster.nodes.over_ssh or cluster.nodes.local):
+    if cluster.nodes is not None and (cluster.nodes.remote or cluster.nodes.local):
         return ""
     lacking = own_container.missing(own_container.HostResource.PROCESSES)
     if lacking and cluster.engine.endpoint.startswith("unix:"):

@@ -21,7 +21,7 @@ from tui.screens.dialog import Dialog
 from tui.screens.prompt import Prompt
 
 if TYPE_CHECKING:
-    from backends.ssh.questions import Question
+    from backends.access.questions import Question
     from tui.app.workspace import Workspace
 
 #: Seconds after a key that connects to a node during which its login prompts count as triggered by the user.

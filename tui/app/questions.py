@@ -14,7 +14,7 @@ from tui.text.line_edit import LineEdit
 from tui.text.span import Line
 
 if TYPE_CHECKING:
-    from backends.ssh.questions import Question
+    from backends.access.questions import Question
     from tui.app.prompting import PromptScheduler
     from tui.app.workspace import Workspace
 
@@ -125,7 +125,7 @@ class UnknownHostKeyDialog(QuestionDialog):
 
     def on_button(self, act: str) -> None:
         """Accepts the host key if the trust button was pressed; any other action rejects it."""
-        from backends.ssh.questions import YES
+        from backends.access.questions import YES
 
         self._prompts.answer(self.question, YES if act == "trust" else None)
 

@@ -20,8 +20,8 @@ from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
 
 if TYPE_CHECKING:
-    from backends.ssh.questions import Question
-    from backends.ssh.report import NodeAccessStatus
+    from backends.access.questions import Question
+    from backends.access.status import NodeAccessStatus
 
 #: Width of the label column in a dialog, in cells.
 LABEL = 13

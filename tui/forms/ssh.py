@@ -11,13 +11,13 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from backends import folders, quoting
+from backends.access import names
+from backends.access.target import NodeMapping, SshTarget, mapping_of
 from backends.change.candidates import Candidate
 from backends.change.cli.flag_error import BadValue
 from backends.change.cli.flags import Flag, Section
 from backends.change.cli.value_types import STRING, ValueType
 from backends.model import Node
-from backends.ssh import names
-from backends.ssh.target import NodeMapping, SshTarget, mapping_of
 from tui.forms.draw import RenderedFields, button_row
 from tui.forms.lines import quiet, wrapped
 from tui.forms.model import Form

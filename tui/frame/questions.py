@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from backends.ssh.questions import Question
+    from backends.access.questions import Question
 
 
 class QuestionQueue:

@@ -31,7 +31,7 @@ from tui.tables.storage import CONFIGS, IMAGES, SECRETS, VOLUMES
 from tui.tables.tasks import TASKS
 
 if TYPE_CHECKING:
-    from backends.ssh.report import NodeAccessStatus
+    from backends.access.status import NodeAccessStatus
 
 #: Up to this many running tasks, all are read to assess service health; above it, only those of degraded services.
 _FEW_TASKS = 500

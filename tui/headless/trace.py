@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from backends.access.names import is_address
 from backends.api import Interest
 from backends.errors import BackendError, NotFound
 from backends.model import Kind
-from backends.ssh.names import is_address
 from backends.trace.report import TraceReport, TraceVerdict
 from backends.trace.run import trace
 from tui.actions.network.trace_endpoints import KINDS, parse_endpoint, target

@@ -26,7 +26,7 @@ from tui.text.line_edit import LineEdit
 from tui.text.span import Line
 
 if TYPE_CHECKING:
-    from backends.ssh.questions import Question
+    from backends.access.questions import Question
 
 
 class Page(Widget):

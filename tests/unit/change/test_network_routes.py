@@ -107,7 +107,7 @@ def test_local_routes_are_read_from_proc_and_sys(tmp_path: Path) -> None:
 class FakeNodes:
     """A fake ``Nodes``: for each node ID it returns output, raises an error or hangs."""
 
-    over_ssh = False
+    remote = False
 
     def __init__(self, responses: dict[str, str | Exception | None]) -> None:
         self.responses, self.queried = responses, list[str]()

@@ -21,7 +21,7 @@ from tui.options import UsageError, parse
 class Machines:
     """Swarm nodes with scripted command results."""
 
-    over_ssh = True
+    remote = True
     local = False
 
     def __init__(self, results: dict[str, Completed | Exception]) -> None:

@@ -6,16 +6,16 @@ from typing import cast
 
 import pytest
 
+from backends.access.target import NodeMapping
 from backends.engine.client import SdkEngine
 from backends.errors import Unreachable
 from backends.joining.over_ssh import SshHostConnector
 from backends.machines import Machines
-from backends.ssh.target import NodeMapping
 from backends.swarm import SwarmCluster
 
 
 async def make_connector(machines: Machines) -> SshHostConnector:
-    return SshHostConnector(cast(SwarmCluster, None), machines, SdkEngine, False)
+    return SshHostConnector(cast(SwarmCluster, None), machines, SdkEngine)
 
 
 @pytest.mark.parametrize("text", ["", "two words", "-oProxyCommand=x", "a@b@c d", "host:99999", "$(x)", "\x1b[31m"])

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.forms.support import make
 from backends.access.target import NodeMapping
+from tests.unit.forms.support import make
 from tests.unit.ssh import reach_world as world
 from tests.unit.test_config import settings_of_sample
 from tui.config import load

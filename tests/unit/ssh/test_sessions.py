@@ -25,8 +25,8 @@ from backends.ssh.streams import ChannelStream
 from backends.state.feed import watchdog
 from backends.state.feed.fetcher import Fetcher
 from backends.state.feed.watchdog import EngineWatchdog
-from tests.fake import FakeServer
 from backends.transport.ssh import SshNodeLink
+from tests.fake import FakeServer
 from tests.unit.cluster.scripted import ManualClock, ScriptedEngine
 from tests.unit.ssh.ssh_double import Rules, SshHost, dial_stdio, ssh_host, until
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
+from backends.access.names import is_address
 from backends.model import Key, Kind, Snapshot
-from backends.ssh.names import is_address
 from backends.state.relations import relations
 from tui.details.objects import find
 

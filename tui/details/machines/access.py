@@ -21,9 +21,9 @@ from tui.text.span import Line, Span, line, plain
 from tui.text.symbols import state, sym
 
 if TYPE_CHECKING:
-    from backends.ssh.questions import Question
-    from backends.ssh.report import NodeAccessStatus
-    from backends.ssh.target import SshTarget
+    from backends.access.questions import Question
+    from backends.access.status import NodeAccessStatus
+    from backends.access.target import SshTarget
 
 #: What a node is waiting for, by kind of prompt.
 _AWAITED = {

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import shutil
 
+from backends.errors import BackendError
+from backends.transport.base import local_socket
 from tui.screens.custom_command import RUN_AND_WAIT
 from tui.screens.protocol import ScreenUi
 from tui.terminal.editor import EditorError, run_in_terminal
@@ -14,11 +16,11 @@ async def login(screen: ScreenUi, registry: str) -> None:
     if shutil.which("docker") is None:
         screen.show_message("Logging in requires the docker CLI, which is not installed on this machine.", bad=True)
         return
-    socket = getattr(screen.cluster.engine, "socket_path", "")
-    args = ["docker", *(["-H", f"unix://{socket}"] if socket else []), "login", *([registry] if registry else [])]
     try:
-        code = await run_in_terminal(screen, "sh", "-c", RUN_AND_WAIT, "sh", *args)
-    except EditorError as error:
+        async with local_socket(screen.cluster.engine.link) as socket:
+            args = ["docker", "-H", f"unix://{socket}", "login", *([registry] if registry else [])]
+            code = await run_in_terminal(screen, "sh", "-c", RUN_AND_WAIT, "sh", *args)
+    except (EditorError, BackendError) as error:
         screen.show_message(str(error), bad=True)
         return
     name = registry or "Docker Hub"

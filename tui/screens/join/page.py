@@ -27,7 +27,7 @@ from tui.text.span import BLANK, Line, line
 from tui.widgets.lines import LinesView
 
 if TYPE_CHECKING:
-    from backends.ssh.questions import Question
+    from backends.access.questions import Question
     from tui.frame.session import Session
 
 

@@ -9,12 +9,12 @@ from dataclasses import replace
 from textual.app import ComposeResult
 from textual.geometry import Region
 
+from backends.access.status import NodeAccessStatus
+from backends.access.target import NodeMapping
 from backends.api import Interest
 from backends.errors import BackendError
 from backends.folders import abbreviate as short_path
 from backends.model import Key, Kind, Node
-from backends.ssh.report import NodeAccessStatus
-from backends.ssh.target import NodeMapping
 from tui.bridge import Frame
 from tui.config_nodes import ConfigWriteError
 from tui.details.machines.access import login_rows, target_of
