@@ -1,4 +1,4 @@
-"""The ``Protocol`` classes, such as ``Engine`` and ``Cluster``, through which other code accesses Docker.
+"""The ``Protocol`` classes, such as ``Engine`` and ``NodeLink``, through which other code accesses one node.
 
 This module imports none of their implementations.
 """
@@ -15,20 +15,12 @@ import msgspec
 from msgspec import Struct
 
 from backends.errors import Unreachable
-from backends.model import Changes, EngineInfo, Event, Key, Kind, NetworkCheckFault, Node, Snapshot, Swarm, Value
+from backends.model import EngineInfo, Event, Key, Kind, Node, Snapshot, Swarm, Value
 
 if TYPE_CHECKING:
     from socket import socket as Socket
 
-    from backends.access.questions import Question
     from backends.access.status import NodeAccessStatus
-    from backends.access.target import NodeMapping
-    from backends.joining.connector import HostConnector
-    from backends.model.load import Load
-    from backends.probe.probes import NodeProbePool
-    from backends.routes import RouteSource
-    from backends.traffic.connections import ConnectionTable
-    from backends.watcher.reports import ProcessInfo
 
 _T = TypeVar("_T")
 #: Decoded JSON value, as from ``json.loads``.
@@ -509,165 +501,3 @@ class RequestStats(Struct, frozen=True):
     """Seconds spent receiving responses; close to zero except on a slow connection."""
     parts: int = 0
     """Number of response chunks received."""
-
-
-class Nodes(Protocol):
-    """Access to the swarm's hosts: connection status, shells, commands and TCP connections."""
-
-    @property
-    def remote(self) -> bool:
-        """True if the engine that dnet-tui connected to is on another machine, and commands can be run there."""
-
-    @property
-    def local(self) -> bool:
-        """True if the Docker engine that dnet-tui connected to runs on this machine."""
-
-    @property
-    def waiting(self) -> tuple[tuple[Question, int], ...]:
-        """The login prompts that the user has not answered yet, such as a request for a key's passphrase.
-
-        Each item is (prompt, number of connections that are waiting for the answer).
-        """
-
-    def map(self, mappings: Mapping[str, NodeMapping]) -> None:
-        """Replaces the user's per-node SSH settings, effective from the next connection attempt."""
-
-    async def test(self, node_id: str, mapping: NodeMapping) -> NodeAccessStatus:
-        """Tries to connect to a node with the SSH settings in ``mapping``, without affecting open connections.
-
-        Raises ``BackendError``.
-        """
-
-    def access_status(self, node_id: str) -> NodeAccessStatus | None:
-        """Returns the status of the link to a node, including the reason if it failed.
-
-        Returns ``None`` if the node has not been contacted yet. Also returns ``None`` for the node that dnet-tui
-        connected to at startup.
-        """
-
-    def link(self, node_id: str) -> NodeLink | None:
-        """Returns the link to a node without opening it; ``None`` if the node has not been contacted yet."""
-
-    async def try_again(self, node_id: str) -> None:
-        """Allows new connection attempts to a node, even if its login was rejected before.
-
-        Called when the user asks for a retry.
-        """
-
-    def host_connector(self) -> HostConnector:
-        """Returns a ``HostConnector``, which logs in to swarm nodes and to machines that are about to join.
-
-        Raises ``Unreachable`` if SSH is turned off.
-        """
-
-    async def shell(self, node_id: str, request: ExecRequest) -> ExecSession:
-        """Opens a login shell on a node's host, or runs ``request.command`` there. Raises ``BackendError``."""
-
-    async def run(self, node_id: str, command: str, *, limit: float = 30.0) -> Completed:
-        """Runs a command on the host and waits for it to exit."""
-
-    async def connect(self, node_id: str, host: str, port: int) -> TcpPipe:
-        """Opens a TCP connection that originates on the node's host. Raises ``BackendError``."""
-
-
-class Cluster(Protocol):
-    """The swarm's state and operations, as exposed to the user interface."""
-
-    @property
-    def nodes(self) -> Nodes | None:
-        """Gives access to the nodes' hosts, for example to open a shell.
-
-        ``None`` if dnet-tui can reach only the engine that it is directly connected to.
-        """
-
-    @property
-    def engine(self) -> Engine:
-        """The engine that dnet-tui was started on, such as the one given with ``-H``.
-
-        Commands that change the swarm are sent to this engine.
-        """
-
-    @property
-    def snapshot(self) -> Snapshot:
-        """The latest cluster state."""
-
-    @property
-    def routes(self) -> RouteSource:
-        """Provides the nodes' IP routes and network interfaces, fetched on demand. Forms use them for hints."""
-
-    @property
-    def events(self) -> EventLog:
-        """The history of Docker events."""
-
-    @property
-    def traffic(self) -> ConnectionTable:
-        """The containers' network connections, which are collected only on request.
-
-        To request them, pass ``watch`` an ``Interest`` with ``traffic`` set.
-        """
-
-    @property
-    def inside(self) -> NodeProbePool:
-        """The object through which dnet-tui runs network tests, such as DNS lookups, on any node."""
-
-    def set_findings(self, findings: tuple[NetworkCheckFault, ...]) -> None:
-        """Replaces the network problems in the snapshot with those found by the latest swarm network check."""
-
-    def processes(self, container_id: str) -> Sequence[tuple[ProcessInfo, float]]:
-        """Returns a container's processes, busiest first, each with its CPU usage in percent of one core.
-
-        The result is empty unless the processes are being monitored. To request that, set ``Interest.processes`` to the
-        container's ID.
-        """
-
-    def history(self, name: str) -> Sequence[Load]:
-        """Returns the recent resource usage of a container or node, oldest first.
-
-        ``name`` is a short container ID (12 characters) or a node ID.
-        """
-
-    @property
-    def request_stats(self) -> RequestStats:
-        """Request statistics, summed over all engines."""
-
-    def subscribe(self, listener: Callable[[Changes], None]) -> Callable[[], None]:
-        """Calls ``listener`` whenever the known cluster state changes. Returns a function that unsubscribes.
-
-        ``listener`` runs in the event loop's thread.
-        """
-
-    def watch(self, interest: Interest) -> None:
-        """Declares which data the current screen needs, so that it is fetched and kept up to date."""
-
-    def on_key(self) -> None:
-        """Briefly defers background work so that the redraw after a key press gets the CPU."""
-
-    async def start(self) -> None:
-        """Starts the background tasks that connect, list objects and listen for events. Returns immediately."""
-
-    def retry(self) -> None:
-        """Retries a lost connection immediately."""
-
-    def refresh(self) -> None:
-        """Reloads all data that is on screen."""
-
-    async def inspect(self, key: Key) -> Json:
-        """Fetches the full JSON of an object from its node."""
-
-    def logs(self, key: Key, options: LogOptions) -> AbstractAsyncContextManager[AsyncIterator[LogBatch]]:
-        """Streams log lines of a container, task or service."""
-
-    def stats(self, key: Key) -> AbstractAsyncContextManager[AsyncIterator[Json]]:
-        """Streams raw stats samples of a container."""
-
-    async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
-        """Starts a command in a container, on any reachable node."""
-
-    async def engine_at(self, node_id: str) -> Engine:
-        """Returns a node's engine, connecting if necessary. Raises ``BackendError``.
-
-        An empty ID means the engine that dnet-tui was started on.
-        """
-
-    async def aclose(self) -> None:
-        """Closes all connections. Never hangs."""

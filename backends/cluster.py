@@ -14,19 +14,8 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from backends.api import (
-    Cluster,
-    Engine,
-    EventLog,
-    ExecRequest,
-    ExecSession,
-    Interest,
-    Json,
-    LogBatch,
-    LogOptions,
-    Nodes,
-    RequestStats,
-)
+from backends.api import Engine, EventLog, ExecRequest, ExecSession, Interest, Json, LogBatch, LogOptions, RequestStats
+from backends.cluster_api import Cluster, Nodes
 from backends.errors import Disconnected, NotFound, TimedOut, Unreachable
 from backends.model import Changes, Key, Kind, LinkState, NetworkCheckFault, Snapshot
 from backends.state.feed.clock import Clock, SystemClock
@@ -36,11 +25,11 @@ from backends.state.relations import relations
 from backends.state.store import Store
 
 if TYPE_CHECKING:
+    from backends.cluster_api import RouteSource
     from backends.model.load import Load
+    from backends.model.node_reports import ProcessInfo
     from backends.probe.probes import NodeProbePool
-    from backends.routes import RouteSource
     from backends.traffic.connections import ConnectionTable
-    from backends.watcher.reports import ProcessInfo
     from backends.watcher.watchers import Watchers
 
 #: The object kinds to load until the screen asks for others.
@@ -264,7 +253,7 @@ class EngineCluster:
 
     async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
         if request.tools is not None:
-            from backends.probe import tools
+            from backends import debug_tools as tools
 
             return await tools.start(self, key, request)
         engine, id = self._container(key)

@@ -6,7 +6,7 @@ import contextlib
 import re
 
 from backends import quoting
-from backends.api import Nodes
+from backends.cluster_api import Nodes
 from backends.errors import BackendError
 from backends.model import EngineInfo
 

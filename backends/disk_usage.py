@@ -10,13 +10,15 @@ from types import MappingProxyType
 from typing import Any
 
 from backends import quoting
-from backends.api import Cluster, Json
+from backends.api import Json
 from backends.change.clean_up import CleanUp, plan_clean_up
 from backends.change.spec import nested
+from backends.cluster_api import Cluster
 from backends.containerd_root import containerd_root
 from backends.errors import BackendError
 from backends.model import RUNNING, Image, Key, Kind, Node, Snapshot, Volume
-from backends.network_survey import AT_ONCE, skip_reason
+from backends.network_survey import AT_ONCE
+from backends.state.health import skip_reason
 from backends.state.relations import relations
 from backends.state.wording import listing
 from backends.wire import rfc3339

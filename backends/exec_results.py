@@ -7,7 +7,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Protocol, runtime_checkable
 
-from backends.api import Cluster, ExecRequest, ExecSession
+from backends.api import ExecRequest, ExecSession
+from backends.cluster_api import Cluster
 from backends.engine.exec import NoShell
 from backends.errors import ApiError, BackendError
 from backends.model import Key

@@ -18,15 +18,16 @@ from errno import EADDRNOTAVAIL
 from ipaddress import ip_address
 
 from backends import own_container, peers
-from backends.api import Cluster, ExecRequest, ExecSession, Json, TcpPipe
+from backends.api import ExecRequest, ExecSession, Json, TcpPipe
 from backends.change.spec import as_object, nested
+from backends.cluster_api import Cluster
 from backends.engine.exec import HijackedExec
 from backends.errors import BackendError, NotFound, TimedOut, Unreachable
 from backends.model import Container, Key, Kind, Snapshot
 from backends.on_node.procfs import socket_rows
 from backends.on_node.tables import parse_endpoint
+from backends.pipes import PlainPipe, relay
 from backends.state.wording import listing
-from backends.transport.pipe import PlainPipe, relay
 
 #: The network through which swarm containers reach the outside; their inspect output omits it.
 _GATEWAY = "docker_gwbridge"

@@ -23,7 +23,7 @@ from backends.api import Completed, TcpPipe
 from backends.errors import Disconnected, TimedOut, Unreachable
 from backends.model import EngineInfo
 from backends.own_container import HostResource
-from backends.transport.pipe import PlainPipe
+from backends.pipes import PlainPipe
 
 #: Bytes kept per stream; the rest is only counted.
 _MAX_OUTPUT = 256 * 1024

@@ -14,9 +14,11 @@ from types import MappingProxyType
 
 from msgspec.structs import replace as changed
 
-from backends.api import Cluster, Engine
+from backends.api import Engine
+from backends.cluster_api import Cluster
 from backends.errors import BackendError
-from backends.model import Container, Image, Kind, LinkState, Network, Node, Service, Snapshot, Task, Value, Volume
+from backends.model import Container, Image, Kind, Network, Node, Service, Snapshot, Task, Value, Volume
+from backends.state.health import skip_reason
 
 _log = logging.getLogger(__name__)
 
@@ -35,21 +37,6 @@ class Survey:
     """IDs of the nodes that responded; an engine outside a swarm has an empty ID."""
     missing: tuple[tuple[str, str], ...] = ()
     """(host name, short reason) for each node that was skipped or did not respond, sorted by name."""
-
-
-def skip_reason(node: Node, snapshot: Snapshot) -> str:
-    """Returns a short reason why a node cannot be queried; empty if it can."""
-    if node.id == snapshot.node_id:
-        return ""
-    if node.state == "down":
-        return "it is down"
-    link = snapshot.links.get(node.id)
-    if link is None:
-        return "its engine is not connected"
-    if link.state is LinkState.LIVE:
-        return ""
-    reason = link.problem.removeprefix(f"{node.name}: ").rstrip(".") or "no response yet"
-    return reason[:1].lower() + reason[1:]
 
 
 async def survey(cluster: Cluster, network: str = "", *, limit: float = LIMIT, kinds: Collection[Kind] = ()) -> Survey:

@@ -6,13 +6,14 @@ import asyncio
 from collections.abc import Collection
 from dataclasses import dataclass
 
-from backends.api import Cluster, Json
+from backends.api import Json
 from backends.change.cli.credentials import registry_auth
 from backends.change.cli.flag_error import BadCommand
 from backends.change.cli.image_reference import registry_of, with_tag
 from backends.change.image.removal import registry_digests, repository
 from backends.change.spec import nested
 from backends.change.steps import image_segments, segment
+from backends.cluster_api import Cluster
 from backends.errors import BackendError
 from backends.model import Container, Image, Service
 from backends.state.wording import short_image

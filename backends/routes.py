@@ -10,17 +10,15 @@ import asyncio
 import logging
 import time
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from pathlib import Path
-from typing import Protocol
 
-from backends.api import Cluster
-from backends.change.network.subnets import SubnetRoute
+from backends.cluster_api import Cluster
 from backends.errors import BackendError
 from backends.local_machine import why_not_local
 from backends.model import Link, LinkState, Node, Snapshot
+from backends.model.routes import KnownRoutes, NodeRoutes, SubnetRoute
 from backends.own_container import HostResource
-from backends.routes_text import COMMAND, FILES, HostInterface, RouteTable, parse_routes, sections
+from backends.routes_text import COMMAND, FILES, RouteTable, parse_routes, sections
 
 _log = logging.getLogger(__name__)
 
@@ -28,52 +26,6 @@ _log = logging.getLogger(__name__)
 CACHE_TTL = 60.0
 #: Timeout per node in seconds, and the maximum number of nodes queried concurrently.
 LIMIT, AT_ONCE = 8.0, 16
-
-
-@dataclass(frozen=True, slots=True)
-class NodeRoutes:
-    """Interfaces and routes of one node."""
-
-    node_id: str
-    """Node ID; empty on a standalone engine."""
-    node: str
-    """Host name."""
-    routes: tuple[SubnetRoute, ...] = ()
-    interfaces: tuple[HostInterface, ...] = ()
-    default_interface: str = ""
-    """Interface used by the default route."""
-
-
-@dataclass(frozen=True, slots=True)
-class KnownRoutes:
-    """IP routes collected from the swarm's nodes, and the nodes that could not be queried."""
-
-    machines: tuple[NodeRoutes, ...] = ()
-    missing: tuple[tuple[str, str], ...] = ()
-    """(host name, short reason) for each unchecked node, sorted by name."""
-    at: float | None = None
-    """Time of the last query in seconds since the epoch; ``None`` if there was none."""
-
-    @property
-    def routes(self) -> tuple[SubnetRoute, ...]:
-        return tuple(route for machine in self.machines for route in machine.routes)
-
-    def machine(self, node_id: str) -> NodeRoutes | None:
-        return next((m for m in self.machines if m.node_id == node_id), None)
-
-
-class RouteSource(Protocol):
-    """Provides the nodes' routing tables."""
-
-    @property
-    def cached(self) -> KnownRoutes:
-        """Routes from the last query."""
-
-    async def fetch(self, *, force: bool = False) -> KnownRoutes:
-        """Returns the nodes' IP routes, fetching them again if the cache is older than a minute or ``force`` is set.
-
-        Never raises ``BackendError``.
-        """
 
 
 def machine_of(node_id: str, node: str, table: RouteTable) -> NodeRoutes:

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address
 
+from backends.model.routes import HostInterface
 from backends.on_node.tables import REJECT, ipv4_routes
 
 #: Files below ``/proc/net`` that are read; they name the sections of :data:`COMMAND`.
@@ -20,18 +21,6 @@ _LOCAL = re.compile(r"\|-- (\d+\.\d+\.\d+\.\d+)\n\s+/32 host LOCAL")
 _NET = re.compile(r"/sys/class/net/([^/\n]+)/(mtu|operstate):(\S+)")
 #: Flag of a route to the machine itself (RTF_LOCAL in ``linux/ipv6_route.h``).
 _LOCAL_FLAG = 0x80000000
-
-
-@dataclass(frozen=True, slots=True)
-class HostInterface:
-    """Network interface other than loopback."""
-
-    name: str
-    addresses: tuple[str, ...] = ()
-    """Addresses in CIDR form, e.g. ``10.20.0.11/16``, excluding link-local addresses."""
-    mtu: int = 0
-    """In bytes; 0 if unknown."""
-    up: bool = True
 
 
 @dataclass(frozen=True, slots=True)

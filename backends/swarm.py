@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from backends.access.status import NodeAccessStatus
     from backends.access.target import NodeMapping
     from backends.api import Completed, TcpPipe
-    from backends.joining.connector import HostConnector
+    from backends.cluster_api import HostConnector
     from backends.joining.over_ssh import SshHostConnector
     from backends.machines import Machines
 

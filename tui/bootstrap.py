@@ -25,10 +25,9 @@ from tui.start.settings import banner_of, choose_theme
 from tui.start.startup import Startup
 
 if TYPE_CHECKING:
-    from backends.api import Cluster, Interest, NodeLink
+    from backends.api import Interest, NodeLink
+    from backends.cluster_api import Cluster, HostConnector, RouteSource
     from backends.engine.prefetch import Prefetch
-    from backends.joining.connector import HostConnector
-    from backends.routes import RouteSource
     from backends.swarm import SwarmCluster
     from tui.actions.line.history import CommandHistory
     from tui.config import AlarmSettings, Settings

@@ -19,7 +19,7 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
-from backends.api import Cluster
+from backends.cluster_api import Cluster
 from backends.model import Changes, Kind
 from tui.render import RenderContext
 

@@ -15,10 +15,11 @@ from collections.abc import Callable, Collection, Iterable
 
 import msgspec
 
-from backends.api import Cluster, Interest
+from backends.api import Interest
 from backends.capture.options import CaptureOptions
 from backends.capture.packet_log import MAX_PACKETS, CapturedPacket, PacketLog
 from backends.capture.pcap import PcapFile
+from backends.cluster_api import Cluster
 from backends.errors import BackendError, Unsupported
 from backends.model import RUNNING, Container, Key, Kind, Snapshot, Task
 from backends.model.load import ID_LENGTH

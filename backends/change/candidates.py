@@ -14,8 +14,9 @@ from backends.change.cli.check_values import CAPABILITIES, SIGNALS
 from backends.change.cli.flags import Flag, Source
 from backends.change.names import find_network
 from backends.change.network.check import is_valid_name
-from backends.change.network.subnets import SubnetRoute, free_subnets, pools, used_subnets
+from backends.change.network.subnets import free_subnets, pools, used_subnets
 from backends.model import EMPTY, Network, Node, Service, Snapshot
+from backends.model.routes import SubnetRoute
 from backends.state.drivers import DRIVERS
 from backends.state.wording import plural
 

@@ -10,7 +10,6 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from backends.api import Cluster
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.cli.flags import OptionSet
@@ -23,6 +22,7 @@ from backends.change.pruning import fetch_inputs, with_default_filters
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.change.volume.verbs import VolumePrune, prune_exemption
+from backends.cluster_api import Cluster
 from backends.model import Image, Snapshot, Volume
 from backends.state.relations import relations
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from backends.api import Cluster
 from backends.change.container import reconstruct
 from backends.change.network.reconstruct import recreate_request
 from backends.change.request import Request
@@ -13,6 +12,7 @@ from backends.change.service.changes import path_label
 from backends.change.spec import as_object, nested
 from backends.change.steps import inspect, query, segment
 from backends.change.volume.verbs import recreate_volume_request
+from backends.cluster_api import Cluster
 from backends.errors import ApiError, NotFound
 from backends.model import Key, Kind
 

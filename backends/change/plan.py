@@ -16,7 +16,6 @@ from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.secrets import has_redacted_secret
 from backends.change.diagnostic import Diagnostic, Severity, format_diagnostic
 from backends.change.line import redacted_line, render
-from backends.change.network.subnets import SubnetRoute
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict import summary
 from backends.change.predict.effects import Action, PredictedEffect, RiskLevel, danger_of
@@ -29,6 +28,7 @@ from backends.change.steps import ApiCall, Compiled, Lookup, Recorder
 from backends.change.verb import CheckContext
 from backends.change.verbs import verb_of
 from backends.model import Snapshot
+from backends.model.routes import SubnetRoute
 
 
 class ConfirmationLevel(IntEnum):

@@ -16,11 +16,11 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FlagError
 from backends.change.cli.flags import FlagTable, Source
 from backends.change.diagnostic import Diagnostic
-from backends.change.network.subnets import SubnetRoute
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.request import Request
 from backends.change.steps import ApiCall, Compiled, Lookup, Recorder, WriteResult
 from backends.model import Kind, Snapshot
+from backends.model.routes import SubnetRoute
 
 R = TypeVar("R", bound=Request)
 

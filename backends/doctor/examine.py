@@ -11,7 +11,7 @@ import time
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 
-from backends.api import Cluster
+from backends.cluster_api import Cluster
 from backends.doctor import connectivity, names
 from backends.doctor.measure import Measurements, measure
 from backends.faults import rules

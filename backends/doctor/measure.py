@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from ipaddress import ip_interface, ip_network
 
-from backends.api import Cluster
+from backends.cluster_api import Cluster
 from backends.faults.view import NetworkState, balancer_of
 from backends.model import Network, Service
 from backends.probe import responses

@@ -158,6 +158,8 @@ class HttpClient:
         """Limits a request to ``limit`` seconds, and converts its errors to ``BackendError``."""
         loop, deadline = asyncio.get_running_loop(), Deadline(limit, lambda: self._counter.arriving)
 
+        timer: asyncio.TimerHandle
+
         def check() -> None:
             nonlocal timer
             if (left := deadline.left) > 0:

@@ -5,9 +5,10 @@ from __future__ import annotations
 import time
 from ipaddress import ip_network
 
-from backends.api import Cluster
-from backends.routes import KnownRoutes, NodeRoutes, machine_of
-from backends.routes_text import HostInterface, RouteLine, RouteTable
+from backends.cluster_api import Cluster
+from backends.model.routes import HostInterface, KnownRoutes, NodeRoutes
+from backends.routes import machine_of
+from backends.routes_text import RouteLine, RouteTable
 
 #: Interfaces in addition to the shared network: (node, or empty for all; interface; subnet).
 _EXTRA_INTERFACES = (("manager-1", "vpn0", "192.168.40.0/22"), ("", "eth0.120", "10.20.120.0/24"))

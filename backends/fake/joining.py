@@ -8,13 +8,12 @@ import re
 from collections.abc import Callable
 
 from backends.access.names import parse_hop
-from backends.api import Cluster, Completed, Engine, NodeLink
+from backends.api import Completed, Engine, NodeLink
+from backends.cluster_api import Cluster, JoinTarget, Machine
 from backends.contexts import EndpointSpec
 from backends.errors import NotFound, Unreachable
 from backends.fake.engine_json import Obj
 from backends.fake.program import FakeProgram
-from backends.joining.connector import JoinTarget
-from backends.joining.machine import Machine
 from backends.model import Snapshot
 from backends.transport.base import transport_for
 from backends.transport.local import SocketLink

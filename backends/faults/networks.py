@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import ip_address
 
-from backends.change.network.subnets import SubnetRoute, free_subnets, overlapping, pools, read, used_subnets
+from backends.change.network.subnets import free_subnets, overlapping, pools, read, used_subnets
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.faults.view import NetworkState
 from backends.model import Network
+from backends.model.routes import SubnetRoute
 from backends.quoting import command_line
 from backends.state.health import network_health
 from backends.state.relations import relations

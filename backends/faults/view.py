@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import TypeVar
 
-from backends.api import Cluster
+from backends.cluster_api import Cluster
 from backends.errors import ApiError, BackendError, TimedOut
 from backends.model import LinkState, Network, Snapshot, Task, Value
 from backends.probe import responses

@@ -18,7 +18,8 @@ from typing import BinaryIO, TypeVar, cast
 import msgspec
 
 from backends import quoting
-from backends.api import Cluster, Engine, ExecRequest, PathStat
+from backends.api import Engine, ExecRequest, PathStat
+from backends.cluster_api import Cluster
 from backends.engine.exec import CHUNK, HijackedExec
 from backends.engine.paths import segment
 from backends.errors import BackendError, Disconnected, NotFound, TimedOut

@@ -11,7 +11,7 @@ import os
 import posixpath
 from pathlib import Path
 
-from backends.api import Cluster
+from backends.cluster_api import Cluster
 from backends.errors import BackendError, NotFound
 from backends.files.access import ContainerFiles, is_below
 from backends.files.editing import read_file

@@ -7,7 +7,7 @@ import time
 from dataclasses import dataclass
 from typing import IO
 
-from backends.api import Cluster
+from backends.cluster_api import Cluster
 from backends.errors import Conflict, NotFound
 from backends.files.access import ContainerFiles
 from backends.files.folder import Entry, entry_of

@@ -14,7 +14,7 @@ import time
 from dataclasses import dataclass, replace
 from typing import BinaryIO
 
-from backends.api import Cluster
+from backends.cluster_api import Cluster
 from backends.errors import BackendError, NotFound
 from backends.files.access import ContainerFiles
 from backends.model import Container

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from ipaddress import ip_interface
 
-from backends.routes import NodeRoutes
+from backends.model.routes import NodeRoutes
 
 #: Prefixes of interfaces that only reach local containers.
 _LOCAL_ONLY = ("docker", "br-", "veth", "virbr", "cni", "flannel", "cali", "podman", "lxc", "lxd")

@@ -7,14 +7,14 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
-from backends.api import Cluster, Engine
+from backends.api import Engine
 from backends.change.cli.flags import OptionSet
 from backends.change.line import redacted_line
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.spec import nested
 from backends.change.swarm.requests import SwarmJoin, SwarmLeave
+from backends.cluster_api import Cluster, JoinTarget
 from backends.errors import BackendError
-from backends.joining.connector import JoinTarget
 from backends.joining.preflight import join_address
 from backends.joining.sender import RemoteChangeSender
 from backends.model import Changes, Node

@@ -10,10 +10,9 @@ import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from backends.api import Cluster
+from backends.cluster_api import Cluster, HostConnector, JoinTarget
 from backends.errors import BackendError
 from backends.joining.checks import Check, CheckState, PreflightResults, evaluate, worst
-from backends.joining.connector import HostConnector, JoinTarget
 from backends.joining.join import POLL_INTERVAL, JoinOperation, JoinPhase, JoinProgress
 from backends.joining.preflight import run_preflight
 from backends.joining.sender import RemoteChangeSender

@@ -6,33 +6,14 @@ import asyncio
 import shlex
 import time
 from dataclasses import dataclass, replace
-from typing import Protocol
 
 from backends.access.names import is_address
-from backends.api import Completed, ExecSession
+from backends.cluster_api import Machine
 
 #: Seconds that a machine may take to report its facts.
 _TIMEOUT = 15.0
 #: Kernel modules that the swarm's networks need.
 MODULES = ("vxlan", "ip_vs", "br_netfilter")
-
-
-class Machine(Protocol):
-    """Machine on which commands can be run."""
-
-    @property
-    def name(self) -> str:
-        """Name of the machine, as shown to the user."""
-
-    @property
-    def sudo(self) -> bool:
-        """True if dnet-tui may use ``sudo -n`` on the machine for commands that need root."""
-
-    async def run(self, command: str, *, limit: float = 30.0) -> Completed:
-        """Runs a shell command and waits for it to exit. Raises ``BackendError``."""
-
-    async def start(self, command: str) -> ExecSession:
-        """Starts a long-running command without a terminal. Raises ``BackendError``."""
 
 
 @dataclass(frozen=True, slots=True)

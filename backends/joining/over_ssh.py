@@ -9,10 +9,9 @@ from pathlib import Path
 from backends import folders
 from backends.access import names
 from backends.access.target import NodeMapping, SshTarget, mapping_of
-from backends.api import Capability, Cluster, Completed, Engine, ExecRequest, ExecSession, NodeLink
+from backends.api import Capability, Completed, Engine, ExecRequest, ExecSession, NodeLink
+from backends.cluster_api import Cluster, JoinTarget, Machine
 from backends.errors import BackendError, Unreachable
-from backends.joining.connector import JoinTarget
-from backends.joining.machine import Machine
 from backends.local_machine import LocalMachine
 from backends.machines import Machines
 from backends.ssh.blocks import HostBlocks

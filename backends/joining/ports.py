@@ -11,8 +11,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
+from backends.cluster_api import Machine
 from backends.errors import BackendError
-from backends.joining.machine import Facts, Machine
+from backends.joining.machine import Facts
 from backends.joining.probers import start_tester, stop
 from backends.node_program import NodeProgram
 from backends.probe import responses

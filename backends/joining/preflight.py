@@ -7,11 +7,10 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from backends.access.names import reachable_address
-from backends.api import Cluster
+from backends.cluster_api import Cluster, HostConnector, JoinTarget, Machine
 from backends.errors import BackendError
 from backends.joining.checks import PreflightResults
-from backends.joining.connector import HostConnector, JoinTarget
-from backends.joining.machine import Facts, Machine, fetch_facts
+from backends.joining.machine import Facts, fetch_facts
 from backends.joining.ports import PortEnd, check_ports
 from backends.model import Node, Snapshot
 from backends.swarm_ports import data_path_port, manager_port

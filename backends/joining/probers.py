@@ -7,8 +7,8 @@ import contextlib
 import shlex
 from collections.abc import Sequence
 
+from backends.cluster_api import Machine
 from backends.errors import BackendError
-from backends.joining.machine import Machine
 from backends.node_program import PORT_TEST, NodeProgram
 from backends.probe import responses
 from backends.swarm_ports import PortTester

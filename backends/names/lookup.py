@@ -7,7 +7,7 @@ import time
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 
-from backends.api import Cluster
+from backends.cluster_api import Cluster
 from backends.errors import BackendError
 from backends.faults.rules import faults
 from backends.faults.view import NetworkState, read

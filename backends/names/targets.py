@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from backends.api import Cluster
+from backends.cluster_api import Cluster
 from backends.faults.view import NetworkState, balancer_of
 from backends.names.compare import NameComparison
 from backends.names.expected import ExpectedAddresses, expected_addresses

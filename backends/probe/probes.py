@@ -10,16 +10,16 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from backends.errors import BackendError, PermissionRefused, TimedOut, Unsupported
-from backends.model import LinkState
+from backends.model import LinkState, Snapshot
 from backends.model.node_reports import Hello
 from backends.node_program import PROBE, SHELL_LINE, NodeProgram
 from backends.probe import helper, responses
 
 if TYPE_CHECKING:
-    from backends.api import Cluster, ExecSession
+    from backends.api import Engine, ExecSession
 
 _Response = TypeVar("_Response")
 #: Seconds that a running probe has to respond before its node counts as disconnected.
@@ -64,6 +64,15 @@ class NeedsHelper(PermissionRefused):
     """
 
 
+class Engines(Protocol):
+    """The part of a cluster that the probes need."""
+
+    @property
+    def snapshot(self) -> Snapshot: ...
+
+    async def engine_at(self, node_id: str) -> Engine: ...
+
+
 class NodeProbePool:
     """Starts dnet-tui's network diagnostic script on each node when first needed, and sends it requests.
 
@@ -71,7 +80,7 @@ class NodeProbePool:
     """
 
     def __init__(
-        self, cluster: Cluster, start: Callable[[str, str], Awaitable[ExecSession]], sudo: Callable[[str], bool]
+        self, cluster: Engines, start: Callable[[str, str], Awaitable[ExecSession]], sudo: Callable[[str], bool]
     ) -> None:
         self._cluster, self._start, self._sudo = cluster, start, sudo
         self.helpers: bool | None = None

@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING, Any, cast
 
 from backends.api import StreamUse, TcpPipe
 from backends.errors import Disconnected, TimedOut, Unreachable
+from backends.pipes import PlainPipe
 from backends.ssh import problems
 from backends.ssh.pool import SshLink
 from backends.ssh.sessions import RELEASE_DELAY, SessionSlot
-from backends.transport.pipe import PlainPipe
 
 if TYPE_CHECKING:
     from asyncssh import SSHClientChannel, SSHUNIXChannel

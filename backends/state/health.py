@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from backends.model import Container, Network, Node, Snapshot
+from backends.model import Container, LinkState, Network, Node, Snapshot
 from backends.state.addresses import AddressUse
 from backends.state.severity import Severity, severity
 
@@ -149,3 +149,18 @@ def quorum(snapshot: Snapshot) -> Quorum:
         # Without a quorum, fewer than a majority respond, whatever their last known state.
         reachable = min(max(reachable, 1), count // 2)
     return Quorum(count, reachable, count // 2 + 1, leader if held else None, held, problem)
+
+
+def skip_reason(node: Node, snapshot: Snapshot) -> str:
+    """Returns a short reason why a node cannot be queried; empty if it can."""
+    if node.id == snapshot.node_id:
+        return ""
+    if node.state == "down":
+        return "it is down"
+    link = snapshot.links.get(node.id)
+    if link is None:
+        return "its engine is not connected"
+    if link.state is LinkState.LIVE:
+        return ""
+    reason = link.problem.removeprefix(f"{node.name}: ").rstrip(".") or "no response yet"
+    return reason[:1].lower() + reason[1:]

@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 import msgspec
 
 from backends.access.names import is_address
-from backends.api import Cluster
+from backends.cluster_api import Cluster
 from backends.doctor.measure import ports_between
 from backends.faults.view import NetworkState, read
 from backends.model import Service

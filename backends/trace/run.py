@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from dataclasses import replace
 
-from backends.api import Cluster
+from backends.cluster_api import Cluster
 from backends.model import Key, Kind
 from backends.trace.ends import TraceEnd, end_of, published
 from backends.trace.evaluate import report

@@ -8,9 +8,9 @@ from functools import lru_cache
 
 from backends.model import LinkState, Snapshot
 from backends.model.node_reports import Hello, SocketChanges, TrafficReport
-from backends.network_survey import skip_reason
 from backends.on_node.tables import parse_address
 from backends.state.grouping import Memo
+from backends.state.health import skip_reason
 from backends.traffic.flow import NO_RESPONSE_YET, ListeningPort, Traffic
 from backends.traffic.names import ReverseDnsCache
 from backends.traffic.owners import Owners

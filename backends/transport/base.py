@@ -18,7 +18,7 @@ from collections.abc import AsyncIterator
 from backends.api import NodeLink
 from backends.contexts import EndpointSpec
 from backends.errors import BackendError, Unreachable, Unsupported
-from backends.transport.pipe import PlainPipe, relay
+from backends.pipes import PlainPipe, relay
 
 #: Longest path that fits into ``sockaddr_un.sun_path`` with its terminating NUL (unix(7)).
 MAX_SOCKET_PATH = 107

@@ -28,9 +28,9 @@ from backends.errors import BackendError, PermissionRefused, TimedOut, Unreachab
 from backends.local_machine import LocalMachine, connect_local, open_local_shell, run_local, why_not_local
 from backends.model import EngineInfo
 from backends.own_container import HostResource
+from backends.pipes import SocketStream
 from backends.quoting import command_line
 from backends.transport.base import MAX_SOCKET_PATH, PrivateDirectory
-from backends.transport.pipe import SocketStream
 
 _CONNECT_TIMEOUT = 5.0
 #: Socket paths that the docker CLI takes literally.

@@ -12,7 +12,7 @@ from backends.api import EngineStream, NodeLink, StreamUse
 from backends.contexts import EndpointSpec, TlsMaterial
 from backends.engine.request_defaults import defaults_for
 from backends.errors import BackendError, PermissionRefused, TimedOut, Unreachable, last_address
-from backends.transport.pipe import SocketStream, TlsPipe
+from backends.pipes import SocketStream, TlsPipe
 
 _CONNECT_TIMEOUT = 10.0
 

@@ -16,7 +16,8 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from backends.api import Cluster, ExecSession, Interest
+from backends.api import ExecSession, Interest
+from backends.cluster_api import Cluster
 from backends.containerd_root import containerd_root
 from backends.errors import BackendError, TimedOut, Unreachable
 from backends.model import RUNNING, Changes, EngineInfo, LinkState

@@ -23,11 +23,12 @@ from unittest import mock
 
 import msgspec
 
-from backends.watcher.reports import ID_LENGTH, ContainerCounters, Hello, LoadReport, NodeCounters, WatcherMessage
+from backends.model.load import ID_LENGTH
+from backends.model.node_reports import ContainerCounters, Hello, LoadReport, NodeCounters, WatcherMessage
 from tests.bench.terminal import TerminalProgram
 
 if TYPE_CHECKING:
-    from backends.api import Cluster
+    from backends.cluster_api import Cluster
     from backends.fake.scenario import Scene
 
 #: Containers that run all day, minutes per jump, and real seconds between jumps.

@@ -29,9 +29,10 @@ from backends.fake.make.network import add_builtin_networks, add_network
 from backends.fake.make.node import add_node
 from backends.fake.scenario import Scene
 from backends.fake.world import World
+from backends.model.load import ID_LENGTH
+from backends.model.node_reports import ContainerCounters, Hello, LoadReport, NodeCounters, WatcherMessage
 from backends.ssh import library
 from backends.watcher.program import TITLE
-from backends.watcher.reports import ID_LENGTH, ContainerCounters, Hello, LoadReport, NodeCounters, WatcherMessage
 from tests.bench.terminal import TerminalProgram
 from tests.fake import FakeServer
 

@@ -16,8 +16,8 @@ from backends.engine.exec import NoShell, find_shell
 from backends.engine.limits import Timeouts
 from backends.errors import BackendError
 from backends.model import Container, Kind
+from backends.pipes import PlainPipe, relay
 from backends.transport.base import transport_for
-from backends.transport.pipe import PlainPipe, relay
 
 
 def connectable(socket_path: str, timeouts: Timeouts | None = None) -> SdkEngine:

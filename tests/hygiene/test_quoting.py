@@ -17,7 +17,7 @@ OWN_QUOTING = {
     "backends/change/cli/words.py",
     "backends/disk_usage.py",
     "backends/forwards.py",
-    "backends/probe/tools.py",
+    "backends/debug_tools.py",
     "backends/joining/machine.py",
     "backends/joining/probers.py",
     "backends/local_machine.py",
@@ -89,7 +89,7 @@ def test_rule_distinguishes_commands_from_messages(source: str, refused: bool) -
 
 def test_no_value_is_put_into_a_command_unquoted() -> None:
     # Use command_line("docker service logs", name).
-    checked = ((name, source) for name, source in sources() if name != "backends/probe/tools.py")  # runs its own
+    checked = ((name, source) for name, source in sources() if name != "backends/debug_tools.py")  # runs its own
     assert [f"{name}:{line}" for name, source in checked for line in unquoted(source)] == []
 
 

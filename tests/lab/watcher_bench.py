@@ -24,8 +24,8 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import cast
 
+from backends.model.node_reports import WatchRequest, encode_request, read_report
 from backends.watcher import program
-from backends.watcher.reports import WatchRequest, encode_request, read_report
 from tests.bench.client import Client, lazydocker
 from tests.bench.engine import BenchEngine
 from tests.lab import lab as labs

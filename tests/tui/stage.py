@@ -11,14 +11,14 @@ from typing import Any, cast
 
 from textual import events
 
-from backends.api import Engine, ExecRequest, ExecSession, Interest, Json, LogOptions, Nodes, RequestStats
+from backends.api import Engine, ExecRequest, ExecSession, Interest, Json, LogOptions, RequestStats
+from backends.cluster_api import Nodes, RouteSource
 from backends.errors import Unreachable
 from backends.fake.demo_routes import DemoRoutes
 from backends.model import Changes, Event, Key, Kind, Link, LinkState, Snapshot
 from backends.model.load import Load
-from backends.routes import RouteSource
+from backends.model.node_reports import ProcessInfo
 from backends.traffic.connections import ConnectionTable
-from backends.watcher.reports import ProcessInfo
 from tests.unit.actions.support import swarm
 from tui.actions.keys.keymap import Keymap
 from tui.actions.line.history import CommandHistory

@@ -16,8 +16,8 @@ from backends.access.questions import YES, Question
 from backends.access.status import LinkPhase, NodeAccessStatus
 from backends.access.target import NodeMapping
 from backends.api import Completed, ExecRequest, ExecSession
+from backends.cluster_api import HostConnector
 from backends.errors import Unreachable
-from backends.joining.connector import HostConnector
 from backends.model import Changes, Key, Kind
 from tests.tui.stage import ManualClock, cluster_of, live, make_app, screen_text
 from tests.unit.ssh import reach_world as world

@@ -8,7 +8,7 @@ from typing import Any, cast
 
 import pytest
 
-from backends.api import Cluster
+from backends.cluster_api import Cluster
 from backends.model import EMPTY, Changes, Key, Kind
 from tui.bridge import BURST, DEBOUNCE, FLOOD, INTERVAL, STORM_INTERVAL, Bridge, Frame
 from tui.render import RenderContext

@@ -18,7 +18,7 @@ from backends.change.run.send import send
 from backends.change.stack.compose_file import ComposeFile, blame_missing_variables, locate_cli_error
 from backends.errors import ApiError
 from backends.model import Snapshot, Task
-from backends.routes import KnownRoutes, NodeRoutes
+from backends.model.routes import KnownRoutes, NodeRoutes
 from backends.ssh import problems
 from backends.ssh.hostkeys import KnownHosts
 from backends.trace.evaluate import report

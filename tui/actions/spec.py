@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Protocol
 
 from msgspec import Struct
 
-from backends.api import Cluster, ExecRequest
+from backends.api import ExecRequest
+from backends.cluster_api import Cluster
 from backends.model import Key, Kind, Snapshot
 from tui.locations import Location
 

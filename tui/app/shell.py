@@ -128,8 +128,8 @@ async def _tools(workspace: Workspace, node_id: str) -> tuple[str, str]:
     If using the node's programs needs a privileged container, asks the user first. Raises ``_Cancelled`` if the user
     declines.
     """
+    from backends.debug_tools import has_image
     from backends.probe.probes import PrivilegeMethod
-    from backends.probe.tools import has_image
     from tui.screens.helper_consent import prepare_node_access
 
     image = workspace.settings.tools_image

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from textual.events import Event
 
-from backends.api import Cluster
+from backends.cluster_api import Cluster
 from tui.config import SLOW_RATE
 from tui.start.startup import Startup
 from tui.textual_internals.frame_driver import FrameDriver

@@ -12,19 +12,19 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FlagError
 from backends.change.cli.flags import Flag, Section
 from backends.change.diagnostic import Diagnostic, Severity
-from backends.change.network.subnets import SubnetRoute
 from backends.change.network.users import seen_from
 from backends.change.request import Request
 from backends.change.verbs import AnyVerb
 from backends.errors import BackendError
 from backends.model import Key, Snapshot
+from backends.model.routes import SubnetRoute
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.text.span import Line
 
 if TYPE_CHECKING:
-    from backends.api import Cluster
     from backends.change.run.outcome import Outcome
+    from backends.cluster_api import Cluster
 
 _T = TypeVar("_T")
 #: Values by field: a flag's name without dashes, or an argument in capitals. An empty field is absent.

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from types import MappingProxyType
 
-from backends.api import Cluster
 from backends.change.cli import value_types as types
 from backends.change.cli.flags import Flag, Section
 from backends.change.image.requests import ImagePull
@@ -12,6 +11,7 @@ from backends.change.run.outcome import Outcome
 from backends.change.spec import nested
 from backends.change.verbs import verb_for
 from backends.change.volume.verbs import VolumeCreate
+from backends.cluster_api import Cluster
 from backends.model import Key, Kind
 from tui.forms.network import facts
 from tui.forms.spec import ExtraFields, FieldSpec, FormData, FormSpec, FormView, TargetEngine

@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Literal, Protocol
 
 from msgspec import Struct
 
-from backends.api import Cluster
+from backends.cluster_api import Cluster
 from tui.frame.questions import QuestionQueue
 from tui.look.tokens import ColorMode
 
 if TYPE_CHECKING:
-    from backends.joining.connector import HostConnector
+    from backends.cluster_api import HostConnector
 
     # Imported when the first command is typed.
     from tui.actions.line.history import CommandHistory

@@ -76,7 +76,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         name = _title(finder, container)
     try:
         if args.tools:
-            from backends.probe.tools import has_image
+            from backends.debug_tools import has_image
             from tui.headless.probes import start_probes
 
             image_present = tools_image and await has_image(cluster, container.node_id, tools_image)

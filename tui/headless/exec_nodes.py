@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 
-from backends.api import Nodes
+from backends.cluster_api import Nodes
 from backends.errors import BackendError
 from backends.exec_results import AT_ONCE, ExecResult
 from backends.model import Kind, Node, Snapshot

@@ -6,7 +6,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
-from backends.api import Cluster, Interest
+from backends.api import Interest
+from backends.cluster_api import Cluster
 from backends.errors import BackendError, NotFound
 from backends.model import Container, Key, Kind, Snapshot, Task
 from backends.state.relations import relations

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import time
 
-from backends.api import Cluster, Interest
+from backends.api import Interest
+from backends.cluster_api import Cluster
 from backends.model import Kind
 from backends.state.load import monitored_nodes
 from backends.traffic.flow import Traffic

@@ -8,7 +8,8 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
-from backends.api import Cluster, Interest
+from backends.api import Interest
+from backends.cluster_api import Cluster
 from backends.model import RUNNING, Kind, Snapshot
 from backends.state.service_health import wanted_tasks
 from backends.state.wording import listing

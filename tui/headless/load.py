@@ -7,7 +7,8 @@ import time
 from collections.abc import Collection, Sequence
 from functools import partial
 
-from backends.api import Cluster, Interest
+from backends.api import Interest
+from backends.cluster_api import Cluster
 from backends.model import Container, Key, Kind, LinkState, Snapshot, Task
 from backends.state.load import monitored_nodes
 from backends.state.relations import relations

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from backends.api import Cluster
+from backends.cluster_api import Cluster
 from backends.model import Snapshot
 from backends.probe.probes import NodeAccess
 from tui.headless import plain

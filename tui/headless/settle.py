@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Self
 
 from backends import folders
-from backends.api import Cluster
+from backends.cluster_api import Cluster
 from backends.errors import BackendError, NotManager, TimedOut, Unreachable
 from backends.model import Changes, Kind, LinkState, Node, Snapshot
 from backends.quoting import command_line

@@ -13,7 +13,8 @@ from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from dataclasses import replace
 
-from backends.api import ENGINE, Cluster, LogBatch, LogLine, LogOptions
+from backends.api import ENGINE, LogBatch, LogLine, LogOptions
+from backends.cluster_api import Cluster
 from backends.errors import BackendError, Disconnected, NotFound, TimedOut, Unreachable
 from backends.model import Changes, Key, Kind, Task
 from tui.logs.buffer import LogBuffer

@@ -8,7 +8,8 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import AbstractAsyncContextManager
 from types import MappingProxyType
 
-from backends.api import ENGINE, Cluster, LogBatch, LogOptions
+from backends.api import ENGINE, LogBatch, LogOptions
+from backends.cluster_api import Cluster
 from backends.errors import BackendError, NotFound
 from backends.model import Key, Kind, Task
 from tui.details.errors import LOG_LINES

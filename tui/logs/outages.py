@@ -6,7 +6,8 @@ import time
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from backends.api import Cluster, LogLine
+from backends.api import LogLine
+from backends.cluster_api import Cluster
 from tui.logs.buffer import LogBuffer, LogNote
 from tui.text.ago import clock
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from backends.api import Cluster, Json
+from backends.api import Json
+from backends.cluster_api import Cluster
 from backends.errors import BackendError
 from backends.model import Key, Kind, Snapshot
 from backends.state.drivers import readable

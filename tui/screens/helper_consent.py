@@ -9,7 +9,7 @@ import asyncio
 import contextlib
 from collections.abc import Callable, Iterable, Sequence
 
-from backends.api import Cluster
+from backends.cluster_api import Cluster
 from backends.errors import BackendError
 from backends.probe.helper import CAPABILITIES, equivalent_command, sweep
 from backends.probe.probes import NodeAccess, PrivilegeMethod

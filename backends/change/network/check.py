@@ -24,11 +24,12 @@ from backends.change.network.driver_options import (
     value_problem,
 )
 from backends.change.network.requests import NetworkConnect, NetworkCreate, NetworkDisconnect, NetworkRemove
-from backends.change.network.subnets import Subnet, SubnetRoute
+from backends.change.network.subnets import Subnet
 from backends.change.network.users import PREDEFINED
 from backends.change.spec import mapping
 from backends.change.verb import CheckContext
 from backends.model import RUNNING, Container, Kind, Network, Snapshot
+from backends.model.routes import SubnetRoute
 from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing, plural

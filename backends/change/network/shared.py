@@ -16,8 +16,8 @@ from backends.change.network.driver_options import PARENT
 from backends.change.network.requests import NetworkCreate
 from backends.change.network.subnets import Subnet
 from backends.change.plan_summary import AtomicSequence, PlanSummary
+from backends.model.routes import NodeRoutes
 from backends.quoting import command_line
-from backends.routes import NodeRoutes
 from backends.state.wording import listing, plural
 
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from ipaddress import IPv4Network, IPv6Network, ip_network
 
 from backends.model import Network, Snapshot
+from backends.model.routes import SubnetRoute
 from backends.state.wording import plural
 
 Subnet = IPv4Network | IPv6Network
@@ -18,19 +19,6 @@ LOCAL_POOLS: tuple[tuple[str, int], ...] = (
 )
 #: The default address pool for overlays, unless ``swarm init`` was given another.
 SWARM_POOL = ("10.0.0.0/8", 24)
-
-
-@dataclass(frozen=True, slots=True)
-class SubnetRoute:
-    """A subnet in a node's routing table."""
-
-    subnet: str
-    node: str
-    """The node's hostname."""
-    interface: str = ""
-    node_id: str = ""
-    direct: bool = True
-    """True if the interface itself is in the subnet, false if the route goes through a gateway."""
 
 
 @dataclass(frozen=True, slots=True)

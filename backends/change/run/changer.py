@@ -15,7 +15,7 @@ from types import MappingProxyType
 
 from msgspec.structs import replace as changed
 
-from backends.api import Cluster, Engine, Filters
+from backends.api import Engine, Filters
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FlagError, refuse
 from backends.change.cli.flag_error import did_you_mean as suggested
@@ -50,6 +50,7 @@ from backends.change.service.convergence import Convergence, ConvergenceState
 from backends.change.spec import as_object, nested
 from backends.change.steps import Compiled, segment
 from backends.change.verbs import verb_of
+from backends.cluster_api import Cluster
 from backends.errors import BackendError, NotFound, NotManager, ReadOnly
 from backends.model import Key, Kind, LinkState, Node, Service, Snapshot, Task, Value
 from backends.network_survey import survey

@@ -10,7 +10,7 @@ from collections.abc import AsyncGenerator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from backends.api import Cluster, Interest
+from backends.api import Interest
 from backends.change.node.watch import NodeWatch, evaluate_node
 from backends.change.plan_summary import Effect
 from backends.change.request import Request
@@ -20,6 +20,7 @@ from backends.change.service.convergence import Convergence, ConvergenceState, W
 from backends.change.spec import as_object
 from backends.change.steps import Compiled, SpecChange
 from backends.change.verbs import verb_of
+from backends.cluster_api import Cluster
 from backends.model import Changes, Key, Kind, LinkState, Service, Snapshot
 from backends.quoting import command_line
 from backends.state.feed.clock import Clock, SystemClock

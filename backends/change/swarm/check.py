@@ -7,10 +7,10 @@ from collections.abc import Iterator, Sequence
 
 from backends.change.diagnostic import Diagnostic, error, note, warning
 from backends.change.network import subnets
-from backends.change.network.subnets import SubnetRoute
 from backends.change.swarm.requests import SwarmInit, SwarmJoin, SwarmLeave, SwarmUpdate
 from backends.change.verb import CheckContext
 from backends.model import Snapshot
+from backends.model.routes import SubnetRoute
 from backends.state.wording import listing
 
 _TOKEN = re.compile(r"SWMTKN-1-[0-9a-z]{50}-[0-9a-z]{25}\Z")

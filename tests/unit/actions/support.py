@@ -7,7 +7,8 @@ from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any, TypeVar, cast
 
-from backends.api import Cluster, ExecRequest, RequestStats
+from backends.api import ExecRequest, RequestStats
+from backends.cluster_api import Cluster
 from backends.model import (
     STACK_LABEL,
     Attachment,

@@ -13,10 +13,10 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.diagnostic import Severity
 from backends.change.line import parse_line
 from backends.change.network import subnets
-from backends.change.network.subnets import SubnetRoute
 from backends.change.plan import check
 from backends.change.request import Request
 from backends.model import EngineInfo, Kind, Snapshot, SwarmMembership
+from backends.model.routes import SubnetRoute
 from tests.unit.change.world import by_id, network, world
 
 ROUTES = (

@@ -9,13 +9,13 @@ from typing import Any, cast
 
 import pytest
 
-from backends.api import Cluster
 from backends.change.network import subnets
-from backends.change.network.subnets import SubnetRoute
+from backends.cluster_api import Cluster
 from backends.errors import Unreachable
 from backends.model import Link, LinkState
-from backends.routes import KnownRoutes, RouteCache, read_local
-from backends.routes_text import HostInterface, RouteLine, RouteTable, parse_routes, sections
+from backends.model.routes import HostInterface, KnownRoutes, SubnetRoute
+from backends.routes import RouteCache, read_local
+from backends.routes_text import RouteLine, RouteTable, parse_routes, sections
 from tests.tui.stage import FakeCluster
 from tests.unit.change.world import by_id, network, node, world
 

@@ -10,10 +10,10 @@ from typing import Any, cast
 
 from msgspec.structs import replace as changed
 
-from backends.api import Cluster
 from backends.change.network.paths import describe_lost_peers
 from backends.change.network.prune import describe_freed, plan_pruning
 from backends.change.network.users import UsageKind, lost_connections, name_of, network_users, summarize_users
+from backends.cluster_api import Cluster
 from backends.errors import Unreachable
 from backends.model import (
     Attachment,

@@ -10,8 +10,9 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from backends.api import Cluster, ExecRequest, ExecSession, Filters, Interest, Json, LogBatch, LogOptions, RequestStats
+from backends.api import ExecRequest, ExecSession, Filters, Interest, Json, LogBatch, LogOptions, RequestStats
 from backends.cluster import EngineCluster
+from backends.cluster_api import Cluster
 from backends.contexts import EndpointSpec
 from backends.errors import Disconnected, NotManager, Unreachable
 from backends.model import (

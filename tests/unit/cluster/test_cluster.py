@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from backends.api import Cluster, Interest
+from backends.api import Interest
 from backends.cluster import EngineCluster
+from backends.cluster_api import Cluster
 from backends.errors import ApiError, NotFound, Unreachable
 from backends.model import (
     STACK_LABEL,

@@ -9,8 +9,8 @@ import pytest
 
 from backends.containerd_root import containerd_root
 from backends.model import Container, EngineInfo, Image, Snapshot
+from backends.model.node_reports import NodeCounters
 from backends.newer_images import compare
-from backends.watcher.reports import NodeCounters
 
 ID, OTHER = f"sha256:{'a' * 64}", f"sha256:{'b' * 64}"
 

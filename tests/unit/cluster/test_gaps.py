@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from backends.api import Cluster
+from backends.cluster_api import Cluster
 from backends.model import EventSource, LinkState
 from tests.unit.cluster.scripted import START, ManualClock, ScriptedEngine, populate, running, state
 

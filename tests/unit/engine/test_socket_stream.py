@@ -9,7 +9,7 @@ import threading
 import pytest
 
 from backends.api import StreamUse
-from backends.transport.pipe import SocketStream
+from backends.pipes import SocketStream
 
 
 def pair() -> tuple[SocketStream, socket.socket]:

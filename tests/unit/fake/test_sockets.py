@@ -7,7 +7,7 @@ from collections import defaultdict
 from backends.fake.scenes.demo import scene
 from backends.fake.sockets import sockets
 from backends.fake.world import World
-from backends.watcher.reports import SocketChanges
+from backends.model.node_reports import SocketChanges
 
 NOW = 1_700_000_000.0
 

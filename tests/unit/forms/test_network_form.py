@@ -14,10 +14,8 @@ from backends.change.diagnostic import Severity
 from backends.change.line import parse_line
 from backends.change.network import plan
 from backends.change.network.requests import NetworkCreate
-from backends.change.network.subnets import SubnetRoute
 from backends.model import Link, LinkState, Plugin, Snapshot
-from backends.routes import KnownRoutes, NodeRoutes
-from backends.routes_text import HostInterface
+from backends.model.routes import HostInterface, KnownRoutes, NodeRoutes, SubnetRoute
 from backends.state.drivers import DRIVERS as PURPOSES
 from backends.state.drivers import purpose
 from tests.unit.change.world import NOW, by_id, network, node, world

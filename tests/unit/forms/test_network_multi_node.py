@@ -6,8 +6,7 @@ import msgspec
 
 from backends.change.line import render
 from backends.model import PublishedPort, Snapshot
-from backends.routes import KnownRoutes, NodeRoutes
-from backends.routes_text import HostInterface
+from backends.model.routes import HostInterface, KnownRoutes, NodeRoutes
 from tests.unit.change.world import NOW, by_id, network, node, world
 from tests.unit.forms.support import make, messages
 from tui.forms.model import Form

@@ -9,7 +9,8 @@ from typing import cast
 
 import pytest
 
-from backends.api import Cluster, ExecRequest, ExecSession
+from backends.api import ExecRequest, ExecSession
+from backends.cluster_api import Cluster
 from backends.engine.exec import NoShell
 from backends.errors import ApiError, BackendError, Conflict, Disconnected, Unreachable
 from backends.model import Changes, Container, EngineInfo, Key, Kind, Link, LinkState, Node, Service, Snapshot

@@ -7,8 +7,9 @@ from typing import cast
 
 import pytest
 
-from backends.api import Cluster, Completed
+from backends.api import Completed
 from backends.cluster import EngineCluster
+from backends.cluster_api import Cluster
 from backends.errors import Unreachable
 from backends.model import Kind, Node
 from tests.unit.cluster.scripted import NODE, ManualClock, ScriptedEngine, populate

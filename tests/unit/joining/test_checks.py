@@ -15,8 +15,7 @@ from backends.joining.machine import Facts, read_facts
 from backends.joining.ports import PortResults, Probe, Reachability
 from backends.joining.preflight import join_address
 from backends.model import EngineInfo, ManagerStatus, SwarmMembership
-from backends.routes import NodeRoutes
-from backends.routes_text import HostInterface
+from backends.model.routes import HostInterface, NodeRoutes
 from tests.unit.change.world import managers, node, world
 
 FACTS = Facts(uncertainty=0.01, uplink="10.1.0.9")

@@ -9,7 +9,8 @@ from typing import cast
 import msgspec
 import pytest
 
-from backends.api import Cluster, Engine, LogBatch, LogLine, LogOptions
+from backends.api import Engine, LogBatch, LogLine, LogOptions
+from backends.cluster_api import Cluster
 from backends.errors import NotFound, Unreachable
 from backends.model import Key, Kind, Node, Snapshot, Task
 from tests.unit.actions.support import by_id

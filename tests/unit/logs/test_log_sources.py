@@ -5,7 +5,8 @@ from __future__ import annotations
 from types import SimpleNamespace
 from typing import Any, cast
 
-from backends.api import Cluster, LogBatch, LogLine
+from backends.api import LogBatch, LogLine
+from backends.cluster_api import Cluster
 from backends.model import Key, Kind, Snapshot
 from tests.unit.actions.support import WORKER, by_id, swarm, task
 from tui.logs.buffer import LogBuffer, LogNote

@@ -11,7 +11,8 @@ from typing import Any, cast
 from hypothesis import given
 from hypothesis import strategies as st
 
-from backends.api import Cluster, Json, LogBatch, LogLine, LogOptions
+from backends.api import Json, LogBatch, LogLine, LogOptions
+from backends.cluster_api import Cluster
 from backends.errors import Disconnected
 from backends.model import Changes, Key, Kind, Snapshot
 from tui.logs.ansi import spans, strip

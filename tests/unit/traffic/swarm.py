@@ -23,9 +23,9 @@ from backends.model import (
     TaskAttachment,
     VirtualIP,
 )
+from backends.model.node_reports import SocketChanges, TrafficReport
 from backends.traffic.connections import ConnectionTable
 from backends.traffic.flow import Flow, Traffic
-from backends.watcher.reports import SocketChanges, TrafficReport
 
 NOW = 1_700_000_000.0
 #: Name, virtual IP, published port with its mode.

@@ -8,8 +8,8 @@ import sys
 from importlib.resources import files
 from pathlib import Path
 
+from backends.model.node_reports import WatcherMessage, WatchRequest, encode_request, read_report
 from backends.node_program import METRICS
-from backends.watcher.reports import WatcherMessage, WatchRequest, encode_request, read_report
 
 INTERPRETERS = {
     "python": [sys.executable, "-SE"],

@@ -9,9 +9,9 @@ from typing import Any, cast
 import pytest
 
 from backends.model import Container
+from backends.model.node_reports import LoadReport
 from backends.watcher.by_docker import READ_ALL_LIMIT, reports
 from backends.watcher.meter import Meter
-from backends.watcher.reports import LoadReport
 
 
 class Node:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from backends.model.load import Load
+from backends.model.node_reports import ContainerCounters, LoadReport, NodeCounters
 from backends.state.load import total
 from backends.watcher.history import LONG, MAX_PINNED, MAX_TOTAL_STEPS, SHORT, STEP, LoadHistory
 from backends.watcher.meter import Meter
-from backends.watcher.reports import ContainerCounters, LoadReport, NodeCounters
 
 NOW = 1_700_000_000.0
 

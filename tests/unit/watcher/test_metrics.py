@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from backends.watcher.reports import ContainerCounters, LoadReport, NodeCounters, WatchRequest
+from backends.model.node_reports import ContainerCounters, LoadReport, NodeCounters, WatchRequest
 from tests.unit.watcher.fake_node import INSTALLED, INTERPRETERS, Node
 
 A, B, C = ("0123456789ab" + "0" * 52, "b" * 64, "c" * 64)

@@ -15,9 +15,7 @@ from typing import Any
 
 import pytest
 
-from backends.node_program import METRICS
-from backends.watcher import program
-from backends.watcher.reports import (
+from backends.model.node_reports import (
     Hello,
     LoadReport,
     SocketChanges,
@@ -26,6 +24,8 @@ from backends.watcher.reports import (
     encode_request,
     read_report,
 )
+from backends.node_program import METRICS
+from backends.watcher import program
 
 SHELLS = [shell for shell in ("bash", "dash", "busybox", "fish", "tcsh") if shutil.which(shell)]
 #: What the program needs where there is no Python.

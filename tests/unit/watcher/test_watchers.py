@@ -14,9 +14,9 @@ from backends.api import ExecSession, Interest
 from backends.errors import ApiError, Disconnected, Unreachable
 from backends.model import Changes, Container, EngineInfo, Link, LinkState, Snapshot
 from backends.model.load import NodeLoad
+from backends.model.node_reports import ContainerCounters, Hello, LoadReport, NodeCounters, WatcherMessage, WatchRequest
 from backends.state.store import Store
 from backends.watcher import watchers
-from backends.watcher.reports import ContainerCounters, Hello, LoadReport, NodeCounters, WatcherMessage, WatchRequest
 from backends.watcher.watchers import Watchers
 
 

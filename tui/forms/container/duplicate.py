@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from backends.api import Cluster
 from backends.change.equivalent import read_equivalent
+from backends.cluster_api import Cluster
 from backends.model import Key
 from backends.state.wording import listing
 from tui.forms.container import run

@@ -13,7 +13,7 @@ from backends.change.names import find_node
 from backends.change.network.addresses import describe_capacity
 from backends.change.service.check import next_free_port
 from backends.model import Network, Node
-from backends.network_survey import skip_reason
+from backends.state.health import skip_reason
 from backends.state.relations import relations
 from backends.state.wording import listing
 from tui.forms.lines import caution, good, heading, pair, quiet, wrapped

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from types import MappingProxyType
 
-from backends.api import Cluster, Json
+from backends.api import Json
 from backends.change.cli import value_types as types
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flags import Flag, Section
@@ -15,6 +15,7 @@ from backends.change.diagnostic import Diagnostic, error
 from backends.change.request import Request
 from backends.change.spec import nested
 from backends.change.verbs import verb_for
+from backends.cluster_api import Cluster
 from backends.model import Key
 from backends.redaction import HIDDEN
 from backends.wire.decode import config_content

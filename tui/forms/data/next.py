@@ -11,7 +11,6 @@ from dataclasses import dataclass, replace
 from difflib import SequenceMatcher
 from typing import Any
 
-from backends.api import Cluster
 from backends.change.cli import value_types as types
 from backends.change.cli.flag_error import FlagError
 from backends.change.cli.flags import Flag, Section
@@ -21,6 +20,7 @@ from backends.change.request import Request, RequestSequence
 from backends.change.run.outcome import Outcome
 from backends.change.spec import nested
 from backends.change.steps import query, segment
+from backends.cluster_api import Cluster
 from backends.model import Key, Kind
 from backends.state.relations import relations
 from tui.forms.data import create

@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from dataclasses import replace
 from types import MappingProxyType
 
-from backends.api import Cluster
 from backends.change.candidates import Candidate
 from backends.change.cli.flags import Section
 from backends.change.diagnostic import Severity
@@ -17,6 +16,7 @@ from backends.change.network.requests import NetworkConnect
 from backends.change.network.users import seen_from
 from backends.change.run.outcome import Outcome
 from backends.change.verbs import verb_for
+from backends.cluster_api import Cluster
 from backends.model import Container, Key, Kind, Network, Snapshot
 from backends.network_survey import Survey, survey
 from backends.state.relations import relations

@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 from types import MappingProxyType
 
-from backends.api import Cluster
 from backends.change.cli import value_types as types
 from backends.change.cli.flags import Flag, Section
 from backends.change.diagnostic import Diagnostic
@@ -13,6 +12,7 @@ from backends.change.network.compile import new_network
 from backends.change.network.driver_options import ENCRYPTED, MTU, PARENT
 from backends.change.network.requests import NetworkCreate
 from backends.change.verbs import verb_for
+from backends.cluster_api import Cluster
 from backends.model import Key
 from tui.forms.lines import free_hint
 from tui.forms.network import facts

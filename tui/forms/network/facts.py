@@ -13,8 +13,7 @@ from backends.change.network.driver_options import BUILT_IN, SINGLE, options_of
 from backends.change.network.requests import NetworkCreate
 from backends.change.network.subnets import Subnet, UsedSubnet
 from backends.model import LinkState, Snapshot
-from backends.routes import KnownRoutes, NodeRoutes
-from backends.routes_text import HostInterface
+from backends.model.routes import HostInterface, KnownRoutes, NodeRoutes
 from backends.state.drivers import purpose
 from backends.state.wording import listing, plural
 from tui.details.network.driver_facts import DRIVERS

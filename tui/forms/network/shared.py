@@ -24,7 +24,7 @@ from backends.change.network.subnets import Subnet
 from backends.change.plan_summary import AtomicSequence
 from backends.change.request import Request
 from backends.model import Snapshot
-from backends.routes import NodeRoutes
+from backends.model.routes import NodeRoutes
 from backends.state.wording import listing, plural
 from tui.forms.lines import caution, good, heading, quiet, wrapped
 from tui.forms.network import create, facts

@@ -8,7 +8,6 @@ from dataclasses import dataclass, replace
 from types import MappingProxyType
 from typing import Any
 
-from backends.api import Cluster
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, BadValue, FlagError
 from backends.change.cli.flags import OptionSet
@@ -23,6 +22,7 @@ from backends.change.service.plan import task_count
 from backends.change.service.requests import ServiceCreate, ServiceUpdate
 from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import query, segment
+from backends.cluster_api import Cluster
 from backends.errors import BackendError, BadResponse
 from backends.model import Key, Service, Snapshot
 from backends.redaction import redacted_value

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from types import MappingProxyType
 
-from backends.api import Cluster
 from backends.change.cli.flags import Section
 from backends.change.swarm.requests import SwarmInit
 from backends.change.verbs import verb_for
+from backends.cluster_api import Cluster
 from backends.errors import BackendError
 from backends.joining.interfaces import addresses_of
 from backends.joining.machine import Facts, fetch_facts

@@ -8,7 +8,6 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from backends.api import Cluster
 from backends.change.candidates import Candidate
 from backends.change.cli import value_types as types
 from backends.change.cli.flag_error import FlagError
@@ -19,6 +18,7 @@ from backends.change.node.quorum import demoting, promoting
 from backends.change.node.requests import NodeUpdate
 from backends.change.request import Request
 from backends.change.verbs import verb_for
+from backends.cluster_api import Cluster
 from backends.model import Key, Node, Snapshot
 from backends.state.constraints import parse_constraint, satisfies
 from backends.state.wording import listing, plural

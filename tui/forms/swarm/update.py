@@ -10,7 +10,6 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import Any
 
-from backends.api import Cluster
 from backends.change.cli.flag_error import BadValue, FlagError
 from backends.change.cli.flags import OptionSet, Section
 from backends.change.cli.numbers import show_duration
@@ -18,6 +17,7 @@ from backends.change.request import Request
 from backends.change.spec import as_object, nested
 from backends.change.swarm.requests import SwarmUpdate
 from backends.change.verbs import verb_for
+from backends.cluster_api import Cluster
 from backends.model import Key
 from backends.state.wording import listing, plural
 from tui.forms.lines import caution, heading, quiet, wrapped

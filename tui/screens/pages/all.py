@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from backends import quoting
-from backends.api import Cluster, ExecRequest, Nodes
+from backends.api import ExecRequest
+from backends.cluster_api import Cluster, Nodes
 from backends.errors import BackendError
 from backends.exec_results import AT_ONCE, MAX_OUTPUT, ExecResult, grouped, run_one
 from backends.model import Key, Kind, Node

@@ -11,7 +11,7 @@ from backends.model import Key
 from backends.rollouts.rollout import Rollout
 
 if TYPE_CHECKING:
-    from backends.api import Cluster
+    from backends.cluster_api import Cluster
 
 
 class RolloutDiffLoader:

@@ -13,7 +13,8 @@ from backends.probe import helper, responses
 from backends.probe.probes import PrivilegeMethod
 
 if TYPE_CHECKING:
-    from backends.api import Cluster, ExecRequest, ExecSession
+    from backends.api import ExecRequest, ExecSession
+    from backends.cluster_api import Cluster
 
 #: Script that root runs on the node in a private mount namespace. Copies of the container's resolv.conf and hosts make
 #: names resolve as they do in the container; all other files are the node's. The container controls these two, so only
