@@ -56,7 +56,6 @@ PROGRAM: tuple[ActionSpec, ...] = (
         title="next cluster",
         help="Switches to the next open cluster.",
         keys=("f6", "backslash"),
-        group="Program",
         low_priority=True,
         run=CallHandler("next-cluster"),
     ),

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from tui.tables.spec import TableSpec
 
 
-class Prompts(Protocol):
+class PromptQueue(Protocol):
     """Shows questions that arise in the background without interrupting the user."""
 
     def offer(self, question: Dialog) -> None:
@@ -81,7 +81,7 @@ class ScreenUi(Ui, Suspendable, Protocol):
     """Set while the network form is open on behalf of a field or command line that needs the network's name."""
 
     @property
-    def prompts(self) -> Prompts: ...
+    def prompts(self) -> PromptQueue: ...
     @property
     def change_flow(self) -> ChangeFlow: ...
     @property

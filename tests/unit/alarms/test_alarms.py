@@ -335,10 +335,11 @@ def test_data_of_removed_alarms_is_dropped() -> None:
 
 
 async def test_unread_alarms_are_counted_with_bounded_storage() -> None:
-    screen = MagicMock()
+    workspace = MagicMock(labelled=str)
+    screen = workspace.screen
     screen.toast.text = ""
     screen.toast.show_message.side_effect = lambda text, _: setattr(screen.toast, "text", text)
-    watch = AlarmWatcher(screen)
+    watch = AlarmWatcher(workspace)
     watch.state = Alarms()
     alarm = Alarm(rule="leader", subject_id="", key=Key(Kind.NODE, ""), name="", severity="warn", reason="", since=NOW)
     for n in range(20):

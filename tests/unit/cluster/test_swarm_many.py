@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import inspect
+import traceback
 
 from backends.api import Interest, NodeLink
 from backends.machines import Machines
@@ -20,7 +20,7 @@ async def test_thousand_nodes_are_added_without_recursion() -> None:
     depths: list[int] = []
 
     def engine_for(transport: NodeLink) -> ScriptedEngine:
-        depths.append(len(inspect.stack(0)))
+        depths.append(sum(1 for _ in traceback.walk_stack(None)))
         engine = ScriptedEngine(clock, node_id="elsewhere")
         engine.kill()
         return engine

@@ -19,13 +19,11 @@ class App:
     def __init__(self) -> None:
         self.drawn = True
 
-    def pause(self) -> None:
+    @contextlib.contextmanager
+    def suspended(self):
         self.drawn = False
-
-    def resume(self) -> None:
+        yield
         self.drawn = True
-
-    suspend = contextlib.nullcontext
 
 
 def scripted(monkeypatch: pytest.MonkeyPatch, folder: Path, code: str) -> None:
