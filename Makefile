@@ -6,7 +6,7 @@ STAMP  := $(VENV)/.installed
 DEV    := $(VENV)/.installed-dev
 # With bytecode, pytest's workers and the programs that tests start do not compile the same files again.
 PYTEST := PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest --maxfail=20
-LABS   ?= 4
+LABS   ?= 3
 QUICK  := $(addprefix tests/unit/,actions alarms capture details forms names state tables text trace traffic)
 LAB_SUITES := tests/differential tests/walk tests/contract tests/lab
 SUITES := tests/hygiene tests/unit tests/tui $(LAB_SUITES)

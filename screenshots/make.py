@@ -9,7 +9,7 @@ import asyncio
 import os
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -47,6 +47,7 @@ class Shot:
     size: tuple[int, int] = (160, 48)
     choice: ColorMode = DARK
     ascii: bool = False
+    contexts: tuple[str, ...] = ("demo",)
 
 
 SMALL = (80, 24)
@@ -99,22 +100,24 @@ SHOTS: tuple[Shot, ...] = (
     Shot("rollout-160x48", "rollouts", ("enter",)),
     Shot("prune-80x24", "networks", ("colon", *"prune", "enter"), SMALL),
     Shot("tokens-80x24", "nodes", ("colon", *"tokens", "enter"), SMALL),
+    Shot("clusters-80x24", "services", ("G", "r"), SMALL, contexts=("staging", "prod")),
     Shot("info-160x48", "info"),
     Shot("drivers-160x48", "drivers"),
 )
 
 
-class NullSessionFactory:
-    """Offers no other session to switch to."""
+class Contexts:
+    """Opens every docker context on the demo cluster."""
 
-    def __init__(self) -> None:
+    def __init__(self, open_session: Callable[[str], Session]) -> None:
+        self._open = open_session
         self.history = CommandHistory()
         self.alarms = AlarmSettings()
         self.tools_image = ""
         self.columns: dict[str, tuple[str, ...]] = {}
 
     def context(self, name: str) -> Session:
-        raise LookupError(name)
+        return self._open(name)
 
     def demo(self, reason: str = "") -> Session:
         raise LookupError("demo")
@@ -149,17 +152,28 @@ class FrozenClock:
 
 async def take(shot: Shot, server: ThreadedFakeServer, now: float) -> None:
     engine = lambda transport: SdkEngine(transport, clock=FrozenClock(now))  # noqa: E731
-    cluster = DemoCluster(SharedTransport(server), engine, routes=DemoRoutes)
-    session = Session(
-        cluster=cluster,
-        context="demo",
-        endpoint="the built-in demo",
-        demo=True,
-        clock=FrozenClock(now),
-        host_connector=lambda: demo_host_connector(cluster),
+
+    def session(name: str) -> Session:
+        cluster = DemoCluster(SharedTransport(server), engine, routes=DemoRoutes)
+        return Session(
+            cluster=cluster,
+            context=name,
+            endpoint="the built-in demo",
+            demo=name == "demo",
+            mark="production" if name == "prod" else "",
+            clock=FrozenClock(now),
+            host_connector=lambda: demo_host_connector(cluster),
+        )
+
+    *others, first = shot.contexts
+    app = DnetApp(
+        session(first),
+        Contexts(session),
+        Keymap(ACTIONS),
+        start=Location(shot.view),
+        appearance=Appearance(choice=shot.choice, ascii=shot.ascii),
+        other_contexts=others,
     )
-    look = Appearance(choice=shot.choice, ascii=shot.ascii)
-    app = DnetApp(session, NullSessionFactory(), Keymap(ACTIONS), start=Location(shot.view), appearance=look)
     async with app.run_test(size=shot.size) as pilot:
         await _settle(app, pilot)
         for key in shot.keys:

@@ -71,8 +71,9 @@ async def test_restarted_engine_disconnects_and_reconnects(lab: Lab) -> None:
     engine = connectable(str(worker.socket))
     await engine.connect()
     try:
-        listening = asyncio.create_task(gather_events(engine, None, "never", asyncio.Event()))
-        await engine.info()
+        ready = asyncio.Event()
+        listening = asyncio.create_task(gather_events(engine, None, "never", ready))
+        await ready.wait()
         await asyncio.to_thread(worker.restart_engine)
         with pytest.raises(Disconnected):
             await listening

@@ -10,7 +10,7 @@ from tests.lab.node import LabNode
 
 NETWORK = "labnet"
 
-#: Running tasks by service when all is well; ``shop_worker`` never stays up.
+#: Running tasks by service when all is well; ``shop_worker`` never stays up, and is rarely restarted to save CPU.
 EXPECTED: Mapping[str, int] = {"web": 3, "db": 1, "shop_api": 1, "agent": 3}
 _REPLICAS: Mapping[str, int] = {"web": 3, "db": 1, "shop_api": 1, "shop_worker": 1}
 
@@ -31,7 +31,7 @@ services:
       replicas: 1
       restart_policy:
         condition: any
-        delay: 5s
+        delay: 10m
 networks:
   default:
     driver: overlay

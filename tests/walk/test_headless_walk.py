@@ -49,7 +49,8 @@ def test_list_commands_match_the_swarm(lab: Lab) -> None:
 
 
 def test_crash_looping_service_is_reported_as_failing(lab: Lab) -> None:
-    # GIVEN a service that fails every few seconds; where its engine was restarted it must have failed once more
+    # GIVEN a service that fails every few seconds
+    lab.manager.docker("service", "update", "-d", "--force", "--restart-delay=1s", "shop_worker")
     end = time.monotonic() + 60
     state = ""
     while state != "failing" and time.monotonic() < end:
