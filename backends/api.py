@@ -143,7 +143,8 @@ class NodeLink(Protocol):
 
         Check this before ``run``, ``shell`` and ``connect``. ``engine`` is what the node's engine reported, if known.
         """
-        return not_local(engine, "reached through the Docker TCP API, not over SSH")
+        api = "Docker TCP API" if self.endpoint.startswith("tcp:") else "Docker API"
+        return not_local(engine, f"reached through the {api}, not over SSH")
 
     async def run(self, command: str, *, limit: float = 30.0) -> Completed:
         """Runs a shell command on the host and waits for it to exit. A non-zero exit code is not an error.

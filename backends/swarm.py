@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import logging
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from backends.api import Capability, Engine, ExecRequest, ExecSession, Interest, LinkProvider, NodeLink
@@ -54,6 +54,7 @@ class SwarmCluster(EngineCluster):
         engine_for: Callable[[NodeLink], Engine],
         interest: Interest = FIRST_INTEREST,
         connect_nodes: bool = True,
+        providers: Sequence[LinkProvider] = (),
     ) -> None:
         """Creates a cluster around ``engine``. With ``connect_nodes=False``, no other node is contacted.
 
@@ -63,7 +64,7 @@ class SwarmCluster(EngineCluster):
         self._machines_of, self._engine_for, self._connect_nodes = machines, engine_for, connect_nodes
         self._machines_instance: Machines | None = None
         self._connector: SshHostConnector | None = None
-        self._providers: list[LinkProvider] = []
+        self._providers = list(providers)
         self._links: dict[str, NodeLink] = {}
         """The links to the other nodes that have been contacted, by node ID."""
         self._connect_all = self._syncing = False
@@ -357,10 +358,12 @@ def open_swarm(
     sudo: bool = False,
     interest: Interest = FIRST_INTEREST,
     connect_nodes: bool = True,
+    providers: Sequence[LinkProvider] = (),
 ) -> SwarmCluster:
     """Creates the ``SwarmCluster`` for the Docker endpoint ``spec``, without connecting yet.
 
     ``first``, if given, creates the API client for that endpoint. ``engine_for`` creates all remaining clients.
+    The ``providers`` are asked for each other node's link, in this order, before SSH is used.
     """
     instances: list[Machines] = []
 
@@ -374,7 +377,12 @@ def open_swarm(
     link = machines().primary_link(spec) if spec.scheme == "ssh" else transport_for(spec)
     engine = (first or engine_for)(link)
     cluster = SwarmCluster(
-        engine, machines=machines, engine_for=engine_for, interest=interest, connect_nodes=connect_nodes
+        engine,
+        machines=machines,
+        engine_for=engine_for,
+        interest=interest,
+        connect_nodes=connect_nodes,
+        providers=providers,
     )
     if instances:
         cluster.init_ssh()

@@ -14,7 +14,7 @@ from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.errors import Unreachable
-from backends.model import EMPTY, Changes, Kind, LinkState
+from backends.model import EMPTY, Changes, Kind, Link, LinkState
 from backends.transport.base import transport_for
 from tests.fake import FakeServer
 from tests.tui.stage import FakeSessionFactory, cluster_of, make_app, screen_text
@@ -227,6 +227,20 @@ async def test_header_shows_the_worst_state_of_a_cluster_in_the_background() -> 
         assert cluster_of(app) is background
 
 
+async def test_contexts_can_be_listed_and_opened_without_an_engine() -> None:
+    app = make_app(replace(EMPTY, link=Link(endpoint="unix:///gone", state=LinkState.UNREACHABLE, problem="Gone.")))
+    async with app.run_test(size=(80, 24)) as pilot:
+        s = TwoSwarms(app, pilot, None)
+        await s.see("No engine")
+        await s.line("ctx")
+        await s.see("ssh://prod")
+        await pilot.press("G", "enter")
+        await s.see("shop/web:1")
+        # and the first cluster is back on its error page
+        await pilot.press("f6")
+        await s.see("No engine")
+
+
 async def test_unknown_context_is_reported_and_the_others_open() -> None:
     async with two_swarms(others=["typo", "prod"]) as s:
         await s.see("Context typo: There is no context typo.")
@@ -257,6 +271,30 @@ async def test_quit_asks_about_an_open_confirmation_in_the_background() -> None:
         await s.asks_on("dev")
         await s.pilot.press("f6", "ctrl+q")
         await s.see("dev: Scale webapp1: awaiting confirmation; nothing was sent.")
+
+
+@pytest.mark.parametrize(("line", "title"), [("close", "Close?"), ("quit", "Quit?")])
+async def test_switching_withdraws_a_prompt_to_quit_or_close(line, title) -> None:
+    async with two_swarms(others=["prod"]) as s:
+        # GIVEN a prompt that lists the unfinished work
+        dev = s.app.workspace
+        dev.joining = lambda: ("new-node",)
+        await s.line(line)
+        await s.see(title)
+        # WHEN the user looks at another cluster THEN it is gone, since that work may change
+        await s.pilot.press("f6")
+        assert dev.prompt_pane.prompt is None
+        assert len(s.app.clusters.all) == 2
+
+
+async def test_same_alarm_in_clusters_with_similar_names_leads_to_the_right_one() -> None:
+    async with two_swarms(others=["prod"], dev={"context": "preprod"}) as s:
+        prod, preprod = s.app.clusters.all
+        prod.alarms.send_test()
+        await s.pilot.press("escape", "f6")
+        preprod.alarms.send_test()
+        await s.pilot.press("exclamation_mark")
+        assert s.app.workspace is preprod
 
 
 async def test_close_declines_questions_and_frees_the_cluster() -> None:

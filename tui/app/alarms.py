@@ -126,8 +126,8 @@ class AlarmWatcher:
     def _show(self, alarms: Sequence[Alarm]) -> None:
         """Shows alarms in a toast until the next key press, together with earlier alarms that are still unread."""
         toast, key = self._workspace.screen.toast, self._workspace.keymap.key("alarm.go")
-        unread = bool(self._message) and self._message in toast.text
-        others = toast.text.replace(self._message, "").strip("\n") if unread else toast.text
+        unread = bool(self._message) and self._message in toast.text.split("\n")
+        others = "\n".join(row for row in toast.text.split("\n") if row != self._message)
         combined = (*(self._unread if unread else ()), *alarms)
         # Of the unlisted alarms, keep one error so that the message gets its colour.
         self._unread = (
@@ -195,7 +195,7 @@ class AlarmWatcher:
     @property
     def was_announced(self) -> bool:
         """Whether the key being handled has dismissed a toast with this cluster's alarms."""
-        return bool(self._message) and self._message in self._workspace.screen.toast.dismissed_text
+        return bool(self._message) and self._message in self._workspace.screen.toast.dismissed_text.split("\n")
 
     def go(self) -> None:
         """Handles the ``!`` key: opens the alarm list.

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from backends.errors import BackendError
 from backends.model import Changes, LinkState
 from tui.actions.views import PAGE_IDS
-from tui.app.quitting import confirm_leaving
+from tui.app.quitting import LeavePrompt, confirm_leaving
 from tui.app.workspace import Workspace
 from tui.frame.header import ClusterTab, worst_state
 from tui.frame.session import ContextRow, Session
@@ -76,7 +76,7 @@ class OpenClusters:
             return
         demo = next((one for one in self.all if one.session.demo), None)
         self.show(demo or self._mount(self._app.session_factory.demo(reason), len(self.all)))
-        if origin.cluster.snapshot.engine is None:
+        if origin.cluster.snapshot.engine is None and origin.cluster.snapshot.link.problem:
             self._close(origin)
 
     def falls_back_to_demo(self, workspace: Workspace) -> bool:
@@ -124,6 +124,8 @@ class OpenClusters:
     def show(self, workspace: Workspace) -> None:
         if workspace is self.current:
             return
+        if isinstance(self.current.prompt_pane.prompt, LeavePrompt):
+            self.current.prompt_pane.leave()  # what it lists would be out of date on return
         previous, self.current = self.current, workspace
         self._app.gather_frames()
         with self._app.batch_update():
@@ -189,7 +191,9 @@ class OpenClusters:
                 one.session.context,
                 worst_state(one.cluster.snapshot, one.session.clock()),
                 current=one is self.current,
-                pending=bool(one.prompts.deferred or one.prompts.waiting),
+                pending=bool(
+                    one.prompts.deferred or one.prompts.waiting or one.dialog.content or one.prompt_pane.prompt
+                ),
             )
             for one in self.all
         )

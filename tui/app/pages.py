@@ -182,7 +182,7 @@ class PageHost(Container):
         """Shows a full-page error if the engine is unreachable or denies access. Otherwise restores the page."""
         workspace, page = self._workspace, self._state_page
         content = states.whole_screen(workspace.ctx, workspace.session, workspace.size.width)
-        if content is None:
+        if content is None or self.nav.location.view == "contexts":  # that list is the way to another engine
             if page is not None and page.display:
                 page.display = False
                 self._show_location()

@@ -28,20 +28,21 @@ def confirm_leaving(
         return
     sent: list[str] = []
     dropped: list[str] = []
+    forwards: list[str] = []
     for one in ending:
         own_sent, own_dropped = _unfinished(one)
-        if not quitting and one.has("forwards") and one.forwards.open:
-            own_dropped.append(f"{plural(len(one.forwards.open), 'port forward')} will be stopped.")
+        if not (quitting and one.on_screen) and one.has("forwards") and one.forwards.open:
+            forwards.append(one.labelled(f"{plural(len(one.forwards.open), 'port forward')} will be stopped."))
         sent += map(one.labelled, own_sent) if quitting else own_sent
         dropped += map(one.labelled, own_dropped) if quitting else own_dropped
-    if not sent and not dropped:
+    if not (sent or dropped or forwards):
         leave()
         return
     # A plan arriving during this prompt would replace it with another prompt.
     for waiting in tuple(workspace.active_changes.planned):
         waiting.on_dismiss()
     workspace.command.close()
-    workspace.prompt_pane.open(LeavePrompt(workspace, "Quit" if quitting else "Close", sent, dropped, leave))
+    workspace.prompt_pane.open(LeavePrompt(workspace, "Quit" if quitting else "Close", sent, dropped, leave, forwards))
 
 
 def _unfinished(workspace: Workspace) -> tuple[list[str], list[str]]:
@@ -65,15 +66,21 @@ class LeavePrompt(YesNo):
     escape_label = "stay"
 
     def __init__(
-        self, workspace: Workspace, verb: str, sent: Sequence[str], dropped: Sequence[str], leave: Callable[[], None]
+        self,
+        workspace: Workspace,
+        verb: str,
+        sent: Sequence[str],
+        dropped: Sequence[str],
+        leave: Callable[[], None],
+        forwards: Sequence[str] = (),
     ) -> None:
         super().__init__(workspace, "", (), verb.lower(), lambda yes: leave() if yes else None)
         self.verb, self.labels, self.names_cluster = verb, ("Stay", verb), verb != "Quit"
-        self._sent, self._dropped = sent, dropped
+        self._sent, self._dropped, self._forwards = sent, dropped, forwards
 
     def title(self) -> str:
         if not self._sent:
-            return f"{self.verb}? Nothing was sent"
+            return f"{self.verb}? Nothing was sent" if self._dropped else f"{self.verb}?"
         changes = "A change is" if len(self._sent) == 1 else f"{len(self._sent)} changes are"
         return f"{self.verb}? {changes} in progress"
 
@@ -81,7 +88,7 @@ class LeavePrompt(YesNo):
         out: list[Line] = []
         for text in self._sent:
             out += [((row, ""),) for row in wrap(f"{sym('changing')} {text}", cells, limit=2)]
-        for text in self._dropped:
+        for text in (*self._dropped, *self._forwards):
             out += [((row, "muted"),) for row in wrap(text, cells, limit=2)]
         if len(out) > _MAX_ROWS:
             out = [*out[: _MAX_ROWS - 1], (("… and more; :journal lists the sent changes", "muted"),)]

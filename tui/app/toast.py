@@ -55,7 +55,7 @@ class Toast(Widget):
         """Adds a message to those that the toast already shows. Errors come first, then the newest messages."""
         if not self._text:
             self.show_message(text, tone)
-        elif text in self._text:
+        elif f"\n{text}" in f"\n{self._text}":
             self.show_message(self._text, "err" if tone == "err" else self._tone)
         elif self._tone == "err" != tone:
             self.show_message(f"{self._text}\n{text}")

@@ -164,8 +164,8 @@ class Workspace:
 
     def hide(self) -> None:
         """Hides the pages and any open dialog, after another cluster has taken the screen."""
-        if self._shell_task is not None:
-            self._shell_task.cancel()
+        if self.cancel_shell():
+            self.show_toast("The shell was cancelled by switching to another cluster.", "warn")
         self.bridge.pause()
         self.pages.hide()
         for overlay in self.overlays:

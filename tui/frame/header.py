@@ -80,11 +80,17 @@ def header(
     wide = width >= WIDE_HEADER
     gap = "   " if wide else "  "
     left = [BarItem(line(" ", ("dnet", "accent bold"), " "))]
-    left += [BarItem(chip) for chip in chips(session, short=not wide)]
+    badges = [BarItem(chip) for chip in chips(session, short=not wide)]
     if clusters:
-        left += _cluster_tabs(clusters, width)
-    elif wide or not session.demo:
-        left.append(BarItem(line(" " if len(left) == 1 else "", (session.context, "strong bold"), gap[1:])))
+        items, current = _cluster_tabs(clusters, width), [tab.current for tab in clusters].index(True)
+        switch = BarItem(
+            line((ctx.hint("F6"), "strong bold"), (" next", "muted"), gap), f"key:{ctx.hint('F6')}", drop_order=4
+        )
+        left += [*items[:current], *badges, *items[current:], switch]
+    else:
+        left += badges
+        if wide or not session.demo:
+            left.append(BarItem(line(" " if len(left) == 1 else "", (session.context, "strong bold"), gap[1:])))
     state = state_of(ctx.snapshot)
     if state is ScreenState.LIVE:
         left += _cluster_summary(ctx, session, counts, wide)
@@ -121,10 +127,11 @@ def _cluster_tabs(clusters: Sequence[ClusterTab], width: int) -> list[BarItem]:
 
     def item(tab: ClusterTab, cells: int) -> BarItem:
         name = cut_text(tab.name, _MAX_NAME if tab.current else cells, "m") if tab.current or cells else ""
-        label: Line = ((f" {name} ", "text bold reverse"),) if tab.current else ((name, "muted"),)
-        pending = "?" if tab.pending and not tab.current else ""
-        state = sym(_SYMBOLS[tab.state]) + (" " if name else "")
-        return BarItem(line((state, tab.state), label, (pending, "warn bold"), "  "), f"cluster:{tab.name}")
+        symbol = sym(_SYMBOLS[tab.state])
+        if tab.current:
+            return BarItem(line((f" {symbol} {name} ", "text bold reverse"), "  "))
+        row = line((symbol, tab.state), (f" {name}" if name else "", "muted"), ("?" * tab.pending, "warn bold"), "  ")
+        return BarItem(row, f"cluster:{tab.name}")
 
     for cells in (_MAX_NAME, 16, 12, 8, 5, 0):
         items = [item(tab, cells) for tab in clusters]

@@ -345,5 +345,5 @@ class ConfirmPrompt(YesNo):
         for warning in self._plan.all_warnings:
             out += [((text, "warn"),) for text in wrap(f"{sym('look')} {warning}", cells, limit=4)]
         for label, text in self._plan.facts:
-            out.append(line((f"{label:<12}", "muted"), text))
+            out.append(cut_line(line((f"{label:<12}", "muted"), text), cells))
         return out[:_MAX_ROWS]

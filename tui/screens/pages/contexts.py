@@ -9,7 +9,6 @@ from tui.frame.session import ContextRow
 from tui.render import RenderContext
 from tui.tables.spec import Column, TableSpec
 from tui.text.span import Line
-from tui.text.symbols import sym
 
 
 def contexts_table(contexts: Callable[[], list[ContextRow]]) -> TableSpec[ContextRow]:
@@ -22,7 +21,7 @@ def contexts_table(contexts: Callable[[], list[ContextRow]]) -> TableSpec[Contex
         rows=lambda _snapshot, _location: contexts(),
         key=lambda row: Key(Kind.ENGINE, row.name),
         columns=(
-            Column("name", "NAME", 24, _name, sort=lambda row, _: row.name, truncate="m", keep=True, sort_key="N"),
+            Column("name", "NAME", 30, _name, sort=lambda row, _: row.name, truncate="m", keep=True, sort_key="N"),
             Column("url", "ENGINE", 40, lambda row, _: ((row.url, "muted"),), sort=lambda row, _: row.url, keep=True),
             Column("about", "ABOUT", 0, _about, keep=True),
         ),
@@ -33,7 +32,7 @@ def contexts_table(contexts: Callable[[], list[ContextRow]]) -> TableSpec[Contex
 
 
 def _name(row: ContextRow, _ctx: RenderContext) -> Line:
-    return ((row.name, ""), (f" {sym('leader')}" if row.current else " (open)" if row.open else "", "accent"))
+    return ((row.name, ""), (" (on screen)" if row.current else " (open)" if row.open else "", "accent"))
 
 
 def _about(row: ContextRow, _ctx: RenderContext) -> Line:
