@@ -29,6 +29,9 @@ services:
     command: ["sh", "-c", "echo 'no queue at amqp://broker' >&2; sleep 2; exit 3"]
     deploy:
       replicas: 1
+      placement:
+        # A task that waits for its restart stays on its node, and would hold up the drain of a worker.
+        constraints: [node.role == manager]
       restart_policy:
         condition: any
         delay: 10m
