@@ -15,6 +15,8 @@ from typing import Any
 
 #: Default timeout in seconds, generous for busy machines.
 TIMEOUT = 90.0
+#: A long wait polls less often, to leave the CPU to the engines.
+_LONGEST_INTERVAL = 0.4
 
 
 class EngineError(Exception):
@@ -83,3 +85,4 @@ def wait_for(condition: Callable[[], bool], what: str, timeout: float, interval:
         if time.monotonic() > deadline:
             raise TimeoutError(f"not within {timeout:g} s: {what}" + (f" ({problem})" if problem else ""))
         time.sleep(interval)
+        interval = max(interval, min(interval * 1.3, _LONGEST_INTERVAL))

@@ -44,6 +44,12 @@ with socket.create_server(("", int(sys.argv[1]))) as server:
         held.append(server.accept())
 """
 
+#: The ``PATH`` of a login. The caller's may begin with the slow wrappers of a version manager such as pyenv.
+_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+#: Many engines share few cores. Go then wastes less CPU with one thread each and rarer garbage collection.
+_GO = {"GOMAXPROCS": "1", "GOGC": "400"}
+
 _CONTAINERD_SOCKET = "/run/containerd/containerd.sock"
 
 _UNTIL_GONE = "while kill -0 $engine 2>/dev/null; do sleep 0.05; done"
@@ -84,7 +90,7 @@ class LabNode:
 
     @property
     def folder(self) -> Path:
-        """Folder of its files on the machine: layers, data, logs."""
+        """Folder of its files on the machine: layers and logs."""
         return self.lab.node_folder(self.name)
 
     def enter(
@@ -96,7 +102,7 @@ class LabNode:
     ) -> list[str]:
         """The command line that runs ``argv`` inside, as root logged in there."""
         unset = [word for name in _FOREIGN_VARIABLES for word in ("-u", name)]
-        values = {"HOME": "/root", "USER": "root", "LOGNAME": "root", **(environment or {})}
+        values = {"HOME": "/root", "USER": "root", "LOGNAME": "root", "PATH": _PATH, **_GO, **(environment or {})}
         assignments = [f"{name}={value}" for name, value in values.items()]
         inside = ["env", "-C", str(cwd), *unset, *assignments, *argv]
         return ["nsenter", "-t", str(self.pid), *_NAMESPACE_OPTIONS, "--", *inside]
@@ -264,7 +270,7 @@ class LabNode:
 
 
 def _run(argv: Sequence[str], timeout: float, stdin: str = "") -> str:
-    environment = {k: v for k, v in os.environ.items() if not k.startswith("DOCKER_")}
+    environment = {k: v for k, v in os.environ.items() if not k.startswith("DOCKER_")} | _GO
     done = subprocess.run(argv, input=stdin, capture_output=True, text=True, timeout=timeout, env=environment)
     if done.returncode != 0:
         raise CommandError(f"{shlex.join(argv)}: exit {done.returncode}: {done.stderr or done.stdout}")

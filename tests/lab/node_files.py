@@ -50,8 +50,6 @@ def make_keys(spec: LabSpec) -> None:
 def write_node(spec: LabSpec, node: NodeSpec) -> None:
     """Lay out the folder of one node; ``make_keys`` comes before."""
     folder = spec.node_folder(node.name)
-    (folder / "docker").mkdir(parents=True, mode=0o710)
-    (folder / "containerd").mkdir(mode=0o711)
     for own in OWN_FOLDERS:
         for layer in ("upper", "work"):
             path = folder / own.strip("/") / layer

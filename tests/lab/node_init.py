@@ -91,7 +91,8 @@ def _mount_all(folder: Path) -> None:
         os.mkdir(needed, 0o755)
     for data in ("docker", "containerd"):
         os.makedirs(f"/var/lib/{data}", exist_ok=True)
-        kernel.mount(str(folder / data), f"/var/lib/{data}", flags=kernel.MS_BIND)
+        # In memory: the engines call fsync for every change of state.
+        kernel.mount("tmpfs", f"/var/lib/{data}", "tmpfs", data="mode=711")
 
 
 def _drop_foreign_namespaces() -> None:

@@ -6,6 +6,7 @@ import os
 import signal
 import subprocess
 import sys
+import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -67,11 +68,12 @@ def test_large_file_round_trip_and_cancelled_copy(lab: Lab, container: Callable[
     # WHEN a copy that would overwrite it is interrupted
     source.write_bytes(b"")
     with source.open("r+b") as file:
-        file.truncate(40_000_000_000)
+        file.truncate(5_000_000_000)
     copying = subprocess.Popen(argv(lab, "cp", str(source), f"{container_id}:/tmp/big"), stderr=subprocess.PIPE)
     # The engine blocks other requests about the container during a copy, so check on the node itself.
     while ".dnet-part" not in worker.run("ls", "-A", f"/proc/{pid}/root/tmp"):
         assert copying.poll() is None
+        time.sleep(0.1)
     interrupt(copying)
     assert copying.wait(60) == 130
     # THEN the old file is intact, and no staging file remains

@@ -38,8 +38,10 @@ def run(lab: Lab, *args: str, node: str = "", stdin: bytes = b"") -> subprocess.
     """Runs dnet-tui as root on a machine, the manager by default."""
     machine = lab.nodes[node] if node else lab.manager
     home = ["env", "XDG_CONFIG_HOME=/root/.config", "HOME=/root"]
-    if "ps" in args and "--timeout" not in args:
-        args = (*args, "--timeout", "40")  # on a busy machine, a login through the docker CLI can take over 10 s
+    if command_name := next((word for word in args if word in ("ps", "nodes", "exec")), ""):
+        # On a busy machine, a login through the docker CLI can take over 10 s.
+        after = args.index(command_name) + 1
+        args = (*args[:after], "--timeout", "40", *args[after:])
     command = machine.enter([*home, sys.executable, "-m", "tui.cli", *args], cwd=ROOT)
     return subprocess.run(command, capture_output=True, input=stdin, timeout=120)
 

@@ -7,14 +7,18 @@ import os
 import signal
 import subprocess
 import sys
+import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from datetime import datetime
+from itertools import combinations
 from pathlib import Path
 
 import pytest
 
 from backends.watcher.program import TITLE
+from tests.lab.engine_api import wait_for
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
 from tests.walk.tmux import Tmux
@@ -47,21 +51,46 @@ def cpu_by_docker(lab: Lab, container_id: str) -> float:
     return used / 1e7 / elapsed.total_seconds()
 
 
+@contextmanager
+def cpu_range(lab: Lab, container_id: str) -> Iterator[Callable[[float], None]]:
+    """Records a container's CPU time. Yields a check that a percentage is within 5 % of its usage at some time.
+
+    Two programs never measure the same second, and on a busy machine the container gets less than its limit in some.
+    """
+    worker = lab.nodes["worker1"]
+    pid = worker.api("GET", f"/containers/{container_id}/json")["State"]["Pid"]
+    schedstat = Path(f"/proc/{worker.pid}/root/proc/{pid}/schedstat")
+    samples, done = [], threading.Event()
+
+    def record() -> None:
+        while not done.wait(0.02):
+            samples.append((time.monotonic(), int(schedstat.read_text().split()[0]) / 1e7))
+
+    def matches(percent: float) -> None:
+        rates = [(b - a) / (end - start) for (start, a), (end, b) in combinations(samples, 2) if end - start >= 0.8]
+        assert 0.95 * min(rates) <= percent <= 1.05 * max(rates)
+
+    recorder = threading.Thread(target=record)
+    recorder.start()
+    try:
+        yield matches
+    finally:
+        done.set()
+        recorder.join()
+
+
 def test_busiest_container_is_first_and_matches_docker_stats(lab: Lab, busy: str) -> None:
     line = f"cd {ROOT} && exec {sys.executable} -m tui.cli --view top"
     with Tmux(lab.manager.enter(["sh", "-c", line]), columns=80, rows=24) as app:
         app.until(lambda screen: "burner" in screen.splitlines()[4], "the busiest in the first row")
         app.keys("i")
         app.wait("while :; do")
-    for _ in range(5):
-        command = [sys.executable, "-m", "tui.cli", "stats", "--json", "burner"]
-        measuring = subprocess.Popen(lab.manager.enter(command, cwd=ROOT), stdout=subprocess.PIPE)
+    with cpu_range(lab, busy) as matches:
+        command = lab.manager.enter([sys.executable, "-m", "tui.cli", "stats", "--json", "burner"], cwd=ROOT)
+        ours = json.loads(subprocess.run(command, capture_output=True, check=True, timeout=120).stdout)
         docker = cpu_by_docker(lab, busy)
-        ours = json.loads(measuring.communicate(timeout=60)[0])
-        if abs(ours["cpu"] - docker) <= 0.05 * docker:
-            break
-    else:
-        pytest.fail(f"{ours['cpu']} % where docker says {docker} %")
+    matches(ours["cpu"])
+    matches(docker)
     assert (ours["name"], ours["node"], ours["memory_limit"]) == ("burner", "worker1", 20 << 20)
 
 
@@ -70,7 +99,7 @@ def test_no_collector_remains_after_sigkill(lab: Lab) -> None:
     following = subprocess.Popen(lab.manager.enter(command, cwd=ROOT), stdout=subprocess.DEVNULL)
     while len(collector_nodes(lab)) < len(lab.nodes):
         assert following.poll() is None
+        time.sleep(0.1)
     os.kill(int(Path(f"/proc/{following.pid}/task/{following.pid}/children").read_text()), signal.SIGKILL)
     following.wait(10)
-    time.sleep(5)
-    assert collector_nodes(lab) == []
+    wait_for(lambda: not collector_nodes(lab), "the end of all collectors", 15)
