@@ -56,7 +56,6 @@ async def test_only_lines_that_differ_are_drawn(monkeypatch: pytest.MonkeyPatch)
     [
         (["down"], 1),
         (["page-down"], 9),
-        (["half-down"], 5),
         (["end"], 40),
         (["end", "up"], 39),
         (["up"], 0),

@@ -155,7 +155,7 @@ async def test_cursor_move_redraws_two_lines(monkeypatch: pytest.MonkeyPatch) ->
         (["end", "home"], 0),
         (["page-down"], 10),
         (["page-down", "page-up"], 0),
-        (["half-down", "half-down", "half-up"], 5),
+        (["page-down", "page-down", "page-up"], 10),
         (["up"], 0),
         (["end", "down"], 99),
     ],

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.actions.handlers import CallHandler, OpenHandler
+from tui.actions.handlers import CallHandler, OpenHandler, page_key, program_command
 from tui.actions.spec import ActionSpec
 
 _VIEW = frozenset({"alarms"})
@@ -16,45 +16,23 @@ ALARMS: tuple[ActionSpec, ...] = (
         low_priority=True,
         run=CallHandler("alarm-go"),
     ),
-    ActionSpec(
+    program_command(
         id="alarm.list",
         title="alarms",
         help="Shows the alarms that fired since dnet-tui started, and the rules.",
-        group="Program",
         verb="alarms",
         run=OpenHandler("alarms"),
     ),
-    ActionSpec(
-        id="alarm.mute",
-        title="mute",
-        help="Mutes the alarm until it resolves, for an hour or permanently; unmutes a muted alarm.",
-        keys=("m",),
-        low_priority=True,
+    page_key(
+        "alarm.mute",
+        "mute",
+        "Mutes the alarm until it resolves, for an hour or permanently; unmutes a muted alarm.",
+        "m",
         views=_VIEW,
-        group="Page",
         footer=2,
-        run=CallHandler("alarm-mute"),
     ),
-    ActionSpec(
-        id="alarm.mute-all",
-        title="mute all",
-        help="Mutes all open alarms until they resolve.",
-        keys=("M",),
-        low_priority=True,
-        views=_VIEW,
-        group="Page",
-        footer=3,
-        run=CallHandler("alarm-mute-all"),
-    ),
-    ActionSpec(
-        id="alarm.try",
-        title="test",
-        help="Sends a test alarm through every channel that your rules use.",
-        keys=("t",),
-        low_priority=True,
-        views=_VIEW,
-        group="Page",
-        footer=4,
-        run=CallHandler("alarm-try"),
+    page_key("alarm.mute-all", "mute all", "Mutes all open alarms until they resolve.", "M", views=_VIEW, footer=3),
+    page_key(
+        "alarm.try", "test", "Sends a test alarm through every channel that your rules use.", "t", views=_VIEW, footer=4
     ),
 )

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from tui.actions.handlers import CallHandler
@@ -70,7 +71,7 @@ def sort_actions(tables: Tables) -> tuple[ActionSpec, ...]:
             footer=13,
             short="load",
             low_priority=True,
-            run=_next_load(tables),
+            run=partial(_next_load, tables),
         ),
         ActionSpec(
             id="sort.next",
@@ -79,7 +80,7 @@ def sort_actions(tables: Tables) -> tuple[ActionSpec, ...]:
             keys=("f1",),
             views=views,
             group="List",
-            run=_next_column(tables),
+            run=lambda context: _sort_after(context, _sortable(tables[context.location.view])),
         ),
         ActionSpec(
             id="sort.by",
@@ -89,15 +90,15 @@ def sort_actions(tables: Tables) -> tuple[ActionSpec, ...]:
             group="List",
             verb="sort",
             arguments="COLUMN",
-            choices=lambda line: sort_columns(tables[line.location.view]) if line.location.view in tables else (),
-            run=_by_name(tables),
+            choices=partial(_column_ids, tables),
+            run=partial(_by_name, tables),
         ),
     )
 
 
-def sort_columns(table: TableSpec[Any]) -> tuple[str, ...]:
-    """Returns the IDs of the sortable columns, in table order."""
-    return tuple(column.id for column in _sortable(table))
+def _column_ids(tables: Tables, context: ActionContext) -> list[str]:
+    table = tables.get(context.location.view)
+    return [column.id for column in _sortable(table)] if table is not None else []
 
 
 def _sortable(table: TableSpec[Any]) -> list[Column[Any]]:
@@ -111,9 +112,6 @@ def _sort_by(context: ActionContext, column: Column[Any]) -> None:
 
 
 def _sort_action(table: TableSpec[Any], column: Column[Any]) -> ActionSpec:
-    def run(context: ActionContext) -> None:
-        _sort_by(context, column)
-
     label = column.title.lower() if column.title.isupper() else column.title
     return ActionSpec(
         id=f"sort.{table.id}.{column.id}",
@@ -123,7 +121,7 @@ def _sort_action(table: TableSpec[Any], column: Column[Any]) -> ActionSpec:
         views=frozenset({table.id}),
         group="List",
         low_priority=True,
-        run=run,
+        run=lambda context: _sort_by(context, column),
     )
 
 
@@ -131,16 +129,9 @@ def _metric_columns(table: TableSpec[Any]) -> list[Column[Any]]:
     return [column for column in table.columns if column.group == LOAD and column.sort is not None]
 
 
-def _next_column(tables: Tables) -> Callable[[ActionContext], None]:
-    return lambda context: _sort_after(context, _sortable(tables[context.location.view]))
-
-
-def _next_load(tables: Tables) -> Callable[[ActionContext], None]:
-    def run(context: ActionContext) -> None:
-        _sort_after(context, _metric_columns(tables[context.location.view]))
-        context.ui.call("cursor-first")  # jump to the busiest row, wherever the cursor was
-
-    return run
+def _next_load(tables: Tables, context: ActionContext) -> None:
+    _sort_after(context, _metric_columns(tables[context.location.view]))
+    context.ui.call("cursor-first")  # jump to the busiest row, wherever the cursor was
 
 
 def _sort_after(context: ActionContext, columns: list[Column[Any]]) -> None:
@@ -150,15 +141,10 @@ def _sort_after(context: ActionContext, columns: list[Column[Any]]) -> None:
     context.ui.go(replace(context.location, sort=ids[at], reverse=False), replace=True)
 
 
-def _by_name(tables: Tables) -> Callable[[ActionContext], None]:
-    def run(context: ActionContext) -> None:
-        columns = _sortable(tables[context.location.view])
-        name = context.arguments[0].lower() if context.arguments else ""
-        for column in columns:
-            if name in (column.id.lower(), column.title.lower()):
-                _sort_by(context, column)
-                return
-        choice = ", ".join(column.id for column in columns)
-        context.ui.show_message(f":sort takes one of {choice}.", bad=True)
-
-    return run
+def _by_name(tables: Tables, context: ActionContext) -> None:
+    name = context.arguments[0].lower() if context.arguments else ""
+    for column in _sortable(tables[context.location.view]):
+        if name in (column.id.lower(), column.title.lower()):
+            _sort_by(context, column)
+            return
+    context.ui.show_message(f":sort takes one of {', '.join(_column_ids(tables, context))}.", bad=True)

@@ -6,9 +6,9 @@ lazily, because most sessions change nothing.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from types import MappingProxyType
-from typing import TYPE_CHECKING
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
 
@@ -16,7 +16,7 @@ from backends import quoting
 from backends.model import RUNNING, Container, Key, Kind, Mode, Service, Snapshot
 from backends.state.relations import relations
 from backends.state.wording import listing, short_image
-from tui.actions.handlers import ChangeHandler, Prompts, can_change_row
+from tui.actions.handlers import ChangeHandler, Prompts, can_change_row, program_command, selected
 from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines, LineBuilder
 from tui.details.objects import find, format_kinds, get, name_of
 
@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from backends.change.pruning import Prune
     from backends.change.request import Request
 
-_SERVICE = frozenset({Kind.SERVICE})
 #: Kinds that ``:rm`` searches for a name, in order.
 _REMOVABLE = (
     *(Kind.SERVICE, Kind.NETWORK, Kind.NODE, Kind.CONTAINER, Kind.STACK),
@@ -63,7 +62,7 @@ class LinePreview(Struct, frozen=True):
 
 
 #: For ``docker service`` and ``docker node`` commands, the kind that must be loaded before a preview is possible.
-_REQUIRED_KIND: Mapping[str, Kind] = MappingProxyType({"service": Kind.SERVICE, "node": Kind.NODE})
+_REQUIRED_KIND: Mapping[str, Kind] = {"service": Kind.SERVICE, "node": Kind.NODE}
 _NEEDS_ENGINE = "No preview yet: dnet-tui will query the engine first."
 
 
@@ -247,15 +246,15 @@ def name_in_line(snapshot: Snapshot, key: Key) -> str:
 
 
 def _can_scale(context: ActionContext) -> Applies:
-    service = get(context.snapshot, context.target) if context.target else None
+    service = selected(context)
     if isinstance(service, Service) and service.mode not in (Mode.REPLICATED, Mode.REPLICATED_JOB):
         return f"{service.name} is {service.mode.value}: it runs one task on each node that its constraints allow"
     return can_change_row(context)
 
 
-def _run_typed(context: ActionContext) -> None:
+def _run_typed(context: ActionContext, dry: bool = False) -> None:
     *lines, typed = context.arguments
-    context.ui.change(*lines, targets=context.targets, typed=typed)
+    context.ui.change(*lines, targets=context.targets, typed=typed, dry=dry)
 
 
 #: Runs the docker commands that a ``:`` line expands to. Arguments: those commands, then the line as typed.
@@ -264,43 +263,29 @@ LINE = ActionSpec(id="change.line", title="change", help="Runs a docker command.
 
 def _plan(context: ActionContext) -> None:
     if context.arguments:
-        *lines, typed = context.arguments
-        context.ui.change(*lines, targets=context.targets, typed=typed, dry=True)
+        _run_typed(context, dry=True)
     else:
         context.ui.edit_command("plan docker ")
 
 
-def _service(
-    name: str,
-    title: str,
-    help: str,
-    key: str,
-    lines: LineBuilder,
-    *,
-    verb: str = "",
-    prompt: str = "",
-    arguments: str = "[SERVICE]",
-    footer: int,
-    when: Callable[[ActionContext], Applies] = can_change_row,
-    views: Iterable[str] = ("services",),
-) -> ActionSpec:
-    """Defines an action that changes services, such as scaling. The user runs it by key or at the ``:`` prompt."""
-    return ActionSpec(
+def _service(name: str, title: str, help: str, key: str, lines: LineBuilder, **fields: Any) -> ActionSpec:
+    """Defines an action that changes services, by key or at the ``:`` prompt. ``fields`` override the defaults."""
+    action = ActionSpec(
         id=f"service.{name}",
         title=title,
         help=help,
         keys=(key,),
-        kinds=_SERVICE,
+        kinds=frozenset({Kind.SERVICE}),
         multi_target=True,
-        views=frozenset(views),
-        verb=verb or name,
-        arguments=arguments,
-        footer=footer,
+        views=frozenset({"services"}),
+        verb=name,
+        arguments="[SERVICE]",
         changes=True,
-        when=when,
+        when=can_change_row,
         lines=lines,
-        run=Prompts(prompt) if prompt else ChangeHandler(lines),
+        run=ChangeHandler(lines),
     )
+    return replace(action, **fields)
 
 
 CHANGING: tuple[ActionSpec, ...] = (
@@ -310,7 +295,7 @@ CHANGING: tuple[ActionSpec, ...] = (
         "Sets the number of replicas; first shows which tasks start or stop.",
         "s",
         _scale,
-        prompt="scale",
+        run=Prompts("scale"),
         arguments="SERVICE=REPLICAS",
         footer=2,
         when=_can_scale,
@@ -321,7 +306,7 @@ CHANGING: tuple[ActionSpec, ...] = (
         "Sets the image of the service; suggests tags present on this node.",
         "i",
         _image,
-        prompt="image",
+        run=Prompts("image"),
         arguments="[SERVICE] IMAGE",
         footer=4,
     ),
@@ -335,7 +320,7 @@ CHANGING: tuple[ActionSpec, ...] = (
         "ctrl+l",
         rollback,
         footer=7,
-        views=("services", "overview", "why"),
+        views=frozenset({"services", "overview", "why"}),
     ),
     _service(
         "remove",
@@ -360,11 +345,10 @@ CHANGING: tuple[ActionSpec, ...] = (
         when=can_change_row,
         run=Prompts("node"),
     ),
-    ActionSpec(
+    program_command(
         id="change.plan",
         title="dry run",
         help="Shows a docker command's effect and API requests without running the command.",
-        group="Program",
         verb="plan",
         arguments="DOCKER COMMAND",
         run=_plan,

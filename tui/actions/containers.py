@@ -8,12 +8,12 @@ from dataclasses import replace
 import msgspec
 
 from backends.model import RUNNING, Container, Ipam, Key, Kind, Network, Volume
-from tui.actions.changing import lines_of, removal_lines
+from tui.actions.changing import lines_of, removal
 from tui.actions.exec_targets import exec_targets
-from tui.actions.handlers import ChangeHandler
+from tui.actions.handlers import ChangeHandler, row_change, selected
 from tui.actions.opening import GoTo
 from tui.actions.shell import connects_on_demand, container_for
-from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines, LineBuilder
+from tui.actions.spec import ActionContext, ActionSpec, ChangeLines, LineBuilder
 from tui.actions.views import LIST_IDS
 from tui.details.objects import find, get
 from tui.locations import Location
@@ -22,11 +22,6 @@ _CONTAINER = frozenset({Kind.CONTAINER})
 _CONTAINERS = frozenset({"containers", "top"})
 #: Kinds whose rows ``ctrl+d`` removes with one docker command.
 _REMOVABLE = (Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.CONFIG, Kind.SECRET, Kind.STACK)
-
-
-def _exists(context: ActionContext) -> Applies:
-    key = context.target
-    return (key is not None and get(context.snapshot, key) is not None) or "it no longer exists"
 
 
 def _containers(context: ActionContext, verb: str) -> tuple[Key, ...]:
@@ -99,7 +94,7 @@ def _spec(
 
     Pressing ``key`` runs it on the selected rows. It can also be typed with a container name: ``:stop web``.
     """
-    return ActionSpec(
+    return row_change(
         id=f"container.{verb}",
         title=title,
         help=help,
@@ -110,16 +105,9 @@ def _spec(
         verb=verb,
         arguments="[CONTAINER]",
         footer=footer,
-        changes=True,
-        low_priority=True,
-        when=_exists,
         lines=_line_builder(verb),
         run=ChangeHandler(lines or _line_builder(verb)),
     )
-
-
-def _remove(context: ActionContext) -> ChangeLines:
-    return ChangeLines(removal_lines(context.targets, context.snapshot), context.targets)
 
 
 def prefill_command(*args: str, suffix: str = " ") -> Callable[[ActionContext], None]:
@@ -142,7 +130,7 @@ def _duplicate(context: ActionContext) -> None:
     from backends.change.network.reconstruct import recreate_request
     from backends.change.volume.verbs import recreate_volume_request
 
-    source = get(context.snapshot, context.target) if context.target is not None else None
+    source = selected(context)
     if isinstance(source, Network):
         bare = msgspec.structs.replace(source, ipam=Ipam(driver=source.ipam.driver, options=source.ipam.options))
         context.ui.edit_command(render(recreate_request(bare)))
@@ -195,31 +183,25 @@ CONTAINERS: tuple[ActionSpec, ...] = (
         preview=_top_preview,
         run=lambda context: context.ui.go(_top_location(context)),
     ),
-    ActionSpec(
+    row_change(
         id="container.rename",
         title="rename",
         help="Opens the command line to rename the container.",
         keys=("R",),
         kinds=_CONTAINER,
         views=_CONTAINERS,
-        changes=True,
-        low_priority=True,
-        when=_exists,
         run=prefill_command("rename"),
     ),
-    ActionSpec(
+    row_change(
         id="container.edit",
         title="edit limits",
         help="Opens the command line to change the container's memory, CPU and PIDs limits and restart policy.",
         keys=("E",),
         kinds=_CONTAINER,
         views=_CONTAINERS,
-        changes=True,
-        low_priority=True,
-        when=_exists,
         run=prefill_command("update", suffix=" --"),
     ),
-    ActionSpec(
+    row_change(
         id="object.remove",
         title="remove",
         help="Removes the selected object, after showing what uses it and what would be lost.",
@@ -228,21 +210,15 @@ CONTAINERS: tuple[ActionSpec, ...] = (
         multi_target=True,
         views=frozenset(f"{kind.value}s" for kind in _REMOVABLE),
         footer=8,
-        changes=True,
-        low_priority=True,
-        when=_exists,
-        run=ChangeHandler(_remove),
+        run=ChangeHandler(removal),
     ),
-    ActionSpec(
+    row_change(
         id="object.duplicate",
         title="duplicate",
         help="Prefills the command line with a command that creates a duplicate.",
         keys=("D",),
         kinds=frozenset({Kind.NETWORK, Kind.VOLUME}),
         views=frozenset({"networks", "volumes"}),
-        changes=True,
-        low_priority=True,
-        when=_exists,
         run=_duplicate,
     ),
 )

@@ -7,13 +7,14 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from tui.actions.arrange import Tables
+from tui.actions.keys.help_rows import FILTER_EXAMPLES
 from tui.actions.keys.modes import MODES
 from tui.actions.keys.names import display, parse_key
 from tui.actions.keys.presets import PRESETS
-from tui.actions.line.filter import EXAMPLES
 from tui.actions.registry import actions_for
 from tui.actions.spec import ActionSpec
-from tui.actions.views import LISTS, VIEWS, title
+from tui.actions.views import LISTS, VIEWS
+from tui.tabs import title
 
 _HEAD = """# Keys and commands
 
@@ -38,6 +39,9 @@ These editing keys work in any text field, unless the page uses them for somethi
 `^k` `^w`.
 """
 
+_SORT_ORDERS = "## Sort orders\n\nPress the key again to reverse the order.\n"
+_PRESETS = '## Presets\n\n`keymap = "k9s"` is the default. The other presets change these keys:\n'
+
 _GROUPS: tuple[tuple[str, str], ...] = (
     ("Object", "On a row"),
     ("Page", "On a page"),
@@ -57,33 +61,43 @@ def docs(tables: Tables) -> str:
     parts = [_HEAD]
     for group, heading in _GROUPS:
         rows = [_row(action) for action in actions if action.heading == group and not action.mode]
-        if rows:
-            parts.append(
-                f"## {heading}\n\n| Key | `:` | Where | Action | id |\n|--|--|--|--|--|\n" + "\n".join(rows) + "\n"
-            )
-    parts.append(_mode_section([action for action in actions if action.mode]))
-    parts.append(_sorting(tables))
-    parts.append("## Filter\n\n| Filter | Shows rows where |\n|--|--|\n" + "\n".join(_filter_rows()) + "\n")
-    parts.append("## Presets\n\n" + "\n".join(_presets()) + "\n")
+        parts.append(_section(f"## {heading}\n", ("Key", "`:`", "Where", "Action", "id"), rows))
+    examples = [(f"`{_cell(example)}`", meaning) for example, meaning in FILTER_EXAMPLES]
+    presets = [
+        (name, f"`{ident}`", _keys(map(parse_key, written)))
+        for name, keys in PRESETS.items()
+        for ident, written in keys.items()
+    ]
+    parts += [
+        _section(_OWN, ("Key", "Where", "Action", "id"), [_mode_row(action) for action in actions if action.mode]),
+        _section(_SORT_ORDERS, ("List", "Keys"), list(_sort_rows(tables))),
+        _section("## Filter\n", ("Filter", "Shows rows where"), examples),
+        _section(_PRESETS, ("Preset", "id", "Keys"), presets),
+    ]
     return "\n".join(part for part in parts if part)
 
 
-def _row(action: ActionSpec) -> str:
-    keys = " ".join(f"`{_cell(display(key))}`" for key in dict.fromkeys(action.keys))
+def _section(introduction: str, columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
+    """Returns ``introduction`` followed by a Markdown table; empty if there are no rows."""
+    head, *body = (f"| {' | '.join(cells)} |" for cells in (columns, *rows))
+    return "\n".join((introduction, head, "|" + "--|" * len(columns), *body, "")) if rows else ""
+
+
+def _keys(keys: Iterable[str]) -> str:
+    return " ".join(f"`{_cell(display(key))}`" for key in dict.fromkeys(keys))
+
+
+def _row(action: ActionSpec) -> tuple[str, ...]:
     line = f":{action.verb} {action.arguments}".rstrip() if action.verb else ""
     also = f" (also {', '.join(action.aliases)})" if action.aliases else ""
     verb = f"`{_cell(line)}`{_cell(also)}" if line else ""
-    return f"| {keys} | {verb} | {_where(action)} | {_cell(action.help)} | `{action.id}` |"
+    return _keys(action.keys), verb, _where(action), _cell(action.help), f"`{action.id}`"
 
 
-def _mode_section(actions: Sequence[ActionSpec]) -> str:
-    rows = [_OWN, "| Key | Where | Action | id |", "|--|--|--|--|"]
-    for action in actions:
-        mode = MODES[action.mode]
-        heading = mode.title if mode.title == title(mode.view) else f"{title(mode.view)}: {mode.title.lower()}"
-        keys = " ".join(f"`{_cell(display(key))}`" for key in dict.fromkeys(action.keys))
-        rows.append(f"| {keys} | {heading} | {_cell(action.help)} | `{action.id}` |")
-    return "\n".join(rows) + "\n"
+def _mode_row(action: ActionSpec) -> tuple[str, ...]:
+    mode = MODES[action.mode]
+    heading = mode.title if mode.title == title(mode.view) else f"{title(mode.view)}: {mode.title.lower()}"
+    return _keys(action.keys), heading, _cell(action.help), f"`{action.id}`"
 
 
 def _where(action: ActionSpec) -> str:
@@ -98,35 +112,11 @@ def _where(action: ActionSpec) -> str:
     return ", ".join(title(view) for view in VIEWS if view in action.views)
 
 
-def _sorting(tables: Tables) -> str:
-    rows = []
+def _sort_rows(tables: Tables) -> Iterable[tuple[str, str]]:
     for table in tables.values():
         letters = [f"`{column.sort_key.upper()}` {column.title.lower()}" for column in table.columns if column.sort_key]
         if letters:
-            rows.append(f"| {table.title} | {', '.join(letters)} |")
-    if not rows:
-        return ""
-    return (
-        "## Sort orders\n\nPress the key again to reverse the order.\n\n| List | Keys |\n|--|--|\n"
-        + "\n".join(rows)
-        + "\n"
-    )
-
-
-def _filter_rows() -> Iterable[str]:
-    for example, meaning in EXAMPLES:
-        yield f"| `{_cell(example)}` | {meaning} |"
-
-
-def _presets() -> Iterable[str]:
-    yield '`keymap = "k9s"` is the default. The other presets change these keys:'
-    yield ""
-    yield "| Preset | id | Keys |"
-    yield "|--|--|--|"
-    for name, keys in PRESETS.items():
-        for ident, written in keys.items():
-            shown = " ".join(f"`{_cell(display(parse_key(key)))}`" for key in written)
-            yield f"| {name} | `{ident}` | {shown} |"
+            yield table.title, ", ".join(letters)
 
 
 def _cell(text: str) -> str:

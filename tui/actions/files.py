@@ -7,14 +7,12 @@ from backends.quoting import command_line
 from backends.state.relations import relations
 from tui.actions.copy_line import CopyLine, parse_copy
 from tui.actions.exec_targets import EXEC_KINDS, exec_targets
-from tui.actions.handlers import page_action
+from tui.actions.handlers import GoToFound, page_key, with_arguments
 from tui.actions.shell import LOOKUP_ORDER, connects_on_demand
-from tui.actions.spec import ActionContext, ActionSpec, Applies
+from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import LIST_IDS
 from tui.details.objects import find, name_of, short_name
 from tui.locations import Location
-
-_VIEW = frozenset({"files"})
 
 
 def _container(context: ActionContext, key: Key) -> Key | str:
@@ -28,7 +26,7 @@ def _container(context: ActionContext, key: Key) -> Key | str:
     return targets if isinstance(targets, str) else targets[0].key
 
 
-def files_location(context: ActionContext, key: Key) -> Location | str:
+def _locate(context: ActionContext, key: Key) -> Location | str:
     """Returns where to open the file browser for a container or volume, or why it cannot be browsed.
 
     A container opens at its root directory. A volume opens at its mount point in a container, preferably a running one.
@@ -44,17 +42,6 @@ def files_location(context: ActionContext, key: Key) -> Location | str:
                 return Location("files", (container.key,), argument=mount.destination)
     command = command_line("docker create -v", f"{name}:/data", "IMAGE")
     return f"no container mounts it; create one (stopped is OK): {command}"
-
-
-def _can_open(context: ActionContext) -> Applies:
-    location = files_location(context, context.target) if context.target is not None else ""
-    return location if isinstance(location, str) else True
-
-
-def _open(context: ActionContext) -> None:
-    location = files_location(context, context.target) if context.target is not None else ""
-    if isinstance(location, Location):
-        context.ui.go(location)
 
 
 def _parse_arguments(context: ActionContext) -> tuple[Key, str, CopyLine]:
@@ -80,15 +67,13 @@ def _preview(context: ActionContext) -> str:
     return f"Copies {copied.path} in {name} to {copied.local} on this machine."
 
 
-def _copy(context: ActionContext) -> None:
-    try:
-        key, name, copied = _parse_arguments(context)
-    except ValueError as problem:
-        context.ui.show_message(f"{problem}.", bad=True)
-        return
+def _copy(context: ActionContext, parsed: tuple[Key, str, CopyLine]) -> None:
+    key, name, copied = parsed
     into = "in" if copied.into else ""
     context.ui.call("copy-files", key.kind.value, key.id, name, copied.path, copied.local, into, *copied.flags)
 
+
+_BROWSE = GoToFound(_locate)
 
 FILES: tuple[ActionSpec, ...] = (
     ActionSpec(
@@ -100,9 +85,9 @@ FILES: tuple[ActionSpec, ...] = (
         views=LIST_IDS | {"describe"},
         verb="files",
         arguments="[NAME]",
-        when=_can_open,
+        when=_BROWSE.applies,
         low_priority=True,
-        run=_open,
+        run=_BROWSE,
     ),
     ActionSpec(
         id="container.copy",
@@ -112,28 +97,26 @@ FILES: tuple[ActionSpec, ...] = (
         verb="cp",
         arguments="[-L] [-a] NAME:PATH LOCAL, or LOCAL NAME:PATH",
         preview=_preview,
-        run=_copy,
+        run=with_arguments(_parse_arguments, _copy),
     ),
-    page_action(
+    page_key(
         "files.open",
         "open",
         "Opens the directory, or shows the text of the file.",
         "enter",
         panes=frozenset({"list"}),
         footer=1,
-        low_priority=True,
     ),
-    page_action("files.up", "parent", "Goes to the parent directory.", "backspace", "u", low_priority=True),
-    page_action(
+    page_key("files.up", "parent", "Goes to the parent directory.", "backspace", "u"),
+    page_key(
         "files.edit",
         "edit",
         "Opens the file in your editor and writes it back, keeping its owner and mode.",
         "e",
         footer=2,
         changes=True,
-        low_priority=True,
     ),
-    page_action(
+    page_key(
         "files.out",
         "copy out",
         "Copies the file or directory to this machine.",
@@ -141,9 +124,8 @@ FILES: tuple[ActionSpec, ...] = (
         footer=3,
         verb="get",
         arguments="LOCAL",
-        low_priority=True,
     ),
-    page_action(
+    page_key(
         "files.in",
         "copy in",
         "Copies a file or directory from this machine into the current directory.",
@@ -152,9 +134,6 @@ FILES: tuple[ActionSpec, ...] = (
         verb="put",
         arguments="LOCAL",
         changes=True,
-        low_priority=True,
     ),
-    page_action(
-        "files.end", "cancel copy", "Cancels the latest copy; no partial files remain.", "ctrl+x", low_priority=True
-    ),
+    page_key("files.end", "cancel copy", "Cancels the latest copy; no partial files remain.", "ctrl+x"),
 )

@@ -2,45 +2,34 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from typing import Any
 
 from backends.model import Kind
 from tui.actions.handlers import OpensForm, can_change_row, needs_manager
-from tui.actions.spec import ActionContext, ActionSpec, Applies, always
+from tui.actions.spec import ActionSpec, always
 
 _KEYS = {"new": "n", "edit": "E", "duplicate": "D"}
 
 
-def opens_form(
-    id: str,
-    form: str,
-    help: str,
-    *,
-    title: str = "",
-    footer: int = 0,
-    low_priority: bool = False,
-    when: Callable[[ActionContext], Applies] | None = None,
-) -> ActionSpec:
-    """Builds the action that opens the form named ``form``.
+def opens_form(id: str, form: str, help: str, **fields: Any) -> ActionSpec:
+    """Builds the action that opens the form named ``form``. ``fields`` are those of ``ActionSpec``.
 
     ``id`` is ``KIND.new``, ``KIND.edit`` or ``KIND.duplicate``, such as ``service.new``. Editing and duplicating act on
     the selected row. Editing also works on the full-screen page that describes one object.
     """
     noun, _, operation = id.partition(".")
     of_row = operation != "new"
+    fields = {"title": operation, "when": can_change_row if of_row else needs_manager, **fields}
     return ActionSpec(
         id=id,
-        title=title or operation,
         help=help,
         keys=(_KEYS[operation],),
         kinds=frozenset({Kind(noun)} if of_row else ()),
         views=frozenset({f"{noun}s", "describe"} if operation == "edit" else {f"{noun}s"}),
         group="" if of_row else "Object",
-        footer=footer,
         changes=True,
-        low_priority=low_priority,
-        when=when or (can_change_row if of_row else needs_manager),
         run=OpensForm(form, of_row),
+        **fields,
     )
 
 

@@ -5,12 +5,18 @@ Handlers such as ``OpensForm`` say what an action does. Conditions such as ``nee
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
+from typing import Any, TypeVar
+
 from msgspec import Struct
 
-from backends.model import Kind
+from backends.model import Key, Kind, Value
 from tui.actions.spec import ActionContext, ActionSpec, Applies, LineBuilder
 from tui.details.objects import get
 from tui.locations import Location
+
+_Parsed = TypeVar("_Parsed")
 
 
 class CallHandler(Struct, frozen=True):
@@ -66,41 +72,71 @@ class ChangeHandler(Struct, frozen=True):
         context.ui.change(*change.lines, targets=change.targets)
 
 
-def page_action(
-    id: str,
-    title: str,
-    help: str,
-    *keys: str,
-    call: str = "",
-    views: frozenset[str] = frozenset(),
-    panes: frozenset[str] = frozenset(),
-    footer: int = 0,
-    verb: str = "",
-    arguments: str = "",
-    searching: bool = False,
-    low_priority: bool = False,
-    changes: bool = False,
-) -> ActionSpec:
-    """Builds an action that the current page handles.
+class GoToFound(Struct, frozen=True):
+    """Action handler that opens the location that ``locate`` finds for the selected object.
+
+    If there is none, ``locate`` returns the reason. Pass ``applies`` as the action's ``when``.
+    """
+
+    locate: Callable[[ActionContext, Key], Location | str]
+
+    def applies(self, context: ActionContext) -> Applies:
+        found = self.locate(context, context.targets[0])
+        return found if isinstance(found, str) else True
+
+    def __call__(self, context: ActionContext) -> None:
+        found = self.locate(context, context.targets[0])
+        if isinstance(found, str):
+            context.ui.show_message(found, bad=True)
+        else:
+            context.ui.go(found)
+
+
+def with_arguments(
+    parse: Callable[[ActionContext], _Parsed], run: Callable[[ActionContext, _Parsed], None]
+) -> Callable[[ActionContext], None]:
+    """Returns an action handler that passes the result of ``parse`` to ``run``, or shows its ``ValueError``."""
+
+    def handler(context: ActionContext) -> None:
+        try:
+            parsed = parse(context)
+        except ValueError as problem:
+            context.ui.show_message(f"{str(problem).rstrip('.')}.", bad=True)
+        else:
+            run(context, parsed)
+
+    return handler
+
+
+#: Builds a ``:`` command that needs no selected row and has no key.
+program_command = partial(ActionSpec, group="Program")
+
+
+def page_action(id: str, title: str, help: str, *keys: str, call: str = "", **fields: Any) -> ActionSpec:
+    """Builds an action that the current page handles. ``fields`` are those of ``ActionSpec``.
 
     By default, the ID ``files.up`` means: on the ``files`` page, call the handler ``files-up``.
     """
-    return ActionSpec(
-        id=id,
-        title=title,
-        help=help,
-        keys=keys,
-        views=views or frozenset({id.partition(".")[0]}),
-        panes=panes,
-        group="Page",
-        footer=footer,
-        verb=verb,
-        arguments=arguments,
-        searching=searching,
-        low_priority=low_priority,
-        changes=changes,
-        run=CallHandler(call or id.replace(".", "-")),
-    )
+    fields.setdefault("views", frozenset({id.partition(".")[0]}))
+    run = CallHandler(call or id.replace(".", "-"))
+    return ActionSpec(id=id, title=title, help=help, keys=keys, group="Page", run=run, **fields)
+
+
+#: A ``page_action`` that gives up its key to the user's own bindings. Use it for new actions.
+page_key = partial(page_action, low_priority=True)
+
+
+def selected(context: ActionContext) -> Value | None:
+    """Returns the object in the selected row; ``None`` if there is no such row or the object no longer exists."""
+    return get(context.snapshot, context.target) if context.target else None
+
+
+def still_exists(context: ActionContext) -> Applies:
+    return selected(context) is not None or "it no longer exists"
+
+
+#: Builds an action that changes the object in the selected row, which must still exist.
+row_change = partial(ActionSpec, changes=True, low_priority=True, when=still_exists)
 
 
 def needs_manager(context: ActionContext) -> Applies:

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from backends.model import Key, Kind, Snapshot, Task
 from backends.state.relations import relations
 from tui.actions.copying import COPIES, copy_text
-from tui.actions.handlers import CallHandler, page_action
+from tui.actions.handlers import CallHandler, GoToFound, page_action, page_key
 from tui.actions.opening import GoTo, scope_with
-from tui.actions.spec import ActionContext, ActionSpec, Applies
+from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import LIST_IDS, PAGE_IDS, TEXT_IDS
 from tui.details.objects import name_of
 from tui.details.task import other_tasks_in_slot
@@ -58,17 +60,9 @@ def previous_task(snapshot: Snapshot, key: Key) -> Task | str:
     return f"no task ran before {name}" if key.kind is Kind.TASK else f"no previous logs: no task of {name} has ended"
 
 
-def _has_previous(context: ActionContext) -> Applies:
-    task = previous_task(context.snapshot, context.target) if context.target else ""
-    return task if isinstance(task, str) else True
-
-
-def _previous(context: ActionContext) -> None:
-    task = previous_task(context.snapshot, context.target) if context.target else ""
-    if isinstance(task, Task):
-        context.ui.go(Location("logs", scope_with(context.location, task.key)))
-    else:
-        context.ui.show_message(task, bad=True)
+def _previous_logs(context: ActionContext, key: Key) -> Location | str:
+    task = previous_task(context.snapshot, key)
+    return task if isinstance(task, str) else Location("logs", scope_with(context.location, task.key))
 
 
 def _copy(context: ActionContext) -> None:
@@ -81,34 +75,26 @@ def _copy(context: ActionContext) -> None:
     context.ui.copy("\n".join(texts), several)
 
 
+_PREVIOUS = GoToFound(_previous_logs)
+_follow = partial(
+    ActionSpec, title="logs", keys=("l",), multi_target=True, verb="logs", arguments="[NAME]", footer=3, run=_logs
+)
+_raw = partial(ActionSpec, kinds=INSPECTED, views=LIST_IDS | {"describe", "logs"}, arguments="[NAME]")
+
 INSPECTION: tuple[ActionSpec, ...] = (
-    ActionSpec(
+    _follow(
         id="logs",
-        title="logs",
         help="Follows the log; for a service, the logs of all its tasks.",
-        keys=("l",),
         kinds=frozenset({Kind.CONTAINER, Kind.TASK, Kind.SERVICE}),
-        multi_target=True,
         views=LIST_IDS | {"describe", "yaml", "why"},
-        verb="logs",
         aliases=("log",),
-        arguments="[NAME]",
-        footer=3,
-        run=_logs,
     ),
-    ActionSpec(
+    _follow(
         id="logs.stack",
-        title="logs",
         help="Follows the merged logs of all its services or containers.",
-        keys=("l",),
         kinds=frozenset({Kind.STACK, Kind.PROJECT}),
-        multi_target=True,
         views=LIST_IDS | {"describe"},
-        verb="logs",
-        arguments="[NAME]",
-        footer=3,
         low_priority=True,
-        run=_logs,
     ),
     ActionSpec(
         id="logs.previous",
@@ -120,8 +106,8 @@ INSPECTION: tuple[ActionSpec, ...] = (
         verb="previous",
         arguments="[NAME]",
         footer=7,
-        when=_has_previous,
-        run=_previous,
+        when=_PREVIOUS.applies,
+        run=_PREVIOUS,
     ),
     ActionSpec(
         id="describe",
@@ -136,27 +122,21 @@ INSPECTION: tuple[ActionSpec, ...] = (
         footer=9,
         run=GoTo("describe"),
     ),
-    ActionSpec(
+    _raw(
         id="yaml",
         title="yaml",
         help="Shows all fields of the object as YAML.",
         keys=("y",),
-        kinds=INSPECTED,
-        views=LIST_IDS | {"describe", "logs"},
         verb="yaml",
-        arguments="[NAME]",
         footer=10,
         run=GoTo("yaml"),
     ),
-    ActionSpec(
+    _raw(
         id="json",
         title="json",
         help="Shows all fields of the object as JSON, as the engine returns them.",
         keys=("J",),
-        kinds=INSPECTED,
-        views=LIST_IDS | {"describe", "logs"},
         verb="json",
-        arguments="[NAME]",
         run=_json,
     ),
     ActionSpec(
@@ -222,29 +202,27 @@ PAGE_KEYS: tuple[ActionSpec, ...] = (
     page_action(
         "logs.source", "next replica", "Cycles through a service's replicas: all together, then one by one.", "o"
     ),
-    page_action(
+    page_key(
         "logs.sources",
         "replicas",
         "Lists the replicas with their nodes; only the marked ones are shown.",
         "O",
         footer=5,
-        low_priority=True,
     ),
-    page_action("logs.raw", "raw", "Shows JSON and logfmt lines raw or formatted.", "r", footer=7, low_priority=True),
+    page_key("logs.raw", "raw", "Shows JSON and logfmt lines raw or formatted.", "r", footer=7),
     page_action("logs.mark", "mark", "Inserts a separator after the newest log line.", "m"),
     page_action("logs.clear", "clear", "Clears the screen; new lines still appear.", "C"),
     page_action("all.again", "run again", "Runs the command again on all targets.", "r", footer=1),
     page_action("all.edit", "edit command", "Puts the command into the command line.", "e", footer=2),
     page_action("all.differing", "only differences", "Shows only lines that differ, or all.", "F", footer=3),
     page_action("yaml.json", "as json", "Switches between YAML and JSON.", "J", call="toggle-json", footer=2),
-    page_action(
+    page_key(
         "yaml.secrets",
         "copy unredacted",
         "Copies the whole YAML or JSON, with passwords and tokens in plain text.",
         "ctrl+y",
         call="copy-with-secrets",
         footer=11,
-        low_priority=True,
     ),
     page_action(
         "page.next",

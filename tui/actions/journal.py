@@ -2,26 +2,21 @@
 
 from __future__ import annotations
 
-from tui.actions.handlers import OpenHandler, Prompts, page_action
+from tui.actions.handlers import OpenHandler, Prompts, page_action, program_command
 from tui.actions.spec import ActionSpec
 
-_VIEW = frozenset({"journal"})
-
-
 JOURNAL: tuple[ActionSpec, ...] = (
-    ActionSpec(
+    program_command(
         id="change.journal",
         title="journal",
         help="Shows the changes made with dnet-tui on this machine: time, docker command, outcome.",
-        group="Program",
         verb="journal",
         run=OpenHandler("journal"),
     ),
-    ActionSpec(
+    program_command(
         id="change.recover",
         title="unfinished changes",
         help="Finishes or undoes an interrupted multi-step change; shows the plan first.",
-        group="Program",
         verb="recover",
         changes=True,
         run=Prompts("recover"),

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from functools import partial
+from typing import Any
+
 from tui.actions.handlers import CallHandler
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS, LISTS, MORE_IDS, PAGE_IDS, TABLE_IDS, TEXT_IDS, ViewSpec
@@ -9,9 +12,6 @@ from tui.locations import Location
 
 
 def _view(view: ViewSpec) -> ActionSpec:
-    def run(context: ActionContext) -> None:
-        context.ui.go(Location(view.id, filter=" ".join(context.arguments)))
-
     return ActionSpec(
         id=f"view.{view.id}",
         title=view.title,
@@ -21,7 +21,7 @@ def _view(view: ViewSpec) -> ActionSpec:
         verb=view.id,
         aliases=view.aliases,
         arguments="[FILTER]" if view.id in TABLE_IDS else "",
-        run=run,
+        run=lambda context: context.ui.go(Location(view.id, filter=" ".join(context.arguments))),
     )
 
 
@@ -165,60 +165,41 @@ VIEW_ACTIONS: tuple[ActionSpec, ...] = (
 )
 
 
-def _call(
-    id: str,
-    title: str,
-    help: str,
-    keys: tuple[str, ...],
-    call: str,
-    *,
-    group: str = "List",
-    views: frozenset[str] = frozenset(),
-) -> ActionSpec:
-    return ActionSpec(id=id, title=title, help=help, keys=keys, group=group, views=views, run=CallHandler(call))
+def _call(id: str, title: str, help: str, keys: tuple[str, ...], call: str, **fields: Any) -> ActionSpec:
+    return ActionSpec(id=id, title=title, help=help, keys=keys, run=CallHandler(call), **fields)
+
+
+_pane = partial(_call, group="Panes")
+_move = partial(_call, group="List")
+_mark = partial(_move, views=TABLE_IDS - {"capture"})
 
 
 PANES: tuple[ActionSpec, ...] = (
-    _call("pane.next", "next pane", "Moves the focus to the next pane.", ("tab",), "next-pane", group="Panes"),
-    _call(
-        "pane.previous",
-        "previous pane",
-        "Moves the focus to the previous pane.",
-        ("shift+tab",),
-        "previous-pane",
-        group="Panes",
-    ),
-    _call(
+    _pane("pane.next", "next pane", "Moves the focus to the next pane.", ("tab",), "next-pane"),
+    _pane("pane.previous", "previous pane", "Moves the focus to the previous pane.", ("shift+tab",), "previous-pane"),
+    _pane(
         "pane.detail",
         "resize detail",
         "Cycles the detail pane: large, hidden, normal.",
         ("v",),
         "detail-size",
-        group="Panes",
         views=LIST_IDS,
     ),
 )
 
 
-#: Lists whose rows can be marked.
-_MARKABLE = TABLE_IDS - {"capture"}
 MOVES: tuple[ActionSpec, ...] = (
-    _call("move.down", "down", "Moves one row down.", ("j", "down"), "cursor-down"),
-    _call("move.up", "up", "Moves one row up.", ("k", "up"), "cursor-up"),
-    _call("move.first", "first", "Goes to the first row.", ("g", "home"), "cursor-first"),
-    _call("move.last", "last", "Goes to the last row.", ("G", "end"), "cursor-last"),
-    _call("move.page-down", "page down", "Moves one screen down.", ("pagedown",), "page-down"),
-    _call("move.page-up", "page up", "Moves one screen up.", ("pageup",), "page-up"),
-    _call("move.left", "columns left", "Scrolls to the columns on the left.", ("left",), "scroll-left"),
-    _call("move.right", "columns right", "Scrolls to the columns on the right.", ("right",), "scroll-right"),
-    _call("mark.row", "mark", "Marks or unmarks the row, and moves down.", ("space",), "mark", views=_MARKABLE),
-    _call(
-        "mark.range",
-        "mark to here",
-        "Marks all rows from the last mark to the cursor.",
-        ("ctrl+space",),
-        "mark-range",
-        views=_MARKABLE,
+    _move("move.down", "down", "Moves one row down.", ("j", "down"), "cursor-down"),
+    _move("move.up", "up", "Moves one row up.", ("k", "up"), "cursor-up"),
+    _move("move.first", "first", "Goes to the first row.", ("g", "home"), "cursor-first"),
+    _move("move.last", "last", "Goes to the last row.", ("G", "end"), "cursor-last"),
+    _move("move.page-down", "page down", "Moves one screen down.", ("pagedown",), "page-down"),
+    _move("move.page-up", "page up", "Moves one screen up.", ("pageup",), "page-up"),
+    _move("move.left", "columns left", "Scrolls to the columns on the left.", ("left",), "scroll-left"),
+    _move("move.right", "columns right", "Scrolls to the columns on the right.", ("right",), "scroll-right"),
+    _mark("mark.row", "mark", "Marks or unmarks the row, and moves down.", ("space",), "mark"),
+    _mark(
+        "mark.range", "mark to here", "Marks all rows from the last mark to the cursor.", ("ctrl+space",), "mark-range"
     ),
-    _call("mark.clear", "clear marks", "Unmarks all rows.", ("ctrl+backslash",), "clear-marks", views=_MARKABLE),
+    _mark("mark.clear", "clear marks", "Unmarks all rows.", ("ctrl+backslash",), "clear-marks"),
 )

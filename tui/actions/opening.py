@@ -6,13 +6,15 @@ Also has the action that opens a page explaining why the selected object is fail
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 
 from msgspec import Struct
 
-from backends.model import Container, Key, Kind, LinkState, Mode, Snapshot, Task, Value
+from backends.model import Container, Key, Kind, LinkState, Mode, Snapshot, Task
 from backends.state.evaluation import listed_tasks
 from backends.state.relations import relations
 from backends.state.service_health import restarts_immediately, wanted_tasks
+from tui.actions.handlers import GoToFound
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS, VIEWS
 from tui.details.objects import get, name_of
@@ -83,16 +85,14 @@ def _open(kind: Kind, view: str, title: str, help: str) -> ActionSpec:
 OPEN: tuple[ActionSpec, ...] = (
     _open(Kind.NODE, "tasks", "tasks", "Shows the tasks on the node."),
     _open(Kind.SERVICE, "tasks", "tasks", "Shows the tasks of the service."),
-    ActionSpec(
-        id="open.task",
-        title="container",
-        help="Shows the task's container, or the task itself if the container is unknown.",
-        keys=("enter",),
-        kinds=frozenset({Kind.TASK}),
+    replace(
+        _open(
+            Kind.TASK,
+            "describe",
+            "container",
+            "Shows the task's container, or the task itself if the container is unknown.",
+        ),
         views=LIST_IDS - {"traffic"},
-        verb="open",
-        arguments="NAME",
-        footer=1,
         run=_task_container,
     ),
     _open(Kind.CONTAINER, "describe", "describe", "Describes the container."),
@@ -132,35 +132,24 @@ def owner_of(snapshot: Snapshot, key: Key) -> Key | str:
         case _ if key.kind in (Kind.VOLUME, Kind.IMAGE):
             node_id = getattr(obj, "node_id", "")
             return Key(Kind.NODE, node_id) if node_id in snapshot.nodes else f"{name} is not on a known swarm node"
-    return _stack_of(snapshot, obj, name)
-
-
-def _stack_of(snapshot: Snapshot, obj: Value, name: str) -> Key | str:
     stack = getattr(obj, "stack", "")
     return Key(Kind.STACK, stack) if stack in snapshot.stacks else f"{name} belongs to no stack"
 
 
-def _has_owner(context: ActionContext) -> Applies:
-    owner = owner_of(context.snapshot, context.target) if context.target else ""
-    return owner if isinstance(owner, str) else True
+def _owner_location(context: ActionContext, key: Key) -> Location | str:
+    owner = owner_of(context.snapshot, key)
+    return owner if isinstance(owner, str) else in_its_list(context.snapshot, owner)
 
 
-def _to_owner(context: ActionContext) -> None:
-    owner = owner_of(context.snapshot, context.target) if context.target else ""
-    if isinstance(owner, str):
-        context.ui.show_message(owner, bad=True)
-    else:
-        show_in_list(context, owner)
-
-
-def show_in_list(context: ActionContext, key: Key) -> None:
-    """Opens the list for an object's kind and selects the object."""
-    task = context.snapshot.tasks.get(key.id)
+def in_its_list(snapshot: Snapshot, key: Key) -> Location:
+    """Returns the list for an object's kind, with the object selected."""
+    task = snapshot.tasks.get(key.id)
     scope = (Key(Kind.SERVICE, task.service_id),) if task is not None else ()
-    context.ui.go(Location(f"{key.kind.value}s", scope, cursor=key))
+    return Location(f"{key.kind.value}s", scope, cursor=key)
 
 
 def _owner(title: str, help: str, *kinds: Kind) -> ActionSpec:
+    run = GoToFound(_owner_location)
     return ActionSpec(
         id=f"owner.{title}",
         title=title,
@@ -171,8 +160,8 @@ def _owner(title: str, help: str, *kinds: Kind) -> ActionSpec:
         verb="owner",
         arguments="[NAME]",
         footer=5,
-        when=_has_owner,
-        run=_to_owner,
+        when=run.applies,
+        run=run,
     )
 
 

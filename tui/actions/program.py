@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.actions.handlers import CallHandler, OpenHandler
+from tui.actions.handlers import CallHandler, OpenHandler, program_command
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.locations import Location
 
@@ -22,12 +22,10 @@ def _context(context: ActionContext) -> None:
 
 def size(count: int) -> str:
     """Formats bytes in decimal units: ``812 B``, ``3.1 MB``."""
-    amount = float(count)
-    for unit in ("B", "kB", "MB", "GB"):
-        if amount < 1000 or unit == "GB":
-            return f"{amount:,.0f} {unit}" if unit == "B" else f"{amount:,.1f} {unit}"
-        amount /= 1000
-    raise AssertionError("unreachable")
+    for unit, factor in (("GB", 10**9), ("MB", 10**6), ("kB", 10**3)):
+        if count >= factor:
+            return f"{count / factor:,.1f} {unit}"
+    return f"{count} B"
 
 
 def _debug(context: ActionContext) -> None:
@@ -40,15 +38,14 @@ def _debug(context: ActionContext) -> None:
 PROGRAM: tuple[ActionSpec, ...] = (
     _page("info", "engine info", "Shows docker info, unusual values first.", "engine"),
     _page("drivers", "network drivers", "Explains each network driver, and shows which networks use it."),
-    ActionSpec(
+    program_command(
         id="context",
         title="open context",
         help="Opens a docker context beside the open clusters, or switches to it; without a name, lists the contexts.",
-        group="Program",
         verb="ctx",
         aliases=("context", "contexts"),
         arguments="[NAME]",
-        choices=lambda line: line.contexts,
+        choices=lambda context: context.contexts,
         run=_context,
     ),
     ActionSpec(
@@ -59,38 +56,30 @@ PROGRAM: tuple[ActionSpec, ...] = (
         low_priority=True,
         run=CallHandler("next-cluster"),
     ),
-    ActionSpec(
+    program_command(
         id="cluster.close",
         title="close cluster",
         help="Disconnects from the cluster on screen, if another one is open. The swarm is not affected.",
-        group="Program",
         verb="close",
         run=CallHandler("close-cluster"),
     ),
-    ActionSpec(
+    program_command(
         id="theme",
         title="theme",
         help="Switches the theme.",
-        group="Program",
         verb="theme",
         arguments="NAME",
         choices=lambda _: ("auto", "dark", "light", "ansi"),
         run=CallHandler("theme"),
     ),
-    ActionSpec(
+    program_command(
         id="debug",
         title="API usage",
         help="Shows the number of requests to the engine and the bytes received.",
-        group="Program",
         verb="debug",
         run=_debug,
     ),
-    ActionSpec(
-        id="demo",
-        title="demo cluster",
-        help="Opens the built-in demo cluster.",
-        group="Program",
-        verb="demo",
-        run=CallHandler("demo"),
+    program_command(
+        id="demo", title="demo cluster", help="Opens the built-in demo cluster.", verb="demo", run=CallHandler("demo")
     ),
 )

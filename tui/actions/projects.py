@@ -5,12 +5,8 @@ from __future__ import annotations
 from backends.model import RUNNING, Key, Kind
 from backends.state.projects import projects
 from tui.actions.changing import lines_of, removal_lines
-from tui.actions.handlers import ChangeHandler
-from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines, LineBuilder
-
-
-def _exists(context: ActionContext) -> Applies:
-    return (context.target is not None and context.target.id in projects(context.snapshot)) or "it no longer exists"
+from tui.actions.handlers import ChangeHandler, row_change
+from tui.actions.spec import ActionContext, ActionSpec, ChangeLines, LineBuilder
 
 
 def _line_builder(verb: str) -> LineBuilder:
@@ -36,7 +32,7 @@ def _line_builder(verb: str) -> LineBuilder:
 
 
 def _spec(name: str, title: str, help: str, key: str, footer: int) -> ActionSpec:
-    return ActionSpec(
+    return row_change(
         id=f"project.{name}",
         title=title,
         help=help,
@@ -45,9 +41,6 @@ def _spec(name: str, title: str, help: str, key: str, footer: int) -> ActionSpec
         multi_target=True,
         views=frozenset({"stacks"}),
         footer=footer,
-        changes=True,
-        low_priority=True,
-        when=_exists,
         run=ChangeHandler(_line_builder(name)),
     )
 

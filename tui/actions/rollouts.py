@@ -23,10 +23,7 @@ def _keys(context: ActionContext) -> tuple[Key, ...]:
 
 def _open(context: ActionContext) -> None:
     keys = _keys(context)
-    if keys:
-        context.ui.go(Location("rollout", keys[:1]))
-    else:
-        context.ui.go(Location("rollouts"))
+    context.ui.go(Location("rollout", keys[:1]) if keys else Location("rollouts"))
 
 
 def _has_previous_spec(context: ActionContext) -> Applies:

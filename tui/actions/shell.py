@@ -5,6 +5,9 @@ The key works on a container, task, service or node.
 
 from __future__ import annotations
 
+import re
+from functools import partial
+
 from msgspec import Struct
 
 from backends import own_container
@@ -37,30 +40,25 @@ def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Co
     return next((c for c in listed if c is not None), f"the container of {targets[0].name} is not listed yet")
 
 
-def node_shell_error(snapshot: Snapshot, key: Key, *, can_connect: bool, local_error: str) -> str:
-    """Returns why a login shell cannot be opened on the node ``key``, or ``""`` if it can."""
-    node = snapshot.nodes.get(key.id)
+def _node_shell_error(context: ActionContext, node_id: str) -> str:
+    """Returns why a login shell cannot be opened on a node, or ``""`` if it can."""
+    cluster, snapshot = context.ui.cluster, context.snapshot
+    node = snapshot.nodes.get(node_id)
     if node is None:
         return "the node no longer exists"
-    if key.id == snapshot.node_id:
-        return local_error
-    if not can_connect:
+    if node_id == snapshot.node_id:
+        if cluster.nodes is not None and (cluster.nodes.remote or cluster.nodes.local):
+            return ""
+        lacking = own_container.missing(own_container.HostResource.PROCESSES)
+        if lacking and cluster.engine.endpoint.startswith("unix:"):
+            return lacking
+        return f"{snapshot.node_name(node_id)} is connected through the Docker API only; a node shell needs SSH"
+    if cluster.nodes is None:
         return f"{node.name} is unreachable from here"
-    link = snapshot.links.get(key.id)
+    link = snapshot.links.get(node_id)
     if link is not None and link.state is LinkState.STALE:
         return f"{node.name} is not responding: {link.problem.removesuffix('.')}"
     return ""
-
-
-def _local_shell_error(context: ActionContext) -> str:
-    """Returns why a shell cannot be opened on the node that dnet-tui first connected to, or ``""`` if it can."""
-    cluster, snapshot = context.ui.cluster, context.snapshot
-    if cluster.nodes is not None and (cluster.nodes.remote or cluster.nodes.local):
-        return ""
-    lacking = own_container.missing(own_container.HostResource.PROCESSES)
-    if lacking and cluster.engine.endpoint.startswith("unix:"):
-        return lacking
-    return f"{snapshot.node_name(snapshot.node_id)} is connected through the Docker API only; a node shell needs SSH"
 
 
 def can_exec(context: ActionContext, needs: str = "a shell needs") -> Applies:
@@ -69,15 +67,7 @@ def can_exec(context: ActionContext, needs: str = "a shell needs") -> Applies:
     if key is None:
         return ""
     if key.kind is Kind.NODE:
-        return (
-            node_shell_error(
-                context.snapshot,
-                key,
-                can_connect=connects_on_demand(context.ui),
-                local_error=_local_shell_error(context),
-            )
-            or True
-        )
+        return _node_shell_error(context, key.id) or True
     targets = exec_targets(context.snapshot, key, can_connect=connects_on_demand(context.ui), needs=needs)
     return targets if isinstance(targets, str) and not _replicas_pending(context, key) else True
 
@@ -103,14 +93,12 @@ def exec_in(context: ActionContext, key: Key, request: ExecRequest, *, choose: b
         context.ui.run_shell(targets[0].key, request)
 
 
-def _shell(context: ActionContext) -> None:
-    key = context.target
-    if key is None:
-        return
+def _shell(request: ExecRequest, context: ActionContext) -> None:
+    key = context.targets[0]
     if key.kind is Kind.NODE:
-        context.ui.run_shell(key, ExecRequest())
+        context.ui.run_shell(key, request)
     else:
-        exec_in(context, key, ExecRequest(), choose=True)
+        exec_in(context, key, request, choose=True)
 
 
 def _can_reach(context: ActionContext) -> Applies:
@@ -120,14 +108,6 @@ def _can_reach(context: ActionContext) -> Applies:
         return can_exec(context)
     why = unreachable_reason(context.snapshot, key.id, connects_on_demand(context.ui))
     return f"the node is {why}" if why else True
-
-
-def _tools(context: ActionContext) -> None:
-    key, request = context.target, ExecRequest(tools="")
-    if key is not None and key.kind is Kind.NODE:
-        context.ui.run_shell(key, request)
-    elif key is not None:
-        exec_in(context, key, request, choose=True)
 
 
 class ExecLine(Struct, frozen=True):
@@ -142,7 +122,6 @@ class ExecLine(Struct, frozen=True):
 
 #: Options of ``docker exec`` that take a value, and the field they set.
 _VALUED = {"-u": "user", "--user": "user", "-w": "workdir", "--workdir": "workdir", "-e": "env", "--env": "env"}
-_SWITCHES = {"i": "stdin", "t": "tty"}
 
 
 def parse_exec(args: tuple[str, ...] | list[str]) -> ExecLine | str:
@@ -178,7 +157,7 @@ def parse_exec(args: tuple[str, ...] | list[str]) -> ExecLine | str:
                 return f"-e takes NAME=VALUE, not {value}."
             else:
                 env.append(value)
-        elif arg in ("--interactive", "--tty") or _only_switches(arg):
+        elif arg in ("--interactive", "--tty") or re.fullmatch("-[it]+", arg):
             continue
         elif arg == "--privileged":
             privileged = True
@@ -193,10 +172,6 @@ def parse_exec(args: tuple[str, ...] | list[str]) -> ExecLine | str:
             break
     request = ExecRequest(command=tuple(command), user=user, workdir=workdir, env=tuple(env), privileged=privileged)
     return ExecLine(name, request)
-
-
-def _only_switches(word: str) -> bool:
-    return len(word) > 1 and word[0] == "-" and all(letter in _SWITCHES for letter in word[1:])
 
 
 def _exec(context: ActionContext) -> None:
@@ -253,8 +228,10 @@ def _all(context: ActionContext) -> None:
         context.ui.show_message(key or ":all needs the name of a service.", bad=True)
 
 
+_login = partial(ActionSpec, changes=True, when=can_exec, run=partial(_shell, ExecRequest()))
+
 SHELL: tuple[ActionSpec, ...] = (
-    ActionSpec(
+    _login(
         id="shell",
         title="shell",
         help="Opens a shell in the container, on any node; for a service, asks for the replica.",
@@ -265,11 +242,8 @@ SHELL: tuple[ActionSpec, ...] = (
         aliases=("sh",),
         arguments="[NAME]",
         footer=2,
-        changes=True,
-        when=can_exec,
-        run=_shell,
     ),
-    ActionSpec(
+    _login(
         id="shell.node",
         title="shell on node",
         help="Opens a login shell on the node, over SSH if it is remote.",
@@ -279,9 +253,6 @@ SHELL: tuple[ActionSpec, ...] = (
         verb="ssh",
         arguments="NAME",
         footer=3,
-        changes=True,
-        when=can_exec,
-        run=_shell,
     ),
     ActionSpec(
         id="shell.tools",
@@ -298,7 +269,7 @@ SHELL: tuple[ActionSpec, ...] = (
         arguments="[NAME]",
         changes=True,
         when=_can_reach,
-        run=_tools,
+        run=partial(_shell, ExecRequest(tools="")),
     ),
     ActionSpec(
         id="shell.exec",

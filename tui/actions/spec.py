@@ -15,7 +15,6 @@ from tui.locations import Location
 
 if TYPE_CHECKING:
     from tui.actions.exec_targets import ExecTarget
-    from tui.actions.line.command import LineContext
 
 
 class Ui(Protocol):
@@ -104,6 +103,8 @@ class ActionContext:
     no_target_reason: str = "no row is under the cursor"
     candidates: Sequence[Key] = ()
     """The rows that the "clean up" action may remove: the marked rows, or else all visible rows."""
+    contexts: Sequence[str] = ()
+    """Names of the docker contexts, if the action was typed at the ``:`` prompt."""
 
     @property
     def target(self) -> Key | None:
@@ -180,7 +181,7 @@ class ActionSpec:
     """
     changes: bool = False
     """Whether the action changes the swarm or an engine, and is therefore refused with ``--readonly``."""
-    choices: Callable[[LineContext], Sequence[str]] | None = None
+    choices: Callable[[ActionContext], Sequence[str]] | None = None
     """Returns the valid values for the ``:`` command's argument; if ``None``, any value is accepted."""
     lines: LineBuilder | None = None
     """Builds the docker commands that the ``:`` command stands for, e.g. for ``scale web=3``."""

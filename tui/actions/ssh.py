@@ -5,6 +5,8 @@ Also has the action that opens the next queued prompt, such as an SSH login ques
 
 from __future__ import annotations
 
+from functools import partial
+
 from backends.errors import HostKeyRefused
 from backends.model import Key, Kind, LinkState
 from tui.actions.handlers import CallHandler
@@ -17,7 +19,7 @@ PER_NODE = frozenset({"containers", "volumes", "images", "networks", "endpoints"
 _NODE = frozenset({Kind.NODE})
 
 
-def unreachable_nodes(context: ActionContext) -> tuple[str, ...]:
+def _unreachable_nodes(context: ActionContext) -> tuple[str, ...]:
     """Returns the IDs of unreachable nodes, sorted by name."""
     snapshot = context.snapshot
     failed_states = (LinkState.STALE, LinkState.DENIED, LinkState.UNREACHABLE)
@@ -27,7 +29,7 @@ def unreachable_nodes(context: ActionContext) -> tuple[str, ...]:
 
 def _retry_targets(context: ActionContext) -> tuple[str, ...]:
     marked = tuple(key.id for key in context.targets if key.kind is Kind.NODE)
-    return marked or unreachable_nodes(context)
+    return marked or _unreachable_nodes(context)
 
 
 def _uses_ssh(context: ActionContext) -> Applies:
@@ -50,24 +52,20 @@ def _retry(context: ActionContext) -> None:
     context.ui.call("node-try", *nodes)
 
 
-def nodes_with_rejected_host_key(context: ActionContext) -> tuple[str, ...]:
-    """Returns the IDs of nodes whose SSH host key was rejected."""
-    nodes = context.ui.cluster.nodes
-    if nodes is None:
-        return ()
-    reached = ((node_id, nodes.access_status(node_id)) for node_id in unreachable_nodes(context))
-    return tuple(
-        i
-        for i, access_status in reached
-        if access_status is not None and isinstance(access_status.problem, HostKeyRefused)
-    )
-
-
 def _node_with_keys(context: ActionContext) -> str:
-    key = context.target
-    return (
-        key.id if key is not None and key.kind is Kind.NODE else next(iter(nodes_with_rejected_host_key(context)), "")
-    )
+    """Returns the ID of the selected node, or else of the first node whose SSH host key was rejected, if any."""
+    key, nodes = context.target, context.ui.cluster.nodes
+    if key is not None and key.kind is Kind.NODE:
+        return key.id
+    for node_id in _unreachable_nodes(context):
+        status = nodes.access_status(node_id) if nodes is not None else None
+        if status is not None and isinstance(status.problem, HostKeyRefused):
+            return node_id
+    return ""
+
+
+def _show_keys(context: ActionContext) -> None:
+    context.ui.call("node-keys", _node_with_keys(context))
 
 
 def _can_show_keys(context: ActionContext) -> Applies:
@@ -76,54 +74,30 @@ def _can_show_keys(context: ActionContext) -> Applies:
     return True if _node_with_keys(context) else "no host key was rejected"
 
 
-def _keys(context: ActionContext) -> None:
-    context.ui.call("node-keys", _node_with_keys(context))
-
+_try = partial(ActionSpec, keys=("t",), when=_can_retry, run=_retry)
+_host_keys = partial(ActionSpec, title="host keys", keys=("K",), when=_can_show_keys, run=_show_keys)
 
 SSH_ACTIONS: tuple[ActionSpec, ...] = (
-    ActionSpec(
+    _try(
         id="node.try",
         title="test ssh",
         help="Connects to the node now, even if its login or host key was rejected before.",
-        keys=("t",),
         kinds=_NODE,
         multi_target=True,
         views=(LIST_IDS - {"alarms"}) | {"describe", "reach"},
         verb="try",
         arguments="NAME",
         footer=5,
-        when=_can_retry,
-        run=_retry,
     ),
-    ActionSpec(
-        id="nodes.try",
-        title="reconnect",
-        help="Reconnects to all unreachable nodes.",
-        keys=("t",),
-        views=PER_NODE,
-        when=_can_retry,
-        run=_retry,
-    ),
-    ActionSpec(
+    _try(id="nodes.try", title="reconnect", help="Reconnects to all unreachable nodes.", views=PER_NODE),
+    _host_keys(
         id="node.keys",
-        title="host keys",
         help="Shows the host key of the node, and the new one if it has changed.",
-        keys=("K",),
         kinds=_NODE,
         views=LIST_IDS | {"describe", "reach"},
         footer=8,
-        when=_can_show_keys,
-        run=_keys,
     ),
-    ActionSpec(
-        id="nodes.keys",
-        title="host keys",
-        help="Shows the host key of a node whose key was rejected.",
-        keys=("K",),
-        views=PER_NODE,
-        when=_can_show_keys,
-        run=_keys,
-    ),
+    _host_keys(id="nodes.keys", help="Shows the host key of a node whose key was rejected.", views=PER_NODE),
     ActionSpec(
         id="node.reach",
         title="SSH settings",

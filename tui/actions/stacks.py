@@ -10,10 +10,6 @@ _STACK = frozenset({Kind.STACK})
 _STACKS = frozenset({"stacks"})
 
 
-def _new(context: ActionContext) -> None:
-    context.ui.edit_command("docker stack deploy --compose-file ")
-
-
 def _compose(context: ActionContext) -> None:
     if len(context.arguments) > 1:
         raise ValueError(":compose takes one file.")
@@ -32,7 +28,7 @@ STACKS: tuple[ActionSpec, ...] = (
         footer=3,
         changes=True,
         when=needs_manager,
-        run=_new,
+        run=lambda context: context.ui.edit_command("docker stack deploy --compose-file "),
     ),
     ActionSpec(
         id="stack.redeploy",

@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from functools import partial
 
 from backends import quoting
 from backends.model import Image, Key, Kind, LinkState, Snapshot, Volume
 from tui.actions.changing import format_error, removal_lines
 from tui.actions.containers import prefill_command
-from tui.actions.handlers import ChangeHandler, OpenHandler, Prompts, page_action
+from tui.actions.handlers import ChangeHandler, OpenHandler, Prompts, page_key, program_command, selected
 from tui.actions.opening import GoTo
 from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines
 from tui.details.objects import get
 from tui.locations import Location
-
-_IMAGE = frozenset({Kind.IMAGE})
 
 
 def _command_on(snapshot: Snapshot, node_id: str, *args: str) -> str:
@@ -23,15 +21,11 @@ def _command_on(snapshot: Snapshot, node_id: str, *args: str) -> str:
     return quoting.join(["docker", *(() if local else ("-H", f"ssh://{snapshot.node_name(node_id)}")), *args])
 
 
-def _opens(form: str) -> Callable[[ActionContext], None]:
-    """Returns an action handler that opens the form ``form`` for the node that the selected row is on."""
-
-    def run(context: ActionContext) -> None:
-        node_id = getattr(get(context.snapshot, context.target) if context.target else None, "node_id", "")
-        scope = (Key(Kind.NODE, node_id),) if node_id in context.snapshot.nodes else ()
-        context.ui.go(Location("form", scope, argument=form))
-
-    return run
+def _open_form(form: str, context: ActionContext) -> None:
+    """Opens the form ``form`` for the node that the selected row is on."""
+    node_id = getattr(selected(context), "node_id", "")
+    scope = (Key(Kind.NODE, node_id),) if node_id in context.snapshot.nodes else ()
+    context.ui.go(Location("form", scope, argument=form))
 
 
 def _pull(context: ActionContext) -> ChangeLines:
@@ -70,7 +64,7 @@ def _renew(context: ActionContext) -> ChangeLines:
 
 
 def _has_tag(context: ActionContext) -> Applies:
-    image = get(context.snapshot, context.target) if context.target else None
+    image = selected(context)
     return True if isinstance(image, Image) and image.moving_tag else "the image has no tag to pull"
 
 
@@ -112,79 +106,67 @@ def _unused(snapshot: Snapshot, keys: list[Key]) -> list[Key]:
     return [thing.key for thing in prunable(objects, snapshot)]
 
 
-_NEWER = "Checks the registry for a newer image with the same tag."
+_on_image = partial(ActionSpec, low_priority=True, kinds=frozenset({Kind.IMAGE}), views=frozenset({"images"}))
+_new = partial(ActionSpec, keys=("n",), low_priority=True, group="Object", footer=5, changes=True)
+_newer = partial(
+    _on_image,
+    title="newer image?",
+    help="Checks the registry for a newer image with the same tag.",
+    multi_target=True,
+    run=Prompts("newer-image"),
+)
 STORAGE: tuple[ActionSpec, ...] = (
-    ActionSpec(
+    _on_image(
         id="image.layers",
         title="layers",
         help="Shows the image's layers, each with its size and the instruction that created it.",
         keys=("i",),
-        low_priority=True,
-        kinds=_IMAGE,
-        views=frozenset({"images"}),
         verb="layers",
         arguments="[NAME]",
         footer=5,
         run=GoTo("layers"),
     ),
-    ActionSpec(
+    _new(
         id="volume.new",
         title="new volume",
         help="Creates a volume, on any node.",
-        keys=("n",),
-        low_priority=True,
         views=frozenset({"volumes"}),
-        group="Object",
-        footer=5,
-        changes=True,
-        run=_opens("volume-create"),
+        run=partial(_open_form, "volume-create"),
     ),
-    ActionSpec(
+    _new(
         id="image.pull",
         title="pull image",
         help="Pulls an image on any node, using your registry login.",
-        keys=("n",),
-        low_priority=True,
         views=frozenset({"images"}),
-        group="Object",
         verb="pull",
         arguments="IMAGE",
-        footer=5,
-        changes=True,
         lines=_pull,
-        run=_opens("image-pull"),
+        run=partial(_open_form, "image-pull"),
     ),
-    ActionSpec(
+    _on_image(
         id="image.renew",
         title="pull again",
         help="Pulls the image's tag again, in case the registry has a newer image.",
         keys=("r",),
-        low_priority=True,
-        kinds=_IMAGE,
         multi_target=True,
-        views=frozenset({"images"}),
         footer=6,
         changes=True,
         when=_has_tag,
         run=ChangeHandler(_renew),
     ),
-    ActionSpec(
+    _on_image(
         id="image.tag",
         title="tag",
         help="Adds a tag to the image, on its node.",
         keys=("a",),
-        low_priority=True,
-        kinds=_IMAGE,
-        views=frozenset({"images"}),
         footer=7,
         changes=True,
         run=prefill_command("tag"),
     ),
-    ActionSpec(
+    program_command(
         id="image.fetch",
         title="pull everywhere",
         help="Pulls an image on every connected node that uses any tag of it; if none does, on all connected nodes.",
-        group="Program",
         verb="fetch",
         arguments="IMAGE",
         changes=True,
@@ -208,43 +190,26 @@ STORAGE: tuple[ActionSpec, ...] = (
         changes=True,
         run=_clean,
     ),
-    page_action("disk.again", "rescan", "Measures disk usage on all nodes again.", "r", low_priority=True, footer=3),
-    ActionSpec(
+    page_key("disk.again", "rescan", "Measures disk usage on all nodes again.", "r", footer=3),
+    program_command(
         id="disk",
         title="disk",
         help="Shows disk usage on every node, and what a clean-up would free.",
-        group="Program",
         verb="df",
         aliases=("disk",),
         run=OpenHandler("disk"),
     ),
-    ActionSpec(
-        id="image.newer.tag",
-        title="newer image?",
-        help=_NEWER,
-        keys=("V",),
-        low_priority=True,
-        kinds=frozenset({Kind.IMAGE}),
-        multi_target=True,
-        views=frozenset({"images"}),
-        run=Prompts("newer-image"),
-    ),
-    ActionSpec(
+    _newer(id="image.newer.tag", keys=("V",)),
+    _newer(
         id="image.newer.used",
-        title="newer image?",
-        help=_NEWER,
         keys=("Q",),
-        low_priority=True,
         kinds=frozenset({Kind.SERVICE, Kind.CONTAINER}),
-        multi_target=True,
         views=frozenset({"services", "containers"}),
-        run=Prompts("newer-image"),
     ),
-    ActionSpec(
+    program_command(
         id="registry.login",
         title="log in to a registry",
         help="Logs in to a registry with docker login; pulls and deploys then pass the credentials to each node.",
-        group="Program",
         verb="login",
         arguments="[REGISTRY]",
         run=lambda context: context.ui.prompt("login", label="".join(context.arguments[:1])),

@@ -2,33 +2,28 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from backends.model import Kind
 from backends.quoting import command_line
 from tui.actions.changing import removal_lines
 from tui.actions.forms import opens_form
-from tui.actions.handlers import OpenHandler, OpensForm, can_change_row
+from tui.actions.handlers import OpenHandler, OpensForm, can_change_row, needs_manager, program_command
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.locations import Location
 from tui.tabs import NEEDS_MANAGER
-
-_NODE = frozenset({Kind.NODE})
-
-
-def _is_manager(context: ActionContext) -> Applies:
-    snapshot = context.snapshot
-    if snapshot.engine is None:
-        return "no engine has responded yet"
-    if not snapshot.in_swarm:
-        return "this engine is not in a swarm"
-    if not snapshot.is_manager:
-        return "this node is a worker; connect to a manager"
-    return snapshot.manager_problem.rstrip(".") or True
 
 
 def _is_node(context: ActionContext) -> Applies:
     if context.snapshot.engine is None:
         return "no engine has responded yet"
     return True if context.snapshot.in_swarm else "this engine is not in a swarm"
+
+
+def _is_manager(context: ActionContext) -> Applies:
+    if (refusal := _is_node(context)) is not True:
+        return refusal
+    return needs_manager(context) if context.snapshot.is_manager else "this node is a worker; connect to a manager"
 
 
 def _can_init(context: ActionContext) -> Applies:
@@ -72,10 +67,6 @@ def _recover(context: ActionContext) -> None:
     context.ui.change(command_line("docker swarm init --force-new-cluster", *at), targets=())
 
 
-def _leave(context: ActionContext) -> None:
-    context.ui.change(leave_line(context), targets=())
-
-
 def _remove(context: ActionContext) -> None:
     nodes = [context.snapshot.nodes.get(key.id) for key in context.targets]
     up = [node for node in nodes if node is not None and node.state != "down"]
@@ -85,13 +76,23 @@ def _remove(context: ActionContext) -> None:
         context.ui.change(*removal_lines(context.targets, context.snapshot), targets=context.targets)
 
 
+_manage = partial(program_command, changes=True, when=_is_manager)
+_init = partial(
+    ActionSpec,
+    title="start a swarm",
+    help="Initializes a swarm on this engine, or unlocks a locked one.",
+    changes=True,
+    when=_can_init,
+    run=_init_or_unlock,
+)
+
 SWARM: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="node.remove",
         title="remove",
         help="Removes the node from the swarm; if it is up, runs docker swarm leave over SSH first.",
         keys=("ctrl+d",),
-        kinds=_NODE,
+        kinds=frozenset({Kind.NODE}),
         multi_target=True,
         views=frozenset({"nodes"}),
         footer=8,
@@ -111,86 +112,55 @@ SWARM: tuple[ActionSpec, ...] = (
         run=_join,
     ),
     opens_form("node.edit", "node-update", "Edits labels, role and availability of the node.", footer=6),
-    ActionSpec(
-        id="swarm.begin",
-        title="start a swarm",
-        help="Initializes a swarm on this engine, or unlocks a locked one.",
-        keys=("ctrl+n",),
-        views=NEEDS_MANAGER | {"overview", "info"},
-        changes=True,
-        when=_can_init,
-        run=_init_or_unlock,
-    ),
-    ActionSpec(
+    _init(id="swarm.begin", keys=("ctrl+n",), views=NEEDS_MANAGER | {"overview", "info"}),
+    _manage(
         id="swarm.join",
         title="join machines",
         help="Checks a machine over SSH and joins it to the swarm; without a host, lists the machines added so far.",
-        group="Program",
         verb="join",
         arguments="[USER@]HOST[:PORT] [worker|manager]",
-        changes=True,
-        when=_is_manager,
         run=_join,
     ),
-    ActionSpec(
-        id="swarm.init",
-        title="start a swarm",
-        help="Initializes a swarm on this engine, or unlocks a locked one.",
-        group="Program",
-        verb="init",
-        aliases=("unlock",),
-        changes=True,
-        when=_can_init,
-        run=_init_or_unlock,
-    ),
-    ActionSpec(
+    _init(id="swarm.init", group="Program", verb="init", aliases=("unlock",)),
+    program_command(
         id="swarm.recover",
         title="force a new cluster",
         help="Forces a new cluster from this manager when quorum is permanently lost; first shows what is kept.",
-        group="Program",
         verb="recover",
         changes=True,
         when=_quorum_lost,
         run=_recover,
     ),
-    ActionSpec(
+    program_command(
         id="swarm.tokens",
         title="tokens",
         help="Shows, copies and rotates join tokens and the unlock key; turns autolock on or off.",
-        group="Program",
         verb="tokens",
         aliases=("swarm",),
         when=_is_manager,
         run=OpenHandler("tokens"),
     ),
-    ActionSpec(
+    _manage(
         id="swarm.settings",
         title="swarm settings",
         help="Edits the swarm settings: task history, heartbeat, certificates, snapshots, autolock.",
-        group="Program",
         verb="settings",
-        changes=True,
-        when=_is_manager,
         run=OpensForm("swarm-update"),
     ),
-    ActionSpec(
+    _manage(
         id="swarm.ca",
         title="rotate CA",
         help="Rotates the root CA of the swarm, to a generated one or your own.",
-        group="Program",
         verb="ca",
-        changes=True,
-        when=_is_manager,
         run=OpensForm("swarm-ca"),
     ),
-    ActionSpec(
+    program_command(
         id="swarm.leave",
         title="leave",
         help="Makes this node leave the swarm; first shows the effect on quorum.",
-        group="Program",
         verb="leave",
         changes=True,
         when=_is_node,
-        run=_leave,
+        run=lambda context: context.ui.change(leave_line(context), targets=()),
     ),
 )

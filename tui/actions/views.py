@@ -14,12 +14,10 @@ from types import MappingProxyType
 from msgspec import Struct
 
 from backends.model import Kind
-from tui.tabs import MORE, TABS
-from tui.tabs import title as _title
+from tui.tabs import MORE, TABS, title
 
 #: Kinds of real objects. Rows with other keys (events, ports) represent only themselves.
 ALL_KINDS = frozenset(Kind) - {Kind.SWARM, Kind.ENGINE}
-_SERVICE = frozenset({Kind.SERVICE})
 _TRAFFIC = frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER})
 
 
@@ -37,19 +35,17 @@ class ViewSpec(Struct, frozen=True, kw_only=True):
     """Kinds of object that the view's rows can represent."""
 
 
-#: Pages whose title is not their id.
-_TITLES = {"yaml": "YAML", "help": "Keys"}
 _KEYS = {view: key for view, key, _, _ in TABS}
 
 
-def _view(id: str, description: str, aliases: str = "", kinds: frozenset[Kind] = frozenset()) -> ViewSpec:
+def _view(id: str, description: str, aliases: str = "", *kinds: Kind) -> ViewSpec:
     return ViewSpec(
         id=id,
-        title=_title(id),
+        title=title(id),
         description=description,
         aliases=tuple(aliases.split()),
         key=_KEYS.get(id, ""),
-        kinds=kinds,
+        kinds=frozenset(kinds),
     )
 
 
@@ -59,29 +55,30 @@ LISTS: tuple[ViewSpec, ...] = (
         "overview",
         "problems, quorum, nodes and services at a glance",
         "ov home",
-        frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NETWORK, Kind.STACK, Kind.SWARM}),
+        Kind.NODE,
+        Kind.SERVICE,
+        Kind.TASK,
+        Kind.CONTAINER,
+        Kind.NETWORK,
+        Kind.STACK,
+        Kind.SWARM,
     ),
-    _view("nodes", "list of nodes", "node no", frozenset({Kind.NODE})),
-    _view("services", "list of services", "svc service", frozenset({Kind.SERVICE})),
-    _view("tasks", "list of tasks", "task tsk", frozenset({Kind.TASK})),
-    _view("networks", "list of networks", "net network", frozenset({Kind.NETWORK})),
-    _view("containers", "list of containers", "ctr container ps", frozenset({Kind.CONTAINER})),
-    _view("stacks", "list of stacks", "stk stack", frozenset({Kind.STACK, Kind.PROJECT})),
-    _view(
-        "topology",
-        "networks and their services, and who can reach whom",
-        "topo map",
-        frozenset({Kind.SERVICE, Kind.NETWORK}),
-    ),
-    _view("events", "recent events", "ev event", ALL_KINDS),
-    _view("volumes", "list of volumes", "vol volume", frozenset({Kind.VOLUME})),
-    _view("images", "list of images", "img", frozenset({Kind.IMAGE})),
-    _view("configs", "list of configs", "cfg config", frozenset({Kind.CONFIG})),
-    _view("secrets", "list of secrets", "sec secret", frozenset({Kind.SECRET})),
-    _view("ports", "published ports and conflicts", "port", _TRAFFIC),
-    _view("tree", "stacks and services with their resources", "", ALL_KINDS),
-    _view("grid", "nodes, with a symbol for each task", "", frozenset({Kind.NODE})),
-    _view("rollouts", "services that are updating, paused, rolled back or recently changed", "", _SERVICE),
+    _view("nodes", "list of nodes", "node no", Kind.NODE),
+    _view("services", "list of services", "svc service", Kind.SERVICE),
+    _view("tasks", "list of tasks", "task tsk", Kind.TASK),
+    _view("networks", "list of networks", "net network", Kind.NETWORK),
+    _view("containers", "list of containers", "ctr container ps", Kind.CONTAINER),
+    _view("stacks", "list of stacks", "stk stack", Kind.STACK, Kind.PROJECT),
+    _view("topology", "networks and their services, and who can reach whom", "topo map", Kind.SERVICE, Kind.NETWORK),
+    _view("events", "recent events", "ev event", *ALL_KINDS),
+    _view("volumes", "list of volumes", "vol volume", Kind.VOLUME),
+    _view("images", "list of images", "img", Kind.IMAGE),
+    _view("configs", "list of configs", "cfg config", Kind.CONFIG),
+    _view("secrets", "list of secrets", "sec secret", Kind.SECRET),
+    _view("ports", "published ports and conflicts", "port", *_TRAFFIC),
+    _view("tree", "stacks and services with their resources", "", *ALL_KINDS),
+    _view("grid", "nodes, with a symbol for each task", "", Kind.NODE),
+    _view("rollouts", "services that are updating, paused, rolled back or recently changed", "", Kind.SERVICE),
 )
 
 #: IDs of the views that ``0`` cycles through, in order.
@@ -89,43 +86,38 @@ MORE_IDS: tuple[str, ...] = tuple(view for view, _ in MORE)
 
 #: Lists without a tab, reached by drill-down or command.
 INNER: tuple[ViewSpec, ...] = (
-    _view("endpoints", "endpoints of a network", "", _TRAFFIC),
-    _view("rollout", "one rollout, replica by replica", "", frozenset({Kind.TASK})),
-    _view("traffic", "observed connections", "", _TRAFFIC | {Kind.NODE}),
+    _view("endpoints", "endpoints of a network", "", *_TRAFFIC),
+    _view("rollout", "one rollout, replica by replica", "", Kind.TASK),
+    _view("traffic", "observed connections", "", *_TRAFFIC, Kind.NODE),
     _view("capture", "packets of containers"),
     _view("names", "DNS names of a container, and how they resolve"),
     _view("journal", "your dnet-tui changes"),
     _view("doctor", "network problems on all nodes"),
-    _view(
-        "alarms",
-        "fired alarms and alarm rules",
-        "",
-        frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK}),
-    ),
+    _view("alarms", "fired alarms and alarm rules", "", Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK),
     _view("files", "files of a container or volume"),
-    _view("top", "busiest containers of the whole swarm", "", frozenset({Kind.CONTAINER, Kind.TASK})),
+    _view("top", "busiest containers of the whole swarm", "", Kind.CONTAINER, Kind.TASK),
     _view("forwards", "container ports forwarded to this machine"),
-    _view("disk", "docker's disk usage on every node", "", frozenset({Kind.NODE})),
+    _view("disk", "docker's disk usage on every node", "", Kind.NODE),
 )
 
 #: Pages: text or a table about one subject; ``esc`` goes back.
 PAGES: tuple[ViewSpec, ...] = (
-    _view("describe", "description of an object", "", ALL_KINDS),
-    _view("inside", "processes and changed files of a container", "", frozenset({Kind.CONTAINER})),
-    _view("layers", "layers of an image", "", frozenset({Kind.IMAGE})),
-    _view("yaml", "all fields of an object", "", ALL_KINDS),
-    _view("logs", "log of a container, task or service", "", _TRAFFIC),
-    _view("trace", "every hop from source to destination", "", _TRAFFIC | {Kind.NODE}),
-    _view("why", "cause of a failure or pending task", "", frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK})),
-    _view("all", "command output of all replicas or nodes", "", frozenset({Kind.SERVICE})),
-    _view("reach", "SSH connection and settings of a node", "", frozenset({Kind.NODE})),
+    _view("describe", "description of an object", "", *ALL_KINDS),
+    _view("inside", "processes and changed files of a container", "", Kind.CONTAINER),
+    _view("layers", "layers of an image", "", Kind.IMAGE),
+    _view("yaml", "all fields of an object", "", *ALL_KINDS),
+    _view("logs", "log of a container, task or service", "", *_TRAFFIC),
+    _view("trace", "every hop from source to destination", "", *_TRAFFIC, Kind.NODE),
+    _view("why", "cause of a failure or pending task", "", Kind.NODE, Kind.SERVICE, Kind.TASK),
+    _view("all", "command output of all replicas or nodes", "", Kind.SERVICE),
+    _view("reach", "SSH connection and settings of a node", "", Kind.NODE),
     _view("join", "machines that join the swarm"),
     _view("tokens", "join tokens, unlock key and settings of the swarm"),
     _view("unlock", "unlock a locked swarm"),
     _view("help", "keys that work here"),
     _view("info", "engine and swarm information"),
     _view("drivers", "network drivers and the container network model"),
-    _view("form", "create/edit form", "", frozenset({Kind.SERVICE, Kind.NETWORK, Kind.NODE, Kind.CONTAINER})),
+    _view("form", "create/edit form", "", Kind.SERVICE, Kind.NETWORK, Kind.NODE, Kind.CONTAINER),
     _view("contexts", "docker contexts"),
 )
 
@@ -139,9 +131,3 @@ TABLE_IDS = LIST_IDS - {"overview", "topology"}
 PAGE_IDS = frozenset(view.id for view in PAGES)
 #: IDs of the text pages, searchable with ``/``, ``n`` and ``N``.
 TEXT_IDS = frozenset({"yaml", "logs", "describe", "inside", "layers", "why", "all", "trace"})
-
-
-def title(view: str) -> str:
-    """Returns the title of a list or page, such as ``Services`` for ``services``. Accepts unknown IDs too."""
-    spec = VIEWS.get(view)
-    return spec.title if spec else _title(view)

@@ -249,12 +249,8 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
         rows += _finding_rows(finding, form.values.get(field.name, ()), size, max_rows, accept_hint)
     if offer is not None and not findings:
         rows += _text(size, f"{key} use {offer.label}", "muted", 1)
-    if (
-        active
-        and not findings
-        and field.input_type is InputType.LIST
-        and any(map(_TWO_IN_ONE, form.values.get(field.name, ())))
-    ):
+    values = form.values.get(field.name, ())
+    if active and not findings and field.input_type is InputType.LIST and any(map(_TWO_IN_ONE, values)):
         rows += _text(size, "read as one value: separate values with a comma and a space", "muted", 2)
     if form.changed(field.name) and not field.spec.lines:
         old = form.saved.get(field.name, ())

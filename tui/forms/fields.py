@@ -251,16 +251,6 @@ def arguments(spec: FormSpec) -> tuple[Field, ...]:
         source = verb.sources[min(number, len(verb.sources) - 1)] if verb.sources else Source.NONE
         shape = InputType.WORDS if verb.max_args is None and number == count - 1 else InputType.TEXT
         label = field_spec.label or _label_from_name(name)
-        fields.append(
-            Field(
-                name,
-                label,
-                field_spec.section,
-                shape,
-                field_spec,
-                None,
-                source,
-                field_spec.required and number < verb.min_args,
-            )
-        )
+        required = field_spec.required and number < verb.min_args
+        fields.append(Field(name, label, field_spec.section, shape, field_spec, None, source, required))
     return tuple(fields)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from tui.actions.line.command import LineContext
 from tui.actions.line.complete_change import docker_start
+from tui.actions.line.context import LineContext
 from tui.locations import Location
 
 
@@ -22,7 +22,7 @@ def has_form(text: str) -> bool:
     from tui.forms.registry import BY_SUBCOMMAND
 
     words = _words(text[docker_start(text)[0] :])
-    return len(words) == 2 and (words[0], words[1]) in BY_SUBCOMMAND
+    return words in BY_SUBCOMMAND
 
 
 def form_location_of(text: str, line_ctx: LineContext) -> Location | str:
@@ -38,7 +38,7 @@ def form_location_of(text: str, line_ctx: LineContext) -> Location | str:
     if "docker" not in line.split()[:4]:
         line = f"docker {line}"
     words = _words(line)
-    name = BY_SUBCOMMAND.get((words[0], words[1])) if len(words) == 2 else None
+    name = BY_SUBCOMMAND.get(words)
     if name is None:
         return "This command cannot be edited in a form."
     engine = line_ctx.snapshot.engine

@@ -34,15 +34,20 @@ def quiet(text: str) -> Line:
     return ((text, "muted"),)
 
 
-def free_hint(name: str, if_empty: str = "") -> FieldHint:
-    """Returns the hint for a field whose value must be unique: ``✓ free`` if it is valid, or ``if_empty``."""
+def free_hint(name: str, if_empty: str = "", if_valid: str = "free") -> FieldHint:
+    """Returns the hint for a field that is checked against others: ``✓ free`` if it is valid, or ``if_empty``."""
 
     def hint(view: FormView) -> Line | None:
         if if_empty and not view.list(name):
             return quiet(if_empty)
-        return good("free") if view.is_valid(name) else None
+        return good(if_valid) if view.is_valid(name) else None
 
     return hint
+
+
+def and_more(total: int, shown: int) -> list[Line]:
+    """Returns the line that ends a truncated list, such as ``and 3 more``; no line if nothing is left out."""
+    return [quiet(f"and {total - shown} more")] if total > shown else []
 
 
 def restarts(tasks: int, how: str) -> Line:

@@ -366,12 +366,8 @@ class Form:
         field only from its first or last row.
         """
         field = self.field
-        if (
-            rows
-            and field is not None
-            and field.input_type is InputType.LINES
-            and (edit := self.edit.to_line(by)) is not None
-        ):
+        multi_line = field is not None and field.input_type is InputType.LINES
+        if rows and multi_line and (edit := self.edit.to_line(by)) is not None:
             self.edit = edit
             return
         if rows and field is not None and 0 <= self.row + by < len(self.rows_of(field)):

@@ -214,8 +214,6 @@ class TargetEngine:
 class EditCallbacks:
     """Callbacks of a form that edits an existing object."""
 
-    build: Callable[[FormView, Request], Request | tuple[FlagError, ...]] | None = None
-    """Builds the update request from the differences between the original object and the current field values."""
     specs: Callable[[FormView, Request], tuple[Any, Any] | None] | None = None
     """Returns the edited object's Docker spec before and after the edit, for validation; ``None`` if either is unknown.
     """
@@ -287,7 +285,7 @@ class FormSpec:
     edit: EditCallbacks | None = None
     """Set if the form edits an existing object."""
     build: Callable[[FormView, Request], Request | tuple[FlagError, ...]] | None = None
-    """Builds the final request, for create forms that send more than the request built from the fields."""
+    """Builds the request to send from that of the fields: a sequence of requests, or an edit form's update."""
     for_cluster: Callable[[FormSpec, Snapshot], FormSpec] = lambda spec, _: spec
     """Adds fields that depend on the cluster when the form opens, such as one per node."""
 

@@ -66,9 +66,8 @@ def validate(view: FormView) -> Validation:
     view = replace(view, request=built.request if not errors else None, memo={})
     if view.request is not None:
         checked = view.request
-        make = spec.edit.build if spec.edit is not None else spec.build
-        if make is not None:
-            update = make(view, view.request)
+        if spec.build is not None:
+            update = spec.build(view, view.request)
             if isinstance(update, tuple):
                 sent, refused = None, update
             else:
@@ -109,11 +108,8 @@ def _bad_values(view: FormView, fields: Mapping[str, Field]) -> Iterator[tuple[s
         for number, text in enumerate(texts):
             problem = value_error(flag, text) or _not_a_choice(field, text)
             if problem is not None:
-                yield (
-                    name,
-                    number,
-                    Diagnostic(_short(problem, flag.display_name), name, Severity.ERROR, problem.suggestion),
-                )
+                message = _short(problem, flag.display_name)
+                yield name, number, Diagnostic(message, name, Severity.ERROR, problem.suggestion)
 
 
 def _short(problem: FlagError, spelled: str) -> str:
@@ -128,14 +124,10 @@ def _short(problem: FlagError, spelled: str) -> str:
 
 def _not_a_choice(field: Field, text: str) -> FlagError | None:
     flag = field.flag
-    if (
-        flag is None
-        or field.input_type is not InputType.CHOICE
-        or not flag.choices
-        or {text, text.lower()} & {*flag.choices}
-    ):
+    choices = flag.choices if flag is not None and field.input_type is InputType.CHOICE else ()
+    if not choices or {text, text.lower()} & {*choices}:
         return None
-    return FlagError(f"{text} is not a valid value", flag.name, suggestion=", ".join(flag.choices))
+    return FlagError(f"{text} is not a valid value", field.name, suggestion=", ".join(choices))
 
 
 def _without(view: FormView, values: Values, names: Iterable[str]) -> dict[str, tuple[str, ...]]:

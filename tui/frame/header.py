@@ -217,8 +217,6 @@ def _connection_problem(ctx: RenderContext, session: Session | Banner, state: Sc
             return line((f" {fail} ", "err"), ("permission denied", "err bold"))
         case ScreenState.UNREACHABLE:
             return line((f" {fail} ", "err"), ("no engine", "err bold"), (f" at {where}", "muted"))
-        case _:
-            pass
     text = f" for {_since(ctx, link)}; {states.as_clause(link.problem) or where}"
     if link.next_try is not None:
         left = link.next_try - ctx.now

@@ -35,8 +35,11 @@ class Layout(Struct, frozen=True):
     only_detail: bool = False
     """Whether the detail pane replaces the list."""
     tabs: bool = True
-    classes: frozenset[str] = frozenset()
-    """CSS classes of the screen: ``-narrow``, ``-list-over``, ``-wide``, ``-huge``, ``-short``, ``-low``."""
+
+    @property
+    def classes(self) -> frozenset[str]:
+        """CSS classes of the screen: ``-low`` hides the tab bar."""
+        return frozenset() if self.tabs else frozenset({"-low"})
 
 
 def layout(width: int, height: int, detail: str = "normal") -> Layout:
@@ -44,20 +47,7 @@ def layout(width: int, height: int, detail: str = "normal") -> Layout:
 
     ``detail`` is the size of the detail pane: ``normal``, ``bigger`` or ``off``.
     """
-    classes: set[str] = set()
-    if width < 80:
-        classes.add("-narrow")
-    elif width < 120:
-        classes.add("-list-over")
-    else:
-        classes.add("-wide")
-        if width >= 200:
-            classes.add("-huge")
-    if height < 24:
-        classes.add("-short")
     tabs = height >= 15
-    if not tabs:
-        classes.add("-low")
     # Subtract the header, tab bar and footer; the rest holds the panes and their rules.
     body = height - 2 - (1 if tabs else 0)
 
@@ -85,7 +75,7 @@ def layout(width: int, height: int, detail: str = "normal") -> Layout:
             detail_height, only_detail = 0, True
     else:
         only_detail = detail == "bigger"
-    return Layout(detail_width, detail_height, events, only_detail, tabs, frozenset(classes))
+    return Layout(detail_width, detail_height, events, only_detail, tabs)
 
 
 def list_areas(width: int, height: int, shape: Layout, events: int, detail: bool = True) -> dict[str, Area]:

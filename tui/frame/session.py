@@ -90,38 +90,30 @@ class SessionFactory(Protocol):
     @property
     def history(self) -> CommandHistory:
         """History of the ``:`` command line, including earlier runs of dnet-tui."""
-        ...
 
     @property
     def tools_image(self) -> str:
         """Image that provides the tools for a debug shell; empty to use the node's own programs."""
-        ...
 
     @property
     def columns(self) -> Mapping[str, Sequence[str]]:
         """The user's custom columns, by view name."""
-        ...
 
     @property
     def alarms(self) -> AlarmSettings:
         """The user's alarm settings."""
-        ...
 
     def context(self, name: str) -> Session:
         """Creates a session (a connection to a swarm) for the Docker context ``name``.
 
         Raises ``backends.errors.BackendError`` if the context is unusable.
         """
-        ...
 
     def demo(self, reason: str = "") -> Session:
         """Creates a session on the built-in simulated swarm."""
-        ...
 
     def theme(self, name: str) -> ColorMode:
         """Returns a theme by name. Raises ``ValueError`` if it is unknown."""
-        ...
 
     def contexts(self) -> Sequence[ContextRow]:
         """Returns all Docker contexts."""
-        ...

@@ -6,13 +6,13 @@ Each has a message, details and key hints. Does no I/O.
 from __future__ import annotations
 
 from collections.abc import Sequence, Set
-from enum import Enum
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
 from backends.model import Kind, LinkState, Node, Snapshot
 from backends.quoting import command_line
+from backends.state.wording import times
 from tui import tabs
 from tui.render import RenderContext
 from tui.text import hints
@@ -25,21 +25,8 @@ if TYPE_CHECKING:
     from tui.frame.session import Session
 
 
-class ScreenState(Enum):
-    CONNECTING = "connecting"
-    LIVE = "live"
-    STALE = "stale"
-    DENIED = "denied"
-    UNREACHABLE = "unreachable"
-
-
-_STATE_BY_LINK = {
-    LinkState.CONNECTING: ScreenState.CONNECTING,
-    LinkState.LIVE: ScreenState.LIVE,
-    LinkState.STALE: ScreenState.STALE,
-    LinkState.DENIED: ScreenState.DENIED,
-    LinkState.UNREACHABLE: ScreenState.UNREACHABLE,
-}
+#: What ``state_of`` returns.
+ScreenState = LinkState
 
 
 def state_of(snapshot: Snapshot) -> ScreenState:
@@ -50,7 +37,7 @@ def state_of(snapshot: Snapshot) -> ScreenState:
     link = snapshot.link
     if link.state is LinkState.CONNECTING and link.problem and not link.fresh:
         return ScreenState.UNREACHABLE
-    return _STATE_BY_LINK[link.state]
+    return link.state
 
 
 class FullPageError(Struct, frozen=True):
@@ -83,7 +70,7 @@ def _error_page(title: str, ctx: RenderContext, session: Session, width: int) ->
         # Otherwise it is the name of an unknown context, not an address.
         lines += [line("  ", (text, "muted")) for text in wrap(f"Endpoint: {endpoint}.", room)]
     lines.append(BLANK)
-    commands = [(text, command) for text, command in _suggestions(link.hint)]
+    commands = _suggestions(link.hint)
     label = max((len(text) for text, _ in commands), default=0) + 2
     for number, (text, command) in enumerate(commands, 1):
         head = line("  ", (str(number), "strong bold"), "  ", (text + ":").ljust(label))
@@ -95,7 +82,7 @@ def _error_page(title: str, ctx: RenderContext, session: Session, width: int) ->
     if link.next_try is not None:
         left = max(0.0, link.next_try - ctx.now)
         when = f"retry in {duration(int(left))}" if left >= 1 else "retrying now"
-        lines.append(line("  ", (f"Tried {_times(link.attempt)}; {when}.", "muted")))
+        lines.append(line("  ", (f"Tried {times(max(1, link.attempt))}; {when}.", "muted")))
     elif link.state is LinkState.UNREACHABLE and link.attempt:
         again = f"{ctx.hint('ctrl+r')} to retry"
         lines.append(line("  ", (f"No automatic retry; {again}.", "muted")))
@@ -120,10 +107,6 @@ def _suggestions(hint: str) -> list[tuple[str, str]]:
     suggestions.append(("Connect to another machine over SSH", "dnet-tui -H ssh://USER@MANAGER"))
     suggestions.append(("Try the demo without an engine", "dnet-tui --demo"))
     return suggestions
-
-
-def _times(count: int) -> str:
-    return {0: "once", 1: "once", 2: "twice"}.get(count, f"{count} times")
 
 
 def notice(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]:
@@ -185,7 +168,6 @@ def not_a_manager(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]
     if view == "stacks" and not snapshot.in_swarm:
         return ()  # its compose projects are listed
     room = max(20, min(90, width - 8))
-    sign = sym("look") + " "
     view_title = tabs.title(view)
     if not snapshot.in_swarm:
         head = f"{engine.name or 'This engine'} is not part of a swarm: it has no {view_title.lower()}."
@@ -207,20 +189,15 @@ def not_a_manager(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]
         rest = [
             f"Press {ctx.hint('^n')} to enter the unlock key; until then this node is not a manager and runs no tasks."
         ]
-    lines: list[Line] = [BLANK, *_with_sign(sign, head, room)]
+    lines: list[Line] = [BLANK]
+    for index, row in enumerate(wrap(head, room)):
+        lines.append(line("  ", (sym("look") + " " if index == 0 else "  ", "warn"), (row, "strong bold")))
     lines += [line("    ", (text, "")) for part in rest for text in wrap(part, room)]
     pairs: tuple[tuple[str, str], ...] = (("6", "containers"), ("5", "networks"), (":ctx", "switch context"))
     if not snapshot.in_swarm or engine.swarm.state == "locked":
         pairs = ((ctx.hint("^n"), "start a swarm" if not snapshot.in_swarm else "unlock"), *pairs)
     lines += [BLANK, line("    ", hints.keys(*pairs))]
     return tuple(lines)
-
-
-def _with_sign(sign: str, text: str, room: int) -> list[Line]:
-    return [
-        line("  ", (sign if index == 0 else "  ", "warn"), (row, "strong bold"))
-        for index, row in enumerate(wrap(text, room))
-    ]
 
 
 def no_quorum(ctx: RenderContext, width: int) -> tuple[Line, ...]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping
 
 from msgspec import Struct
@@ -35,7 +36,6 @@ class Tally(Struct):
     _last: Counts = Counts()
 
     def count(self, snapshot: Snapshot, now: float) -> Counts:
-        """Counts the nodes and services that are failing, degraded or changing at ``now`` (seconds since the epoch)."""
         services = services_health(snapshot, now)
         if self._inputs[0] is not services or self._inputs[1] is not snapshot.nodes:
             self._inputs = (services, snapshot.nodes)
@@ -47,9 +47,7 @@ class Tally(Struct):
 
 
 def _count_notable(states: Iterable[str]) -> tuple[tuple[str, str, int], ...]:
-    counts: dict[str, int] = {}
-    for state in states:
-        counts[state] = counts.get(state, 0) + 1
+    counts = Counter(states)
     notable = [(word, str(severity(word)), count) for word, count in counts.items() if severity(word) in _NOTABLE]
     return tuple(sorted(notable, key=lambda item: (rank(item[0]), item[0])))
 

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from backends.model import Key, Kind, Snapshot
+from backends.model import Snapshot
 from tui import tabs
-from tui.details.container import container_name
-from tui.details.objects import name_of
+from tui.details.objects import short_name
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.tables.spec import TableSpec
@@ -16,8 +15,6 @@ from tui.text.line_edit import LineEdit
 from tui.text.span import Line, Span, line
 from tui.text.symbols import sym
 
-_LIST_OF = {kind: f"{kind.value}s" for kind in Kind}
-
 
 def path(snapshot: Snapshot, location: Location, title: str) -> Line:
     """Returns the breadcrumb, such as ``Services › shop_worker › tasks``."""
@@ -25,11 +22,9 @@ def path(snapshot: Snapshot, location: Location, title: str) -> Line:
     if not location.scope:
         # A list narrowed by an argument, such as the networks of a driver.
         return ((title, ""), step, (location.argument, "")) if location.argument else ((title, ""),)
-    first: Key = location.scope[0]
-    parts: list[Span] = [(tabs.title(_LIST_OF[first.kind]), "muted")]
+    parts: list[Span] = [(tabs.title(f"{location.scope[0].kind.value}s"), "muted")]
     for key in location.scope:
-        container = snapshot.containers.get(key.id)
-        parts += [step, (container_name(container, snapshot) if container else name_of(snapshot, key), "muted")]
+        parts += [step, (short_name(snapshot, key), "muted")]
     if location.others:
         parts.append((f" and {len(location.others)} more", "muted"))
     return (*parts, step, (location.argument or title.lower(), ""))

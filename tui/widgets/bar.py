@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from textual import events
 from textual.message import Message
@@ -18,12 +19,11 @@ class Bar(CachedWidget):
 
     DEFAULT_CSS = "Bar { width: 1fr; height: 1; }"
 
+    @dataclass
     class Clicked(Message):
         """Posted when a bar item that has an action is clicked."""
 
-        def __init__(self, act: str) -> None:
-            super().__init__()
-            self.act = act
+        act: str
 
     def __init__(self, base: str = "on_surf", *, id: str | None = None) -> None:
         super().__init__(id=id)

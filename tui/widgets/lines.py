@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from textual import events
 from textual.geometry import Region, Size
@@ -30,13 +31,12 @@ class LinesView(Scrolled, can_focus=True):
     class Resized(Message):
         """Posted when the view is resized, so that its owner renders the lines again for the new width."""
 
+    @dataclass
     class Clicked(Message):
         """Posted when a line is clicked; ``index`` is its position among all lines."""
 
-        def __init__(self, view: LinesView, index: int) -> None:
-            super().__init__()
-            self.view = view
-            self.index = index
+        view: LinesView
+        index: int
 
     def __init__(self, *, margin: int = 1, id: str | None = None) -> None:
         super().__init__(id=id)
@@ -103,8 +103,7 @@ class LinesView(Scrolled, can_focus=True):
     def move(self, step: str) -> None:
         """Scrolls by one step. Raises ``LookupError`` for an unknown step.
 
-        ``step`` is ``up``, ``down``, ``page-up``, ``page-down``, ``half-up``, ``half-down``, ``home``, ``end``,
-        ``left`` or ``right``.
+        ``step`` is ``up``, ``down``, ``page-up``, ``page-down``, ``home``, ``end``, ``left`` or ``right``.
         """
         by = lines_for_step(step, self._scroll.height)
         if by is not None:

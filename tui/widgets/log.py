@@ -22,10 +22,6 @@ class LogView(Scrolled, can_focus=True):
     class Followed(Message):
         """Posted when the view starts or stops following the end of the log."""
 
-        def __init__(self, view: LogView) -> None:
-            super().__init__()
-            self.view = view
-
     def __init__(self, *, id: str | None = None) -> None:
         super().__init__(id=id)
         self.buffer = LogBuffer()
@@ -101,7 +97,7 @@ class LogView(Scrolled, can_focus=True):
     def _set_follow(self, follow: bool) -> None:
         if follow != self.follow:
             self.follow = follow
-            self.post_message(self.Followed(self))
+            self.post_message(self.Followed())
 
     def _wheel(self, by: int) -> None:
         """Scrolls by ``by`` rows. Scrolling up stops following the log; reaching the end resumes it."""
@@ -131,7 +127,7 @@ class LogView(Scrolled, can_focus=True):
     def move(self, step: str) -> None:
         """Scrolls by one step, ignoring unknown steps.
 
-        ``step`` is ``up``, ``down``, ``page-up``, ``page-down``, ``half-up``, ``half-down``, ``home`` or ``end``.
+        ``step`` is ``up``, ``down``, ``page-up``, ``page-down``, ``home`` or ``end``.
         """
         by = lines_for_step(step, self.size.height)
         if by is not None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import cache
+
 from rich.segment import Segment
 from textual.strip import Strip
 from textual.widget import Widget
@@ -57,7 +59,9 @@ class Painter:
         return Strip([Segment(text, resolve(style)) for text, style in spans], cells)
 
 
-_DEFAULT: list[Painter] = []
+@cache
+def _default_painter() -> Painter:
+    return Painter(palette(ColorMode()))
 
 
 def painter_of(widget: Widget) -> Painter:
@@ -66,8 +70,4 @@ def painter_of(widget: Widget) -> Painter:
     If the widget's app has none, returns a default one with the dark theme.
     """
     painter = getattr(widget.app, "painter", None)
-    if isinstance(painter, Painter):
-        return painter
-    if not _DEFAULT:
-        _DEFAULT.append(Painter(palette(ColorMode())))
-    return _DEFAULT[0]
+    return painter if isinstance(painter, Painter) else _default_painter()

@@ -293,11 +293,8 @@ def render(
             out.append(measured.cells[len(out)])
             continue
         value = column.cell(row, ctx)
-        line: Line
-        if isinstance(value, str):
-            line = ((fit(value, size, column.align, column.truncate), ""),)
-        else:
-            line = fit(value, size, column.align, column.truncate)
+        fitted = fit(value, size, column.align, column.truncate)
+        line: Line = ((fitted, ""),) if isinstance(fitted, str) else fitted
         for text, _ in line:
             if ELLIPSIS in text and column.align != "r" and (full := line_width(_cell(column, row, ctx))) > size:
                 truncated.append((column.id, full))

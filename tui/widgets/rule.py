@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 
 from msgspec import Struct
 from textual.message import Message
@@ -30,12 +31,11 @@ class TitleRule(CachedWidget):
 
     DEFAULT_CSS = "TitleRule { width: 1fr; height: 1; }"
 
+    @dataclass
     class Clicked(Message):
         """Posted when the title bar is clicked."""
 
-        def __init__(self, rule: TitleRule) -> None:
-            super().__init__()
-            self.rule = rule
+        rule: TitleRule
 
     def __init__(self, *, id: str | None = None) -> None:
         super().__init__(id=id)

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 from textual import events
 
 from tui.widgets.cached import CachedWidget
@@ -25,17 +23,9 @@ MOVES = {
 
 
 def lines_for_step(step: str, height: int) -> int | None:
-    """Returns the number of lines that ``step`` scrolls by.
-
-    Returns ``None`` unless ``step`` is ``up``, ``down``, ``page-up``, ``page-down``, ``half-up`` or ``half-down``.
-    """
-    sizes: Sequence[tuple[str, int]] = (("", 1), ("page-", max(1, height - 1)), ("half-", max(1, height // 2)))
-    for prefix, size in sizes:
-        if step == f"{prefix}up":
-            return -size
-        if step == f"{prefix}down":
-            return size
-    return None
+    """Returns the number of lines that ``step`` scrolls by; ``None`` unless it moves by a line or a page."""
+    page = max(1, height - 1)
+    return {"up": -1, "down": 1, "page-up": -page, "page-down": page}.get(step)
 
 
 class Scrolled(CachedWidget):

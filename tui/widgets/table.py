@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Collection, Iterable, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from msgspec.structs import replace
@@ -45,27 +46,24 @@ class ResourceTable(Scrolled, can_focus=True):
     DEFAULT_CSS = "ResourceTable { width: 1fr; height: 1fr; }"
     BAR_TOP = 1
 
+    @dataclass
     class RowHighlighted(Message):
         """Posted when the cursor moves to another row. ``key`` is ``None`` if no row is selected."""
 
-        def __init__(self, key: Key | None) -> None:
-            super().__init__()
-            self.key = key
+        key: Key | None
 
+    @dataclass
     class RowSelected(Message):
         """Posted when a row is opened with Enter or a double click."""
 
-        def __init__(self, key: Key) -> None:
-            super().__init__()
-            self.key = key
+        key: Key
 
+    @dataclass
     class Sorted(Message):
         """Posted when the sort column or direction changes."""
 
-        def __init__(self, column: str, reverse: bool) -> None:
-            super().__init__()
-            self.column = column
-            self.reverse = reverse
+        column: str
+        reverse: bool
 
     class Counted(Message):
         """Posted when the number of shown, total or marked rows changes, so that the title can be updated."""
@@ -300,7 +298,7 @@ class ResourceTable(Scrolled, can_focus=True):
     def move(self, step: str) -> None:
         """Moves the cursor by one step. Raises ``LookupError`` for an unknown step.
 
-        ``step`` is ``up``, ``down``, ``page-up``, ``page-down``, ``half-up``, ``half-down``, ``home`` or ``end``.
+        ``step`` is ``up``, ``down``, ``page-up``, ``page-down``, ``home`` or ``end``.
         """
         table = self._table
         count = len(table.model.order)

@@ -411,12 +411,8 @@ class TableLayout:
             changed = highlight[0] if highlight is not None and highlight[1] > clock else _NO_CELLS
             lines: list[Painted] = [(line, "") for line in self._headings.get(index, ())]
             is_plain = not current and mark is _NO_SPAN and not changed
-            lines.append(
-                (
-                    block.plain_line if is_plain else rows.first_line(block, bar, mark, name, view.highlight, changed),
-                    base,
-                )
-            )
+            first = block.plain_line if is_plain else rows.first_line(block, bar, mark, name, view.highlight, changed)
+            lines.append((first, base))
             for line in block.extra_lines if self._is_open(key) else ():
                 lines.append(((bar, (shift[1:], ""), *line), base))
             out += lines[first_line - self.row_lines.start(index) :] if not out else lines
@@ -435,9 +431,7 @@ class TableLayout:
             hidden_note = f"{hidden:,} {'is' if hidden == 1 else 'are'} hidden"
             if view.filter_text:
                 title = f"Nothing matches /{view.filter_text}."
-                hint = "  ".join(
-                    filter(None, (view.hint, f"{hidden_note[:1].upper()}{hidden_note[1:]}; esc clears the filter."))
-                )
+                hint = "  ".join(filter(None, (view.hint, f"{hidden_note}; esc clears the filter.")))
             elif self.model.faults:
                 title, hint = "No problems found.", f"{hidden_note}; f2 shows all."
             else:
@@ -450,8 +444,5 @@ class TableLayout:
         return [((), "")] * top + [(line, "") for line in lines]
 
     def _notice(self, notice: Sequence[Line]) -> list[Painted]:
-        body: list[Painted] = []
-        for line in notice:
-            for part in wrap_line(line, max(10, self.width - rows.LEFT - rows.RIGHT)):
-                body.append(((("  ", ""), *part), ""))
-        return body
+        room = max(10, self.width - rows.LEFT - rows.RIGHT)
+        return [((("  ", ""), *part), "") for line in notice for part in wrap_line(line, room)]

@@ -2,25 +2,18 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Mapping, Sequence
 
 from backends.model import Kind, Snapshot
 from backends.state.projects import is_standalone
-from tui.actions.views import VIEWS
-from tui.text.span import Line
-
-if TYPE_CHECKING:
-    pass
-
-
-from collections.abc import Mapping, Sequence
-
 from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.keys.modes import is_typed
 from tui.actions.keys.names import display
 from tui.actions.spec import ActionContext, ActionSpec
+from tui.actions.views import VIEWS
+from tui.text.fit import line_width
 from tui.text.fit import width as cells
-from tui.text.span import Span
+from tui.text.span import Line, Span
 
 #: Maximum number of key hints.
 MAX_HINTS = 8
@@ -56,26 +49,26 @@ def footer(
     """
     gap = "   " if width >= _WIDE else "  "
     right = _right_hints(keymap)
-    room = width - 1 - _width(right) - 2
+    room = width - 1 - line_width(right) - 2
     shown = [
         (action, availability(action, context) is True)
         for action in footer_actions(keymap, context, kind=kind, pane=pane)
     ]
     # Reserve space for "back"; it is hidden at the top level.
     back = [_hint(action, True) for action, applies in shown if action.id == "back" and applies]
-    room -= sum(_width(words) + len(gap) for words in back)
+    room -= sum(line_width(words) + len(gap) for words in back)
     parts: list[list[Span]] = []
     used = 0
     for action, applies in shown:
         hint = _hint(action, applies)
-        needed = _width(hint) + len(gap)
+        needed = line_width(hint) + len(gap)
         if action.id != "back" and used + needed <= room and len(parts) + len(back) < MAX_HINTS:
             parts.append(hint)
             used += needed
     left: list[Span] = [(" ", "")]
     for number, hint in enumerate((*parts, *back)):
         left += [*([(gap, "")] if number else []), *hint]
-    pad = width - _width(left) - _width(right)
+    pad = width - line_width(left) - line_width(right)
     return (*left, (" " * pad, ""), *right) if pad > 0 else tuple(left)
 
 
@@ -143,15 +136,11 @@ def _hint(action: ActionSpec, applies: bool) -> list[Span]:
 
 def _right_hints(keymap: Keymap) -> list[Span]:
     spans: list[Span] = []
-    for ident, label in (("command", "command"), ("help", "help")):
-        key = keymap.key(ident)
+    for label in ("command", "help"):
+        key = keymap.key(label)
         if key:
             spans += [*([("  ", "")] if spans else []), (key, "strong bold"), (f" {label}", "muted")]
     return [*spans, (" ", "")]
-
-
-def _width(spans: Sequence[Span]) -> int:
-    return sum(cells(text) for text, _ in spans)
 
 
 def only_kind(view: str, snapshot: Snapshot) -> Kind | None:

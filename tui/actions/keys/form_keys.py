@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from tui.actions.keys.modes import mode_action
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 
@@ -14,21 +16,21 @@ def _is_edit_form(context: ActionContext) -> Applies:
     return True if context.ui.is_edit_form(name) else "only available when editing"
 
 
-_LIST, _FIND = "choose", "choose"
+_form = partial(mode_action, "form")
+_list = partial(mode_action, "form.list")
+_find = partial(mode_action, "form.find")
+_CHOOSE = "choose"
 FORM_KEYS: tuple[ActionSpec, ...] = (
-    mode_action("form", "next", "next field", "Goes to the next field.", "tab", short="next", footer=1),
-    mode_action("form", "previous", "previous field", "Goes to the previous field.", "shift+tab"),
-    mode_action("form", "down", "down", "Goes to the next row of the field, else to the next field.", "down"),
-    mode_action("form", "up", "up", "Goes to the previous row of the field, else to the previous field.", "up"),
-    mode_action("form", "enter", "next row", "Goes to the next row or field; presses a button.", "enter"),
-    mode_action(
-        "form", "section", "next section", "Shows the next section of the form.", "f4", short="section", footer=2
-    ),
-    mode_action("form", "section-before", "previous section", "Shows the previous section.", "f3"),
-    mode_action("form", "find", "find a field", "Finds a field by its name, flag or help.", "ctrl+f"),
-    mode_action("form", "values", "values", "Lists the possible values of the field.", "ctrl+space"),
-    mode_action(
-        "form",
+    _form("next", "next field", "Goes to the next field.", "tab", short="next", footer=1),
+    _form("previous", "previous field", "Goes to the previous field.", "shift+tab"),
+    _form("down", "down", "Goes to the next row of the field, else to the next field.", "down"),
+    _form("up", "up", "Goes to the previous row of the field, else to the previous field.", "up"),
+    _form("enter", "next row", "Goes to the next row or field; presses a button.", "enter"),
+    _form("section", "next section", "Shows the next section of the form.", "f4", short="section", footer=2),
+    _form("section-before", "previous section", "Shows the previous section.", "f3"),
+    _form("find", "find a field", "Finds a field by its name, flag or help.", "ctrl+f"),
+    _form("values", "values", "Lists the possible values of the field.", "ctrl+space"),
+    _form(
         "offer",
         "use suggestion",
         "Uses the value suggested below the field: a free port, a name, a subnet.",
@@ -36,50 +38,22 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
         short="suggestion",
         footer=3,
     ),
-    mode_action(
-        "form", "error", "next error", "Goes to the next field with an error.", "ctrl+g", short="error", footer=4
-    ),
-    mode_action(
-        "form",
-        "send",
-        "send",
-        "Submits the form: creates or updates the object.",
-        "ctrl+s",
-        footer=5,
-        changes=True,
-    ),
-    mode_action(
-        "form",
+    _form("error", "next error", "Goes to the next field with an error.", "ctrl+g", short="error", footer=4),
+    _form("send", "send", "Submits the form: creates or updates the object.", "ctrl+s", footer=5, changes=True),
+    _form(
         "editor",
         "open editor",
         "Opens the text of the form in your editor: $VISUAL, $EDITOR, else vi or nano.",
         "ctrl+x",
     ),
-    mode_action("form", "copy", "copy", "Copies the form's docker command to your clipboard.", "ctrl+y"),
-    mode_action("form", "text", "edit as text", "Puts the docker command of the form into the command line.", "ctrl+e"),
-    mode_action(
-        "form",
-        "as-read",
-        "reset field",
-        "Resets the field, or undoes a pasted command or a form reset.",
-        "ctrl+z",
-    ),
-    mode_action("form", "changed", "only changed", "Shows only changed fields, or all.", "ctrl+t", when=_is_edit_form),
-    mode_action("form", "anew", "reset form", "Resets the form.", "ctrl+n"),
-    mode_action(
-        "form", "read", "refresh", "Reloads the cluster data behind the form's suggestions and checks.", "ctrl+r"
-    ),
-    mode_action(
-        "form",
-        "about",
-        "field help",
-        "Shows or hides docker's help for the field.",
-        "f1",
-        short="about",
-        footer=6,
-    ),
-    mode_action(
-        "form",
+    _form("copy", "copy", "Copies the form's docker command to your clipboard.", "ctrl+y"),
+    _form("text", "edit as text", "Puts the docker command of the form into the command line.", "ctrl+e"),
+    _form("as-read", "reset field", "Resets the field, or undoes a pasted command or a form reset.", "ctrl+z"),
+    _form("changed", "only changed", "Shows only changed fields, or all.", "ctrl+t", when=_is_edit_form),
+    _form("anew", "reset form", "Resets the form.", "ctrl+n"),
+    _form("read", "refresh", "Reloads the cluster data behind the form's suggestions and checks.", "ctrl+r"),
+    _form("about", "field help", "Shows or hides docker's help for the field.", "f1", short="about", footer=6),
+    _form(
         "beside",
         "checks",
         "Switches between the fields and the validation results; a wide screen shows both.",
@@ -87,18 +61,16 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
         short="checks",
         footer=7,
     ),
-    mode_action("form", "side-down", "scroll down", "Scrolls the side panel, or the fields.", "pagedown"),
-    mode_action("form", "side-up", "scroll up", "Scrolls up.", "pageup"),
+    _form("side-down", "scroll down", "Scrolls the side panel, or the fields.", "pagedown"),
+    _form("side-up", "scroll up", "Scrolls up.", "pageup"),
     mode_action("form.checks", "checks-close", "fields", "Goes from the checks back to the fields.", "escape"),
-    mode_action("form.list", "list-down", "next", "Selects the next value.", "down", shared=_LIST),
-    mode_action("form.list", "list-up", "previous", "Selects the previous value.", "up", shared=_LIST),
+    _list("list-down", "next", "Selects the next value.", "down", shared=_CHOOSE),
+    _list("list-up", "previous", "Selects the previous value.", "up", shared=_CHOOSE),
     mode_action("form.chosen", "list-take", "accept", "Accepts the selected value.", "tab", "enter"),
-    mode_action("form.list", "list-close", "close", "Closes the list; the typed text stays.", "escape"),
+    _list("list-close", "close", "Closes the list; the typed text stays.", "escape"),
     mode_action("form.about", "about-close", "close", "Hides the field help.", "escape"),
-    mode_action("form.find", "find-down", "next", "Selects the next matching field.", "down", shared=_FIND, footer=1),
-    mode_action(
-        "form.find", "find-up", "previous", "Selects the previous matching field.", "up", shared=_FIND, footer=1
-    ),
-    mode_action("form.find", "find-go", "go to field", "Goes to the field.", "enter", "tab", footer=2),
-    mode_action("form.find", "find-close", "close", "Closes the search.", "escape", footer=3),
+    _find("find-down", "next", "Selects the next matching field.", "down", shared=_CHOOSE, footer=1),
+    _find("find-up", "previous", "Selects the previous matching field.", "up", shared=_CHOOSE, footer=1),
+    _find("find-go", "go to field", "Goes to the field.", "enter", "tab", footer=2),
+    _find("find-close", "close", "Closes the search.", "escape", footer=3),
 )

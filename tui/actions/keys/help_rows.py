@@ -9,9 +9,8 @@ from backends.model import Kind
 from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.keys.modes import GLOBAL_ACTIONS, INPUT_ONLY_VIEWS, MODES, is_typed
 from tui.actions.keys.names import display, normalize_key
-from tui.actions.line.filter import EXAMPLES
 from tui.actions.spec import ActionContext, ActionSpec, Applies
-from tui.actions.views import title
+from tui.tabs import title
 from tui.text.symbols import SYMBOLS
 
 #: Status symbols with their colour and meaning.
@@ -26,6 +25,20 @@ LEGEND: tuple[tuple[str, str, str], ...] = (
     ("unknown", "off", "unknown"),
     ("leader", "accent", "leader"),
     ("marked", "accent", "marked"),
+)
+
+#: Examples of the filters that ``tui.actions.line.filter`` compiles, with their meaning.
+FILTER_EXAMPLES: tuple[tuple[str, str], ...] = (
+    ("web", "contains “web”"),
+    ("web api", "contains both"),
+    ("!web", "does not contain “web”"),
+    ("~wbp", "fuzzy name match: these letters, in this order"),
+    ("web.*1$", "regular expression"),
+    ("state=failing", "field matches"),
+    ("node!=worker-1", "field does not match"),
+    ("label=tier=web", "label matches"),
+    ("cpu>50%", "above a value: cpu, mem, net, disk or a count column"),
+    ("mem>1g", "sizes in bytes, k, m, g or t"),
 )
 
 #: A shell receives every key. These are not actions, so they are listed here.
@@ -103,7 +116,7 @@ def help_groups(
     for name in ("Everywhere", "Views", "Panes", "List", "Program"):
         groups.append(HelpGroup(name, _rows([action for action in visible if action.heading == name], context, fold)))
     if view not in INPUT_ONLY_VIEWS:
-        groups.append(HelpGroup("Filter", tuple(HelpRow(example, meaning) for example, meaning in EXAMPLES)))
+        groups.append(HelpGroup("Filter", tuple(HelpRow(*example) for example in FILTER_EXAMPLES)))
         groups.append(HelpGroup("Shell", tuple(HelpRow(key, text) for key, text in SHELL_KEYS)))
     signs = tuple(HelpRow(SYMBOLS[name][ascii], text, style=style) for name, style, text in LEGEND)
     groups.append(HelpGroup("Symbols", signs))

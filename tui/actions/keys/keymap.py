@@ -14,8 +14,9 @@ from tui.actions.keys.modes import GLOBAL_ACTIONS, MODES, ModeKeys, is_typed, mo
 from tui.actions.keys.names import display, normalize_key, parse_key
 from tui.actions.keys.presets import PRESETS
 from tui.actions.spec import ActionContext, ActionSpec, Applies
-from tui.actions.views import LIST_IDS, VIEWS, title
+from tui.actions.views import LIST_IDS, VIEWS
 from tui.details.objects import name_of
+from tui.tabs import title
 from tui.text.spelling import nearest
 
 #: Action ID suffixes that name the kind of object rather than the operation.
@@ -93,15 +94,16 @@ class Keymap:
         """The user's ``:`` aliases and their expansions."""
         self.preset = preset if preset in PRESETS else "k9s"
         self.clashes: list[KeyConflict] = []
-        defaults = tuple(actions)
+        self.defaults = tuple(actions)
+        """The actions with their default keys."""
         bindings = {**PRESETS[self.preset], **(overrides or {})}
         if preset not in PRESETS:
             self.clashes.append(
                 KeyConflict("preset", f"Unknown keymap {preset}; the keymaps are {', '.join(PRESETS)}.")
             )
-        self.actions, conflicts = _apply_bindings(defaults, bindings)
+        self.actions, conflicts = _apply_bindings(self.defaults, bindings)
         self.clashes += conflicts
-        self._views: dict[str, dict[str, tuple[ActionSpec, ...]]] = {}
+        self._views: dict[str, dict[str, list[ActionSpec]]] = {}
         self.mode_keys = ModeKeys(self.actions)
         """Key bindings of pages such as forms, which take precedence over the application's keys."""
         self._global_keys = {
@@ -192,29 +194,21 @@ class Keymap:
 
     def key(self, action_id: str) -> str:
         """Returns an action's first key as the footer shows it; empty if it has none."""
-        for action in self.actions:
-            if action.id == action_id and action.keys:
-                return display(action.keys[0])
-        return ""
+        action = self.by_id(action_id)
+        return display(action.keys[0]) if action is not None and action.keys else ""
 
     def by_id(self, action_id: str) -> ActionSpec | None:
         return next((action for action in self.actions if action.id == action_id), None)
 
-    def _bindings(self, view: str) -> dict[str, tuple[ActionSpec, ...]]:
-        bindings = self._views.get(view)
-        if bindings is None:
-            table: dict[str, list[ActionSpec]] = {}
-            for action in self.actions:
+    def _bindings(self, view: str) -> dict[str, list[ActionSpec]]:
+        if view not in self._views:
+            table = self._views[view] = {}
+            # An action restricted to a kind or pane is more specific and wins.
+            for action in sorted(self.actions, key=lambda action: (not action.kinds, not action.panes)):
                 if not action.mode and shown_in(action, view):
                     for key in action.keys:
                         table.setdefault(normalize_key(key), []).append(action)
-            # An action restricted to a kind or pane is more specific and wins.
-            bindings = {
-                key: tuple(sorted(actions, key=lambda action: (not action.kinds, not action.panes)))
-                for key, actions in table.items()
-            }
-            self._views[view] = bindings
-        return bindings
+        return self._views[view]
 
 
 def _restriction_hint(key: str, name: str, actions: Sequence[ActionSpec], kind: Kind | None) -> str:

@@ -6,14 +6,14 @@ active modes in ``Page.modes``, most specific first.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from types import MappingProxyType
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
 
 from msgspec import Struct
 
-from tui.actions.handlers import CallHandler
+from tui.actions.handlers import page_action
 from tui.actions.keys.names import CHARACTER_KEYS, display, normalize_key
-from tui.actions.spec import ActionContext, ActionSpec, Applies, always
+from tui.actions.spec import ActionSpec
 
 
 class KeyMode(Struct, frozen=True, kw_only=True):
@@ -37,33 +37,29 @@ class KeyMode(Struct, frozen=True, kw_only=True):
 
 
 _DIALOG_KEYS = frozenset({"escape", "ctrl+c", "tab", "shift+tab", "enter", "left", "right"})
-MODES = MappingProxyType(
-    {
-        mode.id: mode
-        for mode in (
-            KeyMode(id="form", view="form", title="Form"),
-            KeyMode(id="form.list", view="form", title="Value list", overlay=True),
-            KeyMode(id="form.chosen", view="form", title="Value list", overlay=True),
-            KeyMode(id="form.about", view="form", title="Field help", overlay=True),
-            KeyMode(id="form.checks", view="form", title="Checks panel", overlay=True),
-            KeyMode(id="form.find", view="form", title="Field search", overlay=True),
-            KeyMode(
-                id="conflict", view="form", title="Edit conflict", typed=False, overlay=True, reserved=_DIALOG_KEYS
-            ),
-            KeyMode(id="join.typing", view="join", title="Entering a machine"),
-            KeyMode(id="join.back", view="join", title="Entering a machine", overlay=True),
-            KeyMode(id="join.list", view="join", title="Machines", typed=False, overrides_app_keys=True),
-            KeyMode(id="join.mend", view="join", title="Fixes", typed=False, overlay=True),
-            KeyMode(id="join.pending", view="join", title="Timed-out join", typed=False, overlay=True),
-            KeyMode(id="tokens", view="tokens", title="Tokens", typed=False, overrides_app_keys=True),
-            KeyMode(id="tokens.autolock", view="tokens", title="With autolock", typed=False, overrides_app_keys=True),
-            KeyMode(id="tokens.shown", view="tokens", title="Secret revealed", typed=False, overlay=True),
-            KeyMode(id="unlock", view="unlock", title="Unlock"),
-            KeyMode(id="reach", view="reach", title="SSH settings", overrides_app_keys=True),
-            KeyMode(id="reach.form", view="reach", title="Fields"),
-        )
-    }
-)
+MODES: Mapping[str, KeyMode] = {
+    mode.id: mode
+    for mode in (
+        KeyMode(id="form", view="form", title="Form"),
+        KeyMode(id="form.list", view="form", title="Value list", overlay=True),
+        KeyMode(id="form.chosen", view="form", title="Value list", overlay=True),
+        KeyMode(id="form.about", view="form", title="Field help", overlay=True),
+        KeyMode(id="form.checks", view="form", title="Checks panel", overlay=True),
+        KeyMode(id="form.find", view="form", title="Field search", overlay=True),
+        KeyMode(id="conflict", view="form", title="Edit conflict", typed=False, overlay=True, reserved=_DIALOG_KEYS),
+        KeyMode(id="join.typing", view="join", title="Entering a machine"),
+        KeyMode(id="join.back", view="join", title="Entering a machine", overlay=True),
+        KeyMode(id="join.list", view="join", title="Machines", typed=False, overrides_app_keys=True),
+        KeyMode(id="join.mend", view="join", title="Fixes", typed=False, overlay=True),
+        KeyMode(id="join.pending", view="join", title="Timed-out join", typed=False, overlay=True),
+        KeyMode(id="tokens", view="tokens", title="Tokens", typed=False, overrides_app_keys=True),
+        KeyMode(id="tokens.autolock", view="tokens", title="With autolock", typed=False, overrides_app_keys=True),
+        KeyMode(id="tokens.shown", view="tokens", title="Secret revealed", typed=False, overlay=True),
+        KeyMode(id="unlock", view="unlock", title="Unlock"),
+        KeyMode(id="reach", view="reach", title="SSH settings", overrides_app_keys=True),
+        KeyMode(id="reach.form", view="reach", title="Fields"),
+    )
+}
 #: Pages that consist only of text input.
 INPUT_ONLY_VIEWS = frozenset({"form", "unlock"})
 #: IDs of the actions whose non-printable keys work in every mode.
@@ -79,35 +75,13 @@ def is_typed(key: str) -> bool:
     return len(key) == 1 or key in _NAMES or key in EDITING
 
 
-def mode_action(
-    mode: str,
-    name: str,
-    title: str,
-    help: str,
-    *keys: str,
-    short: str = "",
-    footer: int = 0,
-    shared: str = "",
-    changes: bool = False,
-    when: Callable[[ActionContext], Applies] = always,
-) -> ActionSpec:
-    """Builds an action whose keys work only in ``mode``, such as ``form.list`` (a form's dropdown is open)."""
+def mode_action(mode: str, name: str, title: str, help: str, *keys: str, **fields: Any) -> ActionSpec:
+    """Builds an action whose keys work only in ``mode``, such as ``form.list`` (a form's dropdown is open).
+
+    ``fields`` are those of ``ActionSpec``.
+    """
     id = f"{mode.partition('.')[0]}.{name}"
-    return ActionSpec(
-        id=id,
-        title=title,
-        help=help,
-        keys=keys,
-        views=frozenset({MODES[mode].view}),
-        group="Page",
-        footer=footer,
-        short=short,
-        mode=mode,
-        shared=shared,
-        changes=changes,
-        when=when,
-        run=CallHandler(id),
-    )
+    return page_action(id, title, help, *keys, call=id, views=frozenset({MODES[mode].view}), mode=mode, **fields)
 
 
 class ModeKeys:
@@ -156,9 +130,6 @@ class ModeKeys:
         """Returns an action's first key in display form; empty if it has none."""
         action = self._by_id.get(action_id)
         return display(action.keys[0]) if action is not None and action.keys else ""
-
-    def __contains__(self, action_id: object) -> bool:
-        return action_id in self._by_id
 
 
 def modes_overlap(first: str, second: str) -> bool:

@@ -2,62 +2,61 @@
 
 from __future__ import annotations
 
-from types import MappingProxyType
-
 #: Characters that Textual names by their Unicode name.
-CHARACTER_KEYS = MappingProxyType(
-    {
-        ":": "colon",
-        "/": "slash",
-        "?": "question_mark",
-        "[": "left_square_bracket",
-        "]": "right_square_bracket",
-        "{": "left_curly_bracket",
-        "}": "right_curly_bracket",
-        "-": "minus",
-        "+": "plus",
-        "_": "underscore",
-        "!": "exclamation_mark",
-        "@": "at",
-        "#": "number_sign",
-        "*": "asterisk",
-        "<": "less_than_sign",
-        ">": "greater_than_sign",
-        "=": "equals_sign",
-        ",": "comma",
-        ".": "full_stop",
-        ";": "semicolon",
-        "\\": "backslash",
-        "|": "vertical_line",
-        "%": "percent_sign",
-        "&": "ampersand",
-        "$": "dollar_sign",
-        "(": "left_parenthesis",
-        ")": "right_parenthesis",
-        "'": "apostrophe",
-        '"': "quotation_mark",
-        "~": "tilde",
-        "`": "grave_accent",
-        "^": "circumflex_accent",
-    }
-)
-_CHARACTERS = MappingProxyType({name: sign for sign, name in CHARACTER_KEYS.items()})
+CHARACTER_KEYS = {
+    ":": "colon",
+    "/": "slash",
+    "?": "question_mark",
+    "[": "left_square_bracket",
+    "]": "right_square_bracket",
+    "{": "left_curly_bracket",
+    "}": "right_curly_bracket",
+    "-": "minus",
+    "+": "plus",
+    "_": "underscore",
+    "!": "exclamation_mark",
+    "@": "at",
+    "#": "number_sign",
+    "*": "asterisk",
+    "<": "less_than_sign",
+    ">": "greater_than_sign",
+    "=": "equals_sign",
+    ",": "comma",
+    ".": "full_stop",
+    ";": "semicolon",
+    "\\": "backslash",
+    "|": "vertical_line",
+    "%": "percent_sign",
+    "&": "ampersand",
+    "$": "dollar_sign",
+    "(": "left_parenthesis",
+    ")": "right_parenthesis",
+    "'": "apostrophe",
+    '"': "quotation_mark",
+    "~": "tilde",
+    "`": "grave_accent",
+    "^": "circumflex_accent",
+}
+_CHARACTERS = {name: sign for sign, name in CHARACTER_KEYS.items()}
 
-_SPELLINGS = MappingProxyType(
-    {"esc": "escape", "return": "enter", "spacebar": "space", "del": "delete", "pgup": "pageup", "pgdn": "pagedown"}
-)
-_SHOWN = MappingProxyType(
-    {
-        "escape": "esc",
-        "pageup": "pgup",
-        "pagedown": "pgdn",
-        "up": "↑",
-        "down": "↓",
-        "left": "←",
-        "right": "→",
-        "delete": "del",
-    }
-)
+_SPELLINGS = {
+    "esc": "escape",
+    "return": "enter",
+    "spacebar": "space",
+    "del": "delete",
+    "pgup": "pageup",
+    "pgdn": "pagedown",
+}
+_SHOWN = {
+    "escape": "esc",
+    "pageup": "pgup",
+    "pagedown": "pgdn",
+    "up": "↑",
+    "down": "↓",
+    "left": "←",
+    "right": "→",
+    "delete": "del",
+}
 _NAMED = frozenset(
     {"escape", "enter", "space", "tab", "backspace", "delete", "insert", "home", "end", "pageup", "pagedown"}
     | {"up", "down", "left", "right"}
@@ -66,16 +65,14 @@ _NAMED = frozenset(
 _MODIFIERS = ("alt", "ctrl", "shift")
 
 #: Keys that send the same byte in a terminal without the Kitty protocol; the value is the name that arrives.
-_SAME = MappingProxyType(
-    {
-        "ctrl+@": "ctrl+space",
-        "ctrl+at": "ctrl+space",
-        "ctrl+i": "tab",
-        "ctrl+m": "enter",
-        "ctrl+left_square_bracket": "escape",
-        "ctrl+4": "ctrl+backslash",
-    }
-)
+_SAME = {
+    "ctrl+@": "ctrl+space",
+    "ctrl+at": "ctrl+space",
+    "ctrl+i": "tab",
+    "ctrl+m": "enter",
+    "ctrl+left_square_bracket": "escape",
+    "ctrl+4": "ctrl+backslash",
+}
 
 
 def normalize_key(key: str) -> str:

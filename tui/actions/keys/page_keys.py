@@ -5,37 +5,35 @@ The pages are: add machines to the swarm, show join tokens, unlock the swarm, an
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from functools import partial
+from typing import Any
+
 from tui.actions.keys.modes import mode_action
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 
 _CHOOSE = "choose"
 _ALL = "all theirs/yours"
+_conflict = partial(mode_action, "conflict")
 CONFLICT_KEYS: tuple[ActionSpec, ...] = (
-    mode_action("conflict", "down", "next", "Goes to the next conflict.", "down", shared="next", footer=1),
-    mode_action("conflict", "up", "previous", "Goes to the previous conflict.", "up", shared="next", footer=1),
-    mode_action("conflict", "theirs", "theirs", "Uses their value.", "1", shared=_CHOOSE, footer=2),
-    mode_action("conflict", "yours", "yours", "Uses your value.", "2", shared=_CHOOSE, footer=2),
-    mode_action("conflict", "both", "both", "If two entries have the same name, keeps both and renames yours.", "3"),
-    mode_action("conflict", "all-theirs", "all theirs", "Uses all their values.", "T", shared=_ALL, footer=3),
-    mode_action("conflict", "all-yours", "all yours", "Uses all your values.", "Y", shared=_ALL, footer=3),
-    mode_action(
-        "conflict",
-        "send",
-        "send",
-        "Applies the merged changes; resolve every conflict first.",
-        "ctrl+s",
-        changes=True,
-        footer=4,
+    _conflict("down", "next", "Goes to the next conflict.", "down", shared="next", footer=1),
+    _conflict("up", "previous", "Goes to the previous conflict.", "up", shared="next", footer=1),
+    _conflict("theirs", "theirs", "Uses their value.", "1", shared=_CHOOSE, footer=2),
+    _conflict("yours", "yours", "Uses your value.", "2", shared=_CHOOSE, footer=2),
+    _conflict("both", "both", "If two entries have the same name, keeps both and renames yours.", "3"),
+    _conflict("all-theirs", "all theirs", "Uses all their values.", "T", shared=_ALL, footer=3),
+    _conflict("all-yours", "all yours", "Uses all your values.", "Y", shared=_ALL, footer=3),
+    _conflict(
+        "send", "send", "Applies the merged changes; resolve every conflict first.", "ctrl+s", changes=True, footer=4
     ),
 )
 
 _COPY_FIX = "copy the command with that number"
+_typing = partial(mode_action, "join.typing")
+_machines = partial(mode_action, "join.list")
 JOIN_KEYS: tuple[ActionSpec, ...] = (
-    mode_action(
-        "join.typing", "look", "check", "Checks whether the machine you typed can join the swarm.", "enter", footer=1
-    ),
-    mode_action(
-        "join.typing",
+    _typing("look", "check", "Checks whether the machine you typed can join the swarm.", "enter", footer=1),
+    _typing(
         "typed",
         "join when ready",
         "Checks the machine you typed, and adds it to the swarm if the checks pass.",
@@ -43,14 +41,13 @@ JOIN_KEYS: tuple[ActionSpec, ...] = (
         footer=2,
         changes=True,
     ),
-    mode_action("join.typing", "complete", "complete", "Completes a host from ssh_config.", "tab", footer=3),
-    mode_action("join.typing", "to-list", "go to list", "Goes to the list of machines.", "down", "up", "shift+tab"),
+    _typing("complete", "complete", "Completes a host from ssh_config.", "tab", footer=3),
+    _typing("to-list", "go to list", "Goes to the list of machines.", "down", "up", "shift+tab"),
     mode_action("join.back", "end", "back", "Goes back to the list of machines.", "escape", footer=4),
-    mode_action("join.list", "add", "add machine", "Adds a machine.", "a", "n", footer=1),
-    mode_action("join.list", "role", "role", "Switches the role between worker and manager.", "r", footer=2),
-    mode_action("join.list", "check", "check again", "Checks the machine again.", "ctrl+r", footer=3),
-    mode_action(
-        "join.list",
+    _machines("add", "add machine", "Adds a machine.", "a", "n", footer=1),
+    _machines("role", "role", "Switches the role between worker and manager.", "r", footer=2),
+    _machines("check", "check again", "Checks the machine again.", "ctrl+r", footer=3),
+    _machines(
         "go",
         "join",
         "Joins all machines that passed the checks; if the selected one failed, asks whether to join it anyway.",
@@ -58,8 +55,7 @@ JOIN_KEYS: tuple[ActionSpec, ...] = (
         footer=4,
         changes=True,
     ),
-    mode_action(
-        "join.list",
+    _machines(
         "remove",
         "remove",
         "Removes the machine from the list; the machine itself is not changed.",
@@ -101,119 +97,45 @@ def _autolock_on(context: ActionContext) -> Applies:
     return True if swarm is not None and swarm.autolock else "autolock is off"
 
 
-_SHOW, _COPY, _ROTATE = "show for 30 s", "copy", "rotate"
+_tokens = partial(mode_action, "tokens", when=_manager)
+_autolock = partial(mode_action, "tokens.autolock", when=_autolock_on)
+
+
+def _per_role(name: str, title: str, help: str, keys: tuple[str, str], **fields: Any) -> Iterator[ActionSpec]:
+    """Yields an action for the worker token and one for the manager token. ``{}`` in the texts stands for the role."""
+    for role, key in zip(("worker", "manager"), keys, strict=True):
+        yield _tokens(f"{name}-{role}", title.format(role), help.format(role), key, **fields)
+
+
 TOKENS_KEYS: tuple[ActionSpec, ...] = (
-    mode_action(
-        "tokens",
-        "show-worker",
-        "worker token",
-        "Shows the join token for workers for 30 s, or hides it.",
-        "w",
-        shared=_SHOW,
+    *_per_role(
+        "show",
+        "{} token",
+        "Shows the join token for {}s for 30 s, or hides it.",
+        ("w", "m"),
+        shared="show for 30 s",
         footer=1,
-        when=_manager,
     ),
-    mode_action(
-        "tokens",
-        "show-manager",
-        "manager token",
-        "Shows the join token for managers for 30 s, or hides it.",
-        "m",
-        shared=_SHOW,
-        footer=1,
-        when=_manager,
+    _autolock("show-unlock", "unlock key", "Shows the unlock key for 30 s, or hides it.", "u"),
+    *_per_role(
+        "copy", "copy {} command", "Copies the docker swarm join command for {}s.", ("c", "C"), shared="copy", footer=2
     ),
-    mode_action(
-        "tokens.autolock",
-        "show-unlock",
-        "unlock key",
-        "Shows the unlock key for 30 s, or hides it.",
-        "u",
-        when=_autolock_on,
-    ),
-    mode_action(
-        "tokens",
-        "copy-worker",
-        "copy worker command",
-        "Copies the docker swarm join command for workers.",
-        "c",
-        shared=_COPY,
-        footer=2,
-        when=_manager,
-    ),
-    mode_action(
-        "tokens",
-        "copy-manager",
-        "copy manager command",
-        "Copies the docker swarm join command for managers.",
-        "C",
-        shared=_COPY,
-        footer=2,
-        when=_manager,
-    ),
-    mode_action("tokens.autolock", "copy-unlock", "copy unlock key", "Copies the unlock key.", "k", when=_autolock_on),
-    mode_action(
-        "tokens",
-        "rotate-worker",
-        "new worker token",
-        "Rotates the join token for workers; existing nodes are not affected.",
-        "r",
-        shared=_ROTATE,
+    _autolock("copy-unlock", "copy unlock key", "Copies the unlock key.", "k"),
+    *_per_role(
+        "rotate",
+        "new {} token",
+        "Rotates the join token for {}s; existing nodes are not affected.",
+        ("r", "R"),
+        shared="rotate",
         footer=3,
         changes=True,
-        when=_manager,
     ),
-    mode_action(
-        "tokens",
-        "rotate-manager",
-        "new manager token",
-        "Rotates the join token for managers; existing nodes are not affected.",
-        "R",
-        shared=_ROTATE,
-        footer=3,
-        changes=True,
-        when=_manager,
-    ),
-    mode_action(
-        "tokens.autolock",
-        "rotate-unlock",
-        "rotate unlock key",
-        "Rotates the unlock key.",
-        "U",
-        changes=True,
-        when=_autolock_on,
-    ),
-    mode_action(
-        "tokens", "settings", "settings", "Edits the swarm settings.", "E", footer=4, changes=True, when=_manager
-    ),
-    mode_action("tokens", "join", "join", "Joins other machines over SSH.", "j", footer=5, changes=True, when=_manager),
-    mode_action(
-        "tokens",
-        "authority",
-        "rotate CA",
-        "Rotates the root CA of the swarm.",
-        "A",
-        changes=True,
-        when=_manager,
-    ),
-    mode_action(
-        "tokens",
-        "autolock",
-        "autolock on, off",
-        "Turns autolock on or off.",
-        "L",
-        changes=True,
-        when=_manager,
-    ),
-    mode_action(
-        "tokens",
-        "leave",
-        "leave the swarm",
-        "Makes this node leave the swarm.",
-        "X",
-        changes=True,
-        when=_manager,
-    ),
+    _autolock("rotate-unlock", "rotate unlock key", "Rotates the unlock key.", "U", changes=True),
+    _tokens("settings", "settings", "Edits the swarm settings.", "E", footer=4, changes=True),
+    _tokens("join", "join", "Joins other machines over SSH.", "j", footer=5, changes=True),
+    _tokens("authority", "rotate CA", "Rotates the root CA of the swarm.", "A", changes=True),
+    _tokens("autolock", "autolock on, off", "Turns autolock on or off.", "L", changes=True),
+    _tokens("leave", "leave the swarm", "Makes this node leave the swarm.", "X", changes=True),
     mode_action("tokens.shown", "hide", "hide", "Hides the secret.", "escape", footer=1),
 )
 
@@ -222,40 +144,21 @@ UNLOCK_KEYS: tuple[ActionSpec, ...] = (
     mode_action("unlock", "show", "show", "Shows or hides the typed key.", "ctrl+v", footer=2),
 )
 
+_reach = partial(mode_action, "reach")
+_reach_field = partial(mode_action, "reach.form")
 REACH_KEYS: tuple[ActionSpec, ...] = (
-    mode_action(
-        "reach.form",
-        "next",
-        "next field",
-        "Goes to the next field; after the last one, to the side panel.",
-        "tab",
-        footer=1,
+    _reach_field(
+        "next", "next field", "Goes to the next field; after the last one, to the side panel.", "tab", footer=1
     ),
-    mode_action("reach.form", "previous", "previous field", "Goes to the previous field.", "shift+tab", "up"),
-    mode_action("reach.form", "down", "down", "Goes to the next field.", "down"),
-    mode_action("reach.form", "enter", "next field", "Goes to the next field; on the button, saves.", "enter"),
-    mode_action(
-        "reach", "try", "test", "Tests the connection with these SSH settings; saves nothing.", "ctrl+t", footer=2
-    ),
-    mode_action(
-        "reach",
-        "save",
-        "save",
-        "Saves the SSH settings to the configuration.",
-        "ctrl+s",
-        footer=3,
-    ),
-    mode_action("reach.form", "as-saved", "reset", "Resets the field to its saved value.", "ctrl+z", footer=4),
-    mode_action(
-        "reach",
-        "offer",
-        "use suggestion",
-        "Turns on sudo, if the last connection test suggested it.",
-        "ctrl+o",
-        footer=5,
-    ),
-    mode_action("reach", "story-down", "scroll down", "Scrolls the node details.", "pagedown"),
-    mode_action("reach", "story-up", "scroll up", "Scrolls up.", "pageup"),
+    _reach_field("previous", "previous field", "Goes to the previous field.", "shift+tab", "up"),
+    _reach_field("down", "down", "Goes to the next field.", "down"),
+    _reach_field("enter", "next field", "Goes to the next field; on the button, saves.", "enter"),
+    _reach("try", "test", "Tests the connection with these SSH settings; saves nothing.", "ctrl+t", footer=2),
+    _reach("save", "save", "Saves the SSH settings to the configuration.", "ctrl+s", footer=3),
+    _reach_field("as-saved", "reset", "Resets the field to its saved value.", "ctrl+z", footer=4),
+    _reach("offer", "use suggestion", "Turns on sudo, if the last connection test suggested it.", "ctrl+o", footer=5),
+    _reach("story-down", "scroll down", "Scrolls the node details.", "pagedown"),
+    _reach("story-up", "scroll up", "Scrolls up.", "pageup"),
 )
 
 PAGE_MODE_KEYS: tuple[ActionSpec, ...] = (*CONFLICT_KEYS, *JOIN_KEYS, *TOKENS_KEYS, *UNLOCK_KEYS, *REACH_KEYS)

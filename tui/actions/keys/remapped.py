@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from tui.actions.keys.keymap import Keymap
 from tui.actions.keys.names import display
-from tui.actions.registry import ACTIONS
 
 
 def remapped(keymap: Keymap) -> dict[str, str]:
@@ -13,7 +12,8 @@ def remapped(keymap: Keymap) -> dict[str, str]:
     Rebinding ``d`` to ``x`` gives ``{"d": "x"}``. Form and dialog keys are listed by action ID: ``{"form.send":
     "^s"}``.
     """
-    defaults = {action.id: display(action.keys[0]) for action in ACTIONS if action.keys and not action.mode}
+    hinted = (action for action in keymap.defaults if not action.mode and not action.id.startswith("sort."))
+    defaults = {action.id: display(action.keys[0]) for action in hinted if action.keys}
     now = {action.id: display(action.keys[0]) for action in keymap.actions if action.keys}
     moved = {key: now[name] for name, key in defaults.items() if name in now and now[name] != key}
     return {**moved, **{action.id: now.get(action.id, "") for action in keymap.mode_keys.actions}}

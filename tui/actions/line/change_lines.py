@@ -10,8 +10,7 @@ from dataclasses import replace
 from backends.model import Key
 from tui.actions import changing
 from tui.actions.handlers import Prompts
-from tui.actions.keys.keymap import availability
-from tui.actions.line.command import LineContext, ParsedCommand, as_sentence, kinds_of, vanished_error, verbs
+from tui.actions.line.context import LineContext, ParsedCommand, kinds_of, refusal, vanished_error, verbs
 from tui.actions.line.docker_lines import NOUNS, separate
 from tui.actions.spec import ActionSpec, ChangeLines
 from tui.details.objects import find
@@ -31,7 +30,7 @@ def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
     if verb == "plan":
         if not rest:
             return ":plan takes a docker command, such as :plan docker service scale web=5."
-        action, line = _by_id(line_ctx, "change.plan"), rest.removeprefix(":")
+        action, line = next(one for one in line_ctx.keymap.actions if one.id == "change.plan"), rest.removeprefix(":")
         verb, _, rest = line.partition(" ")
     change = ChangeLines((line,))
     # ``image rm x`` is docker's command, ``image web nginx`` is the short verb.
@@ -49,9 +48,8 @@ def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
     elif not _is_change(line):
         return None if action is changing.LINE else "Nothing to plan: that docker command is read-only or unknown."
     context = line_ctx.context(change.targets, (*change.lines, typed))
-    refused = availability(action, context)
-    if refused is not True:
-        return as_sentence(refused)
+    if refused := refusal(action, context):
+        return refused
     previews = [changing.preview_line(command, line_ctx.snapshot) for command in change.lines]
     invalid = next((meaning for meaning in previews if meaning.invalid), None)
     if invalid is not None:
@@ -136,7 +134,3 @@ def error_span(text: str, line_ctx: LineContext) -> tuple[int, int]:
     preview = changing.preview_line(line, line_ctx.snapshot)
     offset = text.find(line)
     return (preview.start + offset, preview.end + offset) if preview.invalid and preview.start >= 0 else (-1, -1)
-
-
-def _by_id(line_ctx: LineContext, id: str) -> ActionSpec:
-    return next(action for action in line_ctx.keymap.actions if action.id == id)

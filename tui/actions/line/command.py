@@ -4,77 +4,35 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
-from typing import Any
+from collections.abc import Sequence
 
 from backends import quoting
-from backends.model import Key, Kind, Snapshot
+from backends.model import Key, Kind
 from backends.state.wording import listing
 from tui.actions.exec_targets import exec_targets
 from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.line import docker_lines
-from tui.actions.shell import connects_on_demand, parse_all, parse_exec
-from tui.actions.spec import ActionContext, ActionSpec, Ui
-from tui.actions.views import VIEWS, title
-from tui.details.objects import find, format_kinds, name_of, names, vanished
-from tui.locations import Location
-from tui.tables.spec import TableSpec
+from tui.actions.line.change_lines import change_line, parse_batch
+from tui.actions.line.context import (
+    NAMED,
+    LineContext,
+    ParsedCommand,
+    as_sentence,
+    kinds_of,
+    refusal,
+    vanished_error,
+    verbs,
+)
+from tui.actions.shell import LOOKUP_ORDER, connects_on_demand, parse_all, parse_exec
+from tui.actions.spec import ActionSpec
+from tui.actions.views import VIEWS
+from tui.details.objects import find, format_kinds, name_of, names
+from tui.tabs import title
 from tui.text.spelling import nearest
 
-#: Lookup order for a bare name.
-NAMED: tuple[Kind, ...] = (
-    Kind.SERVICE,
-    Kind.TASK,
-    Kind.CONTAINER,
-    Kind.NODE,
-    Kind.NETWORK,
-    Kind.STACK,
-    Kind.CONFIG,
-    Kind.SECRET,
-    Kind.VOLUME,
-    Kind.IMAGE,
-)
+__all__ = ["NAMED", "LineContext", "ParsedCommand", "applicable_action", "explain", "parse", "takes_name", "verbs"]
+
 SINCE = re.compile(r"\d+(s|m|h|d)|all")
-
-
-@dataclass(frozen=True, slots=True)
-class LineContext:
-    """The UI state needed to parse and complete input at the ``:`` prompt, such as the view and selected rows."""
-
-    keymap: Keymap
-    ui: Ui
-    snapshot: Snapshot
-    location: Location
-    targets: tuple[Key, ...] = ()
-    """The marked rows, or else the row under the cursor, at the time the ``:`` prompt was opened."""
-    tables: Mapping[str, TableSpec[Any]] = field(default_factory=dict)
-    contexts: Sequence[str] = ()
-    environ: Mapping[str, str] = field(default_factory=dict, repr=False)
-    """Environment of this process; its variable names are used to complete ``--env``."""
-    paths: Callable[[str, tuple[str, ...]], Sequence[tuple[str, str]]] = lambda typed, suffixes: ()
-    """Function that returns (path, type) for the local paths that match a prefix and any of the given suffixes."""
-    engine_is_local: bool = False
-    opened: Snapshot | None = None
-    """The snapshot from when the ``:`` prompt was opened; ``None`` means the same as ``snapshot``."""
-
-    def context(self, targets: tuple[Key, ...], arguments: Sequence[str] = ()) -> ActionContext:
-        """Returns the ``ActionContext`` for running a typed command on ``targets``.
-
-        For example, ``db`` typed while viewing the tasks of ``web`` is not treated as belonging to ``web``.
-        """
-        location = self.location if all(key in self.targets for key in targets) else Location(self.location.view)
-        return ActionContext(self.ui, self.snapshot, location, targets, arguments)
-
-
-@dataclass(frozen=True, slots=True)
-class ParsedCommand:
-    """A parsed ``:`` line. Run it with ``command.action.run(command.context)``."""
-
-    action: ActionSpec
-    context: ActionContext
-    description: str
-    """Description of what pressing enter would do, shown above the prompt."""
 
 
 def parse(text: str, line_ctx: LineContext) -> ParsedCommand | str:
@@ -85,8 +43,6 @@ def parse(text: str, line_ctx: LineContext) -> ParsedCommand | str:
     commands = docker_lines.separate(line)
     if isinstance(commands, str):
         return commands
-    from tui.actions.line.change_lines import change_line, parse_batch
-
     if len(commands) > 1:
         return parse_batch(commands, line_ctx)
     # Any kind of space ends the verb.
@@ -144,40 +100,15 @@ def _split(line: str) -> list[str]:
     return shlex.split(line)
 
 
-def vanished_error(line_ctx: LineContext) -> str:
-    """Returns an error message if a selected object was removed after the ``:`` prompt opened; otherwise empty."""
-    gone = vanished(line_ctx.targets, line_ctx.snapshot, line_ctx.opened or line_ctx.snapshot)
-    return f"{gone} {'were' if ' and ' in gone else 'was'} removed in the meantime; nothing was sent." if gone else ""
-
-
 def explain(text: str, line_ctx: LineContext) -> tuple[str, bool]:
     """Returns the preview or error message shown above the ``:`` prompt, and whether the input is valid."""
     result = parse(text, line_ctx)
     return (result, False) if isinstance(result, str) else (result.description, True)
 
 
-def verbs(keymap: Keymap) -> dict[str, list[ActionSpec]]:
-    """Maps each ``:`` command name and alias to its actions; a command can have one action per kind of object."""
-    table: dict[str, list[ActionSpec]] = {}
-    for action in keymap.actions:
-        for word in (action.verb, *action.aliases):
-            if word:
-                table.setdefault(word, []).append(action)
-    return table
-
-
 def takes_name(action: ActionSpec) -> bool:
     """Returns whether the action's ``:`` command accepts an object's name, as in ``:logs web``."""
     return bool(action.kinds) and "NAME" in action.arguments
-
-
-def kinds_of(actions: Sequence[ActionSpec]) -> tuple[Kind, ...]:
-    """Returns the kinds of object, such as services, that at least one of ``actions`` applies to.
-
-    They are in the order in which to search them for a name that the user typed.
-    """
-    taken = frozenset(kind for action in actions for kind in action.kinds)
-    return tuple(kind for kind in NAMED if kind in taken)
 
 
 def _docker(equivalent: docker_lines.TranslatedCommand, line_ctx: LineContext) -> ParsedCommand | str:
@@ -220,11 +151,15 @@ def _parse_verb(
         return _all(action, tail, line_ctx)
     if action.id.startswith("view."):
         context = line_ctx.context((), (tail,) if tail else ())
-        return ParsedCommand(action, context, _list_description(action, tail))
+        return ParsedCommand(action, context, f"{action.help[:-1]}, filtered by {tail}." if tail else action.help)
     if action.id == "shell.exec":
         return _exec(action, args, line_ctx)
     if action.preview is not None:
-        return _with_preview(action, line_ctx.context(line_ctx.targets, tuple(args)))
+        context = line_ctx.context(line_ctx.targets, tuple(args))
+        try:
+            return refusal(action, context) or ParsedCommand(action, context, action.preview(context))
+        except ValueError as error:
+            return as_sentence(str(error))
     if takes_name(action):
         return _named(verb, actions, args, line_ctx)
     if action.views and line_ctx.location.view not in action.views:
@@ -236,20 +171,7 @@ def _parse_verb(
     if action.kinds and vanished_error(line_ctx):
         return vanished_error(line_ctx)
     context = line_ctx.context(line_ctx.targets if action.kinds else (), tuple(args))
-    refused = availability(action, context)
-    if refused is not True:
-        return f"{as_sentence(refused)}"
-    return ParsedCommand(action, context, _plain_description(action, args))
-
-
-def _with_preview(action: ActionSpec, context: ActionContext) -> ParsedCommand | str:
-    applies = availability(action, context)
-    if applies is not True or action.preview is None:
-        return as_sentence(applies)
-    try:
-        return ParsedCommand(action, context, action.preview(context))
-    except ValueError as problem:
-        return as_sentence(str(problem))
+    return refusal(action, context) or ParsedCommand(action, context, _plain_description(action, args))
 
 
 def _named(verb: str, actions: list[ActionSpec], args: list[str], line_ctx: LineContext) -> ParsedCommand | str:
@@ -276,10 +198,7 @@ def _for_targets(actions: Sequence[ActionSpec], targets: tuple[Key, ...], line_c
         kinds = format_kinds(kinds_of(actions))
         return f"{name} is a {key.kind.value}; :{actions[0].verb} is for a {kinds}."
     context = line_ctx.context(targets)
-    applies = availability(action, context)
-    if applies is not True:
-        return as_sentence(applies)
-    return ParsedCommand(
+    return refusal(action, context) or ParsedCommand(
         action, context, f"{as_sentence(action.help)[:-1]}: {key.kind.value}{'s' if len(targets) > 1 else ''} {name}."
     )
 
@@ -288,12 +207,11 @@ def _exec(action: ActionSpec, args: list[str], line_ctx: LineContext) -> ParsedC
     line = parse_exec(args)
     if isinstance(line, str):
         return line
-    order = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE)
     if not line.name and len(line_ctx.targets) > 1:
         return f"exec takes one target; {len(line_ctx.targets)} rows are marked."
     if not line.name and vanished_error(line_ctx):
         return vanished_error(line_ctx)
-    key = find(line_ctx.snapshot, line.name, order) if line.name else next(iter(line_ctx.targets), None)
+    key = find(line_ctx.snapshot, line.name, LOOKUP_ORDER) if line.name else next(iter(line_ctx.targets), None)
     if key is None:
         return "exec needs a name: :exec NAME -- COMMAND."
     if isinstance(key, str):
@@ -302,13 +220,12 @@ def _exec(action: ActionSpec, args: list[str], line_ctx: LineContext) -> ParsedC
     if isinstance(targets, str):
         return as_sentence(targets)
     context = line_ctx.context((key,), tuple(args))
-    applies = availability(action, context)
-    if applies is not True:
-        return as_sentence(applies)
     program = quoting.join(line.request.command) if line.request.command else "a shell"
     user = f" as {line.request.user}" if line.request.user else ""
     name = name_of(line_ctx.snapshot, targets[0].key)
-    return ParsedCommand(action, context, f"Runs {program} in container {name}{user}, full screen.")
+    return refusal(action, context) or ParsedCommand(
+        action, context, f"Runs {program} in container {name}{user}, full screen."
+    )
 
 
 def _all(action: ActionSpec, tail: str, line_ctx: LineContext) -> ParsedCommand | str:
@@ -316,9 +233,8 @@ def _all(action: ActionSpec, tail: str, line_ctx: LineContext) -> ParsedCommand 
     if isinstance(line, str):
         return line
     context = line_ctx.context((), (tail,))
-    applies = availability(action, context)
-    if applies is not True:
-        return as_sentence(applies)
+    if refused := refusal(action, context):
+        return refused
     if line.name == "nodes":
         if not connects_on_demand(line_ctx.ui):
             return "Other nodes cannot be reached from here."
@@ -345,7 +261,7 @@ def _argument_problem(action: ActionSpec, verb: str, args: list[str], line_ctx: 
         if action.id == "logs.since" and args and not SINCE.fullmatch(args[0]):
             return f"{args[0]} is not a time span; use 90s, 5m, 2h, 1d or all."
         return ""
-    choice = action.choices(line_ctx)
+    choice = action.choices(line_ctx.context(()))
     if not args:
         required = not action.arguments.startswith("[")
         return f":{verb} takes one of {', '.join(choice)}." if required else ""
@@ -356,23 +272,7 @@ def _argument_problem(action: ActionSpec, verb: str, args: list[str], line_ctx: 
     return ""
 
 
-def _list_description(action: ActionSpec, filter_text: str) -> str:
-    return f"{action.help[:-1]}, filtered by {filter_text}." if filter_text else action.help
-
-
 def _plain_description(action: ActionSpec, args: Sequence[str]) -> str:
     if action.id == "context" and args:
         return f"Connects to the docker context {args[0]}."
     return f"{action.help[:-1]}: {' '.join(args)}." if args else action.help
-
-
-#: First words that are safe to capitalise; any other may be a name, which keeps its case.
-_CAPITALIZABLE = frozenset({"a", "it", "no", "not", "the", "this"})
-
-
-def as_sentence(text: str | bool) -> str:
-    """Turns a message fragment into a full sentence."""
-    result = str(text)
-    if result.partition(" ")[0] in _CAPITALIZABLE:
-        result = result[0].upper() + result[1:]
-    return result if result.endswith((".", "?")) else f"{result}."

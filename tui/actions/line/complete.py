@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from backends import quoting
 from backends.model import Key, Kind
+from backends.quoting import quote
 from tui.actions.exec_targets import EXEC_KINDS
 from tui.actions.keys.names import display
 from tui.actions.line import docker_lines
-from tui.actions.line.command import NAMED, LineContext, applicable_action, kinds_of, takes_name, verbs
+from tui.actions.line.command import applicable_action, takes_name
+from tui.actions.line.context import NAMED, LineContext, Suggestion, kinds_of, verbs
 from tui.actions.line.filter import fields
 from tui.actions.network.forwarding import exposed
 from tui.actions.shell import LOOKUP_ORDER
@@ -22,39 +22,14 @@ from tui.details.objects import find, name_of, names
 if TYPE_CHECKING:
     from tui.actions.line.complete_change import ChangeWords
 
+__all__ = ["Suggestion", "complete", "complete_change_line"]
+
 #: Minimum prefix length for suggesting bare names; shorter prefixes match only verbs.
 _NAME_FROM = 2
 #: Maximum number of names per completion.
 _MAX_NAMES = 200
-
-
-@dataclass(frozen=True, slots=True)
-class Suggestion:
-    """A completion candidate, accepted with ``tab``."""
-
-    text: str
-    """Text shown in the suggestion list, e.g. ``:logs webapp1``."""
-    description: str
-    insert: str
-    """The prompt's full text, without the colon, after this suggestion is accepted.
-
-    It ends with a space if more input is expected.
-    """
-    key: str = ""
-    """The keyboard shortcut for the same action; empty if there is none."""
-    cursor: int = -1
-    """Cursor position once accepted; -1 for the end."""
-    typed: str = ""
-    """The part of the word already typed, for completions inside a line."""
-    title: str = "Commands"
-    """Heading under which the suggestion is listed."""
-    creates: str = ""
-    """Name of an object that does not exist yet. Accepting the suggestion first opens the form that creates it."""
-
-    @property
-    def is_word(self) -> bool:
-        """Whether the suggestion completes one word inside a docker command rather than replacing the whole line."""
-        return self.cursor >= 0
+#: Suggestions for ``:since``, which accepts other time spans too.
+_TIME_SPANS = ("1m", "5m", "15m", "30m", "1h", "1d", "all")
 
 
 def complete(text: str, cursor: int, line_ctx: LineContext) -> tuple[Suggestion, ...]:
@@ -65,8 +40,8 @@ def complete(text: str, cursor: int, line_ctx: LineContext) -> tuple[Suggestion,
     """
     change = complete_change_line(text, cursor, line_ctx)
     if change is not None and (change.has_verb or change.planned):
-        return tuple(_word_suggestions(change))
-    changes = tuple(_word_suggestions(change)) if change is not None else ()
+        return change.words
+    changes = change.words if change is not None else ()
     views = _lines(text, cursor, line_ctx)
     # With a partial word, prefix matches come first; after a bare noun, the built-in view does.
     both = (*views, *changes) if change is None or not change.typed else (*changes, *views)
@@ -88,19 +63,6 @@ def complete_change_line(text: str, cursor: int, line_ctx: LineContext) -> Chang
     from tui.actions.line.complete_change import change_words
 
     return change_words(text, cursor, line_ctx)
-
-
-def _word_suggestions(change: ChangeWords) -> Iterator[Suggestion]:
-    for word in change.words:
-        yield Suggestion(
-            word.text,
-            word.description,
-            word.line,
-            cursor=word.cursor,
-            typed=change.typed,
-            title=change.title,
-            creates=word.creates,
-        )
 
 
 def _lines(text: str, cursor: int, line_ctx: LineContext) -> tuple[Suggestion, ...]:
@@ -156,7 +118,7 @@ def _verb(word: str, action: ActionSpec, line_ctx: LineContext) -> Suggestion:
         row = next((key for key in line_ctx.targets if key.kind in kinds), None)
         if row is not None:
             name = name_of(line_ctx.snapshot, row)
-            return Suggestion(f":{word} {name}", description, f"{word} {_quoted(name)}", key)
+            return Suggestion(f":{word} {name}", description, f"{word} {quote(name)}", key)
     return Suggestion(shown, f"{description}{also}", f"{word} " if takes_args else word, key)
 
 
@@ -165,15 +127,10 @@ def _arguments(actions: list[ActionSpec], verb: str, typed: str, line_ctx: LineC
     if action.id.startswith("view."):
         yield from _filters(action.id.removeprefix("view."), verb, typed, line_ctx)
         return
-    if action.choices is not None:
-        for word in action.choices(line_ctx):
+    if action.choices is not None or action.id == "logs.since":
+        for word in action.choices(line_ctx.context(())) if action.choices is not None else _TIME_SPANS:
             if word.startswith(typed):
-                yield Suggestion(f":{verb} {word}", action.title, f"{verb} {_quoted(word)}")
-        return
-    if action.id == "logs.since":
-        for span in ("1m", "5m", "15m", "30m", "1h", "1d", "all"):
-            if span.startswith(typed):
-                yield Suggestion(f":{verb} {span}", action.title, f"{verb} {span}")
+                yield Suggestion(f":{verb} {word}", action.title, f"{verb} {quote(word)}")
         return
     if action.id == "run.all":
         if " " not in typed.strip():
@@ -181,19 +138,19 @@ def _arguments(actions: list[ActionSpec], verb: str, typed: str, line_ctx: LineC
                 *_names(typed.strip(), (Kind.SERVICE,), line_ctx),
                 *(("nodes", "all nodes"),) * ("nodes".startswith(typed.strip())),
             ):
-                yield Suggestion(f":{verb} {name} --", description, f"{verb} {_quoted(name)} -- ")
+                yield Suggestion(f":{verb} {name} --", description, f"{verb} {quote(name)} -- ")
         return
     if action.id == "forward.port":
         yield from _forward(verb, typed, line_ctx)
     elif "LOCAL" in action.arguments:
         head, blank, last = typed.rpartition(" ")
         for path, description in line_ctx.paths(last, ()):
-            yield Suggestion(f":{verb} {path}", description, f"{verb} {head}{blank}{_quoted(path)}")
+            yield Suggestion(f":{verb} {path}", description, f"{verb} {head}{blank}{quote(path)}")
     elif action.id == "shell.exec":
         yield from _exec(verb, typed, line_ctx)
     elif takes_name(action) and " " not in typed.strip():
         for name, description in _names(typed.strip(), kinds_of(actions), line_ctx):
-            yield Suggestion(f":{verb} {name}", description, f"{verb} {_quoted(name)}")
+            yield Suggestion(f":{verb} {name}", description, f"{verb} {quote(name)}")
 
 
 _FORWARD_OPTIONS = (
@@ -220,7 +177,7 @@ def _forward(verb: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestio
             yield Suggestion(f":{before}{port}", "exposed port", f"{before}{port}")
     if not name:
         for candidate, description in _names(last, EXEC_KINDS, line_ctx):
-            yield Suggestion(f":{verb} {candidate}", description, f"{verb} {_quoted(candidate)} ")
+            yield Suggestion(f":{verb} {candidate}", description, f"{verb} {quote(candidate)} ")
 
 
 _EXEC_OPTIONS = (
@@ -236,8 +193,8 @@ def _exec(verb: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestion]:
     if " -- " in f" {typed} " or head.endswith((" -u", " -w", " -e")):
         return
     if not head.strip():
-        for name, description in _names(last, tuple(kind for kind in NAMED if kind in EXEC_KINDS), line_ctx):
-            yield Suggestion(f":{verb} {name}", description, f"{verb} {_quoted(name)} ")
+        for name, description in _names(last, EXEC_KINDS, line_ctx):
+            yield Suggestion(f":{verb} {name}", description, f"{verb} {quote(name)} ")
         return
     for option, description in _EXEC_OPTIONS:
         if option.startswith(last):
@@ -254,7 +211,7 @@ def _filters(view: str, verb: str, typed: str, line_ctx: LineContext) -> Iterato
     before = f"{verb} {head} " if head else f"{verb} "
     if table.kind is not None and not last.startswith("!") and "=" not in last:
         for name, what in _names(last, (table.kind,), line_ctx):
-            yield Suggestion(f":{before}{name}", what, f"{before}{_quoted(name)}")
+            yield Suggestion(f":{before}{name}", what, f"{before}{quote(name)}")
     for field in fields(table):
         if field.startswith(last) and last != field:
             yield Suggestion(f":{before}{field}=", "filter by field", f"{before}{field}=")
@@ -282,12 +239,12 @@ def _docker(line: str, words: list[str], line_ctx: LineContext) -> Iterator[Sugg
             yield Suggestion(f":{whole}", description, f"{whole} " if more else whole)
         elif tuple(typed[: len(pattern.words)]) == pattern.words and not open_word.startswith("-"):
             named = [word for word in typed[len(pattern.words) :] if not word.startswith("-")]
-            kinds = tuple(kind for kind in NAMED if kind in EXEC_KINDS) if pattern.verb == "exec" else pattern.kinds
+            kinds = EXEC_KINDS if pattern.verb == "exec" else pattern.kinds
             if named or not kinds:
                 continue
             before = " ".join([*lead, *typed])
             for name, description in _names(open_word, kinds, line_ctx):
-                yield Suggestion(f":{before} {name}", description, f"{before} {_quoted(name)}")
+                yield Suggestion(f":{before} {name}", description, f"{before} {quote(name)}")
 
 
 def _describe_verb(verb: str, line_ctx: LineContext) -> str:
@@ -311,7 +268,3 @@ def _names(prefix: str, kinds: Iterable[Kind], line_ctx: LineContext) -> list[tu
         seen.add(entry)
         (starts if at == 0 else inner).append(entry)
     return [*sorted(starts), *sorted(inner)][:_MAX_NAMES]
-
-
-def _quoted(name: str) -> str:
-    return quoting.quote(name)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from backends.change import candidates, completion
@@ -11,7 +10,7 @@ from backends.change.cli.flags import Source
 from backends.change.verb import SHORT
 from backends.change.verbs import NOUNS, verb_named
 from backends.model import Kind
-from tui.actions.line.command import LineContext
+from tui.actions.line.context import LineContext, Suggestion
 
 #: Text before the docker command: whitespace, a colon and an optional ``plan``.
 _LINE_PREFIX = re.compile(r"\s*:?\s*(plan\s+:?)?", re.IGNORECASE)
@@ -28,28 +27,12 @@ KINDS = {
 
 
 @dataclass(frozen=True, slots=True)
-class ChangeWord:
-    """One tab completion for the word at the cursor in a docker command."""
-
-    text: str
-    description: str
-    line: str
-    """The text of the command line after this completion is accepted."""
-    cursor: int
-    """The cursor position after this completion is accepted."""
-    creates: str = ""
-    """If this is a "create …" suggestion, the name of the missing object that it creates; otherwise empty."""
-
-
-@dataclass(frozen=True, slots=True)
 class ChangeWords:
     """The tab completions for the word at the cursor in a docker command."""
 
-    title: str = ""
-    """Heading of the suggestion list, such as ``Flags``, ``--network`` or ``Images``."""
     typed: str = ""
     """The part of the word already typed."""
-    words: tuple[ChangeWord, ...] = ()
+    words: tuple[Suggestion, ...] = ()
     missing_kind: Kind | None = None
     """A kind of object, such as images, that must be loaded from the engine before its names can be suggested."""
     has_verb: bool = False
@@ -108,21 +91,20 @@ def _complete(text: str, start: int, line: str, at: int, has_verb: bool, line_ct
     if not has_verb:
         # Nouns and verbs match by prefix only; names match more loosely.
         offered = tuple(one for one in offered if one.text.startswith(typed))
-    words = tuple(_words(text, start, result, offered))
+    head, tail = text[: start + result.start], text[start + result.end :]
+    title = _title(result, offered, has_verb)
+    words = []
+    for one in offered:
+        blank = "" if one.more or tail.startswith(" ") else " "
+        cursor = len(head) + len(one.text) + (0 if one.more else 1)
+        shown = f"+ create “{one.creates}”" if one.creates else one.text
+        insert = f"{head}{one.text}{blank}{tail}"
+        words.append(
+            Suggestion(shown, one.detail, insert, cursor=cursor, typed=typed, title=title, creates=one.creates)
+        )
     missing = KINDS.get(result.source)
     unlisted = missing if missing is not None and missing not in snapshot.listed else None
-    return ChangeWords(_title(result, offered, has_verb), typed, words, unlisted, has_verb)
-
-
-def _words(
-    text: str, start: int, result: completion.Completion, offered: tuple[candidates.Candidate, ...]
-) -> Iterator[ChangeWord]:
-    head, tail = text[: start + result.start], text[start + result.end :]
-    for candidate in offered:
-        blank = "" if candidate.more or tail.startswith(" ") else " "
-        cursor = len(head) + len(candidate.text) + (0 if candidate.more else 1)
-        shown = f"+ create “{candidate.creates}”" if candidate.creates else candidate.text
-        yield ChangeWord(shown, candidate.detail, f"{head}{candidate.text}{blank}{tail}", cursor, candidate.creates)
+    return ChangeWords(typed, tuple(words), unlisted, has_verb)
 
 
 def _title(result: completion.Completion, offered: tuple[candidates.Candidate, ...], has_verb: bool) -> str:

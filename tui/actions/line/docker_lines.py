@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from types import MappingProxyType
 
 from backends.model import Kind
 from tui.text.spelling import nearest
@@ -40,8 +39,6 @@ class TranslatedCommand:
     kinds: tuple[Kind, ...] = ()
     args: tuple[str, ...] = ()
     """The docker command's arguments, passed on unparsed. Used for ``docker exec``."""
-    typed: str = ""
-    """The original docker command without its arguments, such as ``docker service ls``."""
 
 
 _LIST_OPTIONS = frozenset({"-f", "--filter", "--format", "-n", "--last"})
@@ -101,12 +98,7 @@ LINES: tuple[DockerLine, ...] = (
     _inspect("config", Kind.CONFIG),
     *_ls("secret", "secrets"),
     _inspect("secret", Kind.SECRET),
-    DockerLine(
-        ("inspect",),
-        "json",
-        _INSPECTED,
-        _FORMAT,
-    ),
+    DockerLine(("inspect",), "json", _INSPECTED, _FORMAT),
     DockerLine(("info",), "info", valued=_FORMAT),
     DockerLine(("system", "info"), "info", valued=_FORMAT),
     DockerLine(("version",), "info", valued=_FORMAT),
@@ -118,21 +110,19 @@ LINES: tuple[DockerLine, ...] = (
     DockerLine(("context", "list"), "ctx", valued=_FORMAT),
     DockerLine(("context", "use"), "ctx", raw=True),
 )
-_BY_WORDS = MappingProxyType({line.words: line for line in LINES})
+_BY_WORDS = {line.words: line for line in LINES}
 #: First words of docker commands that have a second one.
 NOUNS = tuple(sorted({line.words[0] for line in LINES if len(line.words) == 2} | {"builder", "swarm"}))
 
 #: Mutating docker commands that are not supported yet, by noun.
-_UNSUPPORTED = MappingProxyType(
-    {
-        "container": "commit",
-        "volume": "update",
-        "image": "push build load import",
-        "context": "create rm remove update import",
-        "system": "prune",
-        "": "push build load commit",
-    }
-)
+_UNSUPPORTED = {
+    "container": "commit",
+    "volume": "update",
+    "image": "push build load import",
+    "context": "create rm remove update import",
+    "system": "prune",
+    "": "push build load commit",
+}
 #: Mutating docker commands that consist of one word, such as ``docker run`` and ``docker rmi``.
 _BARE = "run create start stop restart kill rm rmi pull push build tag rename update pause unpause load commit"
 BARE = frozenset(_BARE.split())
@@ -198,14 +188,13 @@ def translate(words: Sequence[str]) -> TranslatedCommand | str:
     line = _BY_WORDS.get(tuple(words[:2])) or _BY_WORDS.get(tuple(words[:1]))
     if line is None:
         return _unknown(words)
-    typed = f"docker {' '.join(line.words)}"
     rest = list(words[len(line.words) :])
     if line.raw:
-        return TranslatedCommand(line.verb, args=tuple(rest), typed=typed)
-    return _read_options(line, rest, typed)
+        return TranslatedCommand(line.verb, args=tuple(rest))
+    return _read_options(line, rest)
 
 
-def _read_options(line: DockerLine, rest: list[str], typed: str) -> TranslatedCommand | str:
+def _read_options(line: DockerLine, rest: list[str]) -> TranslatedCommand | str:
     names: list[str] = []
     filters: list[str] = []
     verb = line.verb
@@ -225,7 +214,7 @@ def _read_options(line: DockerLine, rest: list[str], typed: str) -> TranslatedCo
         elif option == "--pretty":
             verb = "describe"
     if line.kinds and not names:
-        return f"{typed} needs a name."
+        return f"docker {' '.join(line.words)} needs a name."
     if line.field:
         filters.insert(0, f"{line.field}={names[0]}")
         names = []
@@ -233,11 +222,11 @@ def _read_options(line: DockerLine, rest: list[str], typed: str) -> TranslatedCo
         # `docker images nginx`: the name filters the list.
         filters += names
         names = []
-    return TranslatedCommand(verb, " ".join(filters), tuple(names[:1]), line.kinds, typed=typed)
+    return TranslatedCommand(verb, " ".join(filters), tuple(names[:1]), line.kinds)
 
 
 #: Docker filter names that differ from the built-in fields; a bare word matches the name.
-_FILTERS = MappingProxyType({"name": "", "desired-state": "desired", "status": "state", "ancestor": "image"})
+_FILTERS = {"name": "", "desired-state": "desired", "status": "state", "ancestor": "image"}
 
 
 def _filter(text: str) -> str:

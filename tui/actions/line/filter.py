@@ -27,19 +27,9 @@ from tui.text.spelling import nearest
 
 Test = Callable[[Any, RenderContext], bool]
 
-#: Examples for help, with their meaning.
-EXAMPLES: tuple[tuple[str, str], ...] = (
-    ("web", "contains “web”"),
-    ("web api", "contains both"),
-    ("!web", "does not contain “web”"),
-    ("~wbp", "fuzzy name match: these letters, in this order"),
-    ("web.*1$", "regular expression"),
-    ("state=failing", "field matches"),
-    ("node!=worker-1", "field does not match"),
-    ("label=tier=web", "label matches"),
-    ("cpu>50%", "above a value: cpu, mem, net, disk or a count column"),
-    ("mem>1g", "sizes in bytes, k, m, g or t"),
-)
+
+_QUOTED = re.compile(r"\"[^\"]*\"|'[^']*'")
+_TERM = re.compile(rf"(?:{_QUOTED.pattern}|\S)+")
 
 #: Part of a task container's full name (``web.2.xr5n…``), or an ID: too specific to match by chance.
 _FULL_NAME = re.compile(r"\w\.\w+\.|[a-z0-9]{12}")
@@ -183,25 +173,7 @@ _LABELLED = frozenset(
 
 def split(text: str) -> list[str]:
     """Splits filter text at whitespace, except inside quotes. An unclosed quote is a literal character."""
-    terms: list[str] = []
-    current = ""
-    started = False
-    at = 0
-    while at < len(text):
-        letter = text[at]
-        if letter in "\"'" and (closing := text.find(letter, at + 1)) > 0:
-            current += text[at + 1 : closing]
-            started = True
-            at = closing
-        elif letter.isspace():
-            if current or started:
-                terms.append(current)
-            current, started = "", False
-        else:
-            current += letter
-        at += 1
-    if current or started:
-        terms.append(current)
+    terms = (_QUOTED.sub(lambda quoted: quoted[0][1:-1], term) for term in _TERM.findall(text))
     return [term for term in terms if term]
 
 

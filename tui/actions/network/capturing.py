@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.model import Key, Kind
-from tui.actions.handlers import page_action
+from tui.actions.handlers import page_key, with_arguments
 from tui.actions.opening import scope_with
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import LIST_IDS
@@ -45,12 +45,8 @@ def _preview(context: ActionContext) -> str:
     return f"Shows and saves the packets of the containers of {names}."
 
 
-def _capture(context: ActionContext) -> None:
-    try:
-        (first, *more), argument = _parse_arguments(context)
-    except ValueError as problem:
-        context.ui.show_message(f"{problem}.", bad=True)
-        return
+def _capture(context: ActionContext, parsed: tuple[tuple[Key, ...], str]) -> None:
+    (first, *more), argument = parsed
     context.ui.go(Location("capture", (first,), others=tuple(more), argument=argument))
 
 
@@ -74,26 +70,22 @@ CAPTURING: tuple[ActionSpec, ...] = (
         verb="capture",
         arguments="[NAME ...] [--port PORT] [--bytes N]",
         preview=_preview,
-        run=_capture,
+        run=with_arguments(_parse_arguments, _capture),
     ),
-    page_action(
+    page_key(
         "capture.pause",
         "pause",
         "Pauses or resumes the packet list; packets are still saved to the capture file.",
         "space",
-        low_priority=True,
         footer=1,
     ),
-    page_action("capture.plain", "ACKs", "Shows or hides bare TCP ACKs.", "a", low_priority=True, footer=2),
-    page_action(
-        "capture.trace", "trace", "Diagnoses why the packet's connection fails.", "T", low_priority=True, footer=3
-    ),
-    page_action(
+    page_key("capture.plain", "ACKs", "Shows or hides bare TCP ACKs.", "a", footer=2),
+    page_key("capture.trace", "trace", "Diagnoses why the packet's connection fails.", "T", footer=3),
+    page_key(
         "capture.file",
         "new file",
         "Closes the capture file and continues in a new one.",
         "w",
-        low_priority=True,
         footer=4,
         verb="write",
         arguments="[FILE]",

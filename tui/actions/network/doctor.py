@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from backends.model import Kind
 from backends.state.findings import DOCTOR
-from tui.actions.handlers import OpenHandler, page_action
+from tui.actions.handlers import OpenHandler, page_key, program_command
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 
 
@@ -13,11 +13,10 @@ def _is_doctor_row(context: ActionContext) -> Applies:
 
 
 DOCTOR_ACTIONS: tuple[ActionSpec, ...] = (
-    ActionSpec(
+    program_command(
         id="doctor",
         title="doctor",
         help="Checks networking on all nodes: ports, overlays, DNS, firewalls, load balancers.",
-        group="Program",
         verb="doctor",
         run=OpenHandler("doctor"),
     ),
@@ -33,10 +32,8 @@ DOCTOR_ACTIONS: tuple[ActionSpec, ...] = (
         when=_is_doctor_row,
         run=OpenHandler("doctor"),
     ),
-    page_action(
-        "doctor.open", "evidence", "Shows the evidence.", "enter", call="activate", footer=1, low_priority=True
-    ),
-    page_action(
+    page_key("doctor.open", "evidence", "Shows the evidence.", "enter", call="activate", footer=1),
+    page_key(
         "doctor.copy",
         "copy fix",
         "Copies the command that fixes the problem.",
@@ -44,15 +41,7 @@ DOCTOR_ACTIONS: tuple[ActionSpec, ...] = (
         call="copy-command",
         panes=frozenset({"list"}),
         footer=2,
-        low_priority=True,
     ),
-    page_action(
-        "doctor.trace",
-        "trace",
-        "Traces the network path between two affected containers.",
-        "T",
-        footer=4,
-        low_priority=True,
-    ),
-    page_action("doctor.run", "run again", "Runs all checks again.", "r", footer=3, low_priority=True),
+    page_key("doctor.trace", "trace", "Traces the network path between two affected containers.", "T", footer=4),
+    page_key("doctor.run", "run again", "Runs all checks again.", "r", footer=3),
 )

@@ -12,9 +12,9 @@ from typing import NamedTuple
 
 from backends.model import Key, Snapshot
 from tui.actions.exec_targets import EXEC_KINDS, exec_targets
-from tui.actions.handlers import OpenHandler, page_action
+from tui.actions.handlers import OpenHandler, page_key, program_command, with_arguments
 from tui.actions.shell import LOOKUP_ORDER, can_exec, connects_on_demand
-from tui.actions.spec import ActionContext, ActionSpec, Applies, Ui
+from tui.actions.spec import ActionContext, ActionSpec, Ui
 from tui.actions.views import LIST_IDS
 from tui.details.container import container_name
 from tui.details.objects import find
@@ -57,10 +57,6 @@ def exposed(ui: Ui, snapshot: Snapshot, key: Key) -> list[int]:
     targets = exec_targets(snapshot, key, can_connect=connects_on_demand(ui))
     container = None if isinstance(targets, str) else snapshot.containers.get(targets[0].key.id)
     return sorted({p.container_port for p in container.ports if p.protocol == "tcp"}) if container is not None else []
-
-
-def _can_forward(context: ActionContext) -> Applies:
-    return can_exec(context, _NEEDS)
 
 
 def _prompt(context: ActionContext) -> None:
@@ -131,12 +127,8 @@ def _preview(context: ActionContext) -> str:
     return f"Forwards {source} → port {port} of {name}, for {users}."
 
 
-def _forward(context: ActionContext) -> None:
-    try:
-        key, name, port, local, all_users = _parse_arguments(context)
-    except ValueError as problem:
-        context.ui.show_message(f"{problem}.", bad=True)
-        return
+def _forward(context: ActionContext, request: _ForwardRequest) -> None:
+    key, name, port, local, all_users = request
     context.ui.call("forward", key.kind.value, key.id, name, str(port), str(local), "yes" if all_users else "")
 
 
@@ -150,7 +142,7 @@ FORWARDING: tuple[ActionSpec, ...] = (
         kinds=EXEC_KINDS,
         views=LIST_IDS | {"describe"},
         changes=True,
-        when=_can_forward,
+        when=lambda context: can_exec(context, _NEEDS),
         run=_prompt,
     ),
     ActionSpec(
@@ -162,26 +154,22 @@ FORWARDING: tuple[ActionSpec, ...] = (
         arguments="[NAME] PORT[:LOCAL]",
         changes=True,
         preview=_preview,
-        run=_forward,
+        run=with_arguments(_parse_arguments, _forward),
     ),
-    ActionSpec(
+    program_command(
         id="forward.list",
         title="forwards",
         help="Shows the forwarded ports and their traffic.",
-        group="Program",
         verb="forwards",
         run=OpenHandler("forwards"),
     ),
-    page_action(
-        "forward.end", "close", "Closes the port on this machine.", "ctrl+d", views=_VIEW, low_priority=True, footer=1
-    ),
-    page_action(
+    page_key("forward.end", "close", "Closes the port on this machine.", "ctrl+d", views=_VIEW, footer=1),
+    page_key(
         "forward.copy",
         "copy address",
         "Copies the local address to your clipboard.",
         "c",
         views=_VIEW,
-        low_priority=True,
         panes=frozenset({"list"}),
         footer=2,
     ),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.model import Kind
-from tui.actions.handlers import page_action
+from tui.actions.handlers import page_key
 from tui.actions.opening import GoTo
 from tui.actions.spec import ActionSpec
 from tui.actions.views import LIST_IDS
@@ -21,17 +21,14 @@ NAMES: tuple[ActionSpec, ...] = (
         arguments="[NAME]",
         run=GoTo("names"),
     ),
-    page_action(
-        "names.trace", "trace", "Traces the path to the name's target.", "enter", "T", low_priority=True, footer=1
-    ),
-    page_action("names.ask", "re-query", "Resolves all names again.", "r", low_priority=True, footer=3),
-    page_action(
+    page_key("names.trace", "trace", "Traces the path to the name's target.", "enter", "T", footer=1),
+    page_key("names.ask", "re-query", "Resolves all names again.", "r", footer=3),
+    page_key(
         "names.copy",
         "copy fix",
         "Copies the fix command to the clipboard, even over SSH; if there is no fault, copies the DNS name.",
         "c",
         panes=frozenset({"list"}),
-        low_priority=True,
         footer=2,
     ),
 )

@@ -2,32 +2,21 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from backends import quoting
 from backends.model import Container, Key, Kind, Network
 from backends.state.relations import relations
+from tui.actions.changing import name_in_line, removal_lines
 from tui.actions.forms import opens_form
-from tui.actions.handlers import OpensForm, Prompts, needs_manager
+from tui.actions.handlers import OpensForm, Prompts, needs_manager, program_command, selected
 from tui.actions.spec import ActionContext, ActionSpec, Applies, always
-from tui.details.objects import get
-
-_NETWORK = frozenset({Kind.NETWORK})
-_CONTAINER = frozenset({Kind.CONTAINER})
-
-
-def _network(context: ActionContext) -> Network | None:
-    network = get(context.snapshot, context.target) if context.target else None
-    return network if isinstance(network, Network) else None
-
-
-def _container(context: ActionContext) -> Container | None:
-    container = get(context.snapshot, context.target) if context.target else None
-    return container if isinstance(container, Container) else None
 
 
 def _can_connect(context: ActionContext) -> Applies:
     """Returns ``True`` if the selected container can be connected to another network; otherwise the reason."""
-    container = _container(context)
-    if container is None:
+    container = selected(context)
+    if not isinstance(container, Container):
         return "the container no longer exists"
     mode = container.network_mode
     if mode == "none":
@@ -39,8 +28,8 @@ def _can_connect(context: ActionContext) -> Applies:
 
 def _accepts_containers(context: ActionContext) -> Applies:
     """Returns ``True`` if containers can be connected to the selected network; otherwise the reason."""
-    network = _network(context)
-    if network is None:
+    network = selected(context)
+    if not isinstance(network, Network):
         return "the network no longer exists"
     if network.ingress:
         return f"containers cannot be connected to the ingress network ({network.name})"
@@ -54,19 +43,17 @@ def _accepts_containers(context: ActionContext) -> Applies:
 
 
 def _is_ingress(context: ActionContext) -> Applies:
-    network = _network(context)
-    if network is None:
+    network = selected(context)
+    if not isinstance(network, Network):
         return "the network no longer exists"
-    return (
-        needs_manager(context)
-        if network.ingress
-        else "a network cannot be changed; only ingress can be replaced in place"
-    )
+    if not network.ingress:
+        return "a network cannot be changed; only ingress can be replaced in place"
+    return needs_manager(context)
 
 
 def _removable(context: ActionContext) -> Applies:
-    network = _network(context)
-    if network is None:
+    network = selected(context)
+    if not isinstance(network, Network):
         return "the network no longer exists"
     of_container = _scope_container(context)
     if of_container is None and network.name in ("bridge", "host", "none") and not network.is_swarm:
@@ -82,8 +69,6 @@ def _scope_container(context: ActionContext) -> Key | None:
 
 def _remove(context: ActionContext) -> None:
     """Removes the selected networks. In a container's network list, disconnects the container from them instead."""
-    from tui.actions.changing import name_in_line, removal_lines
-
     container = _scope_container(context)
     if container is not None and len(context.targets) == 1:
         context.ui.prompt("disconnect", context.targets[0], container)
@@ -147,9 +132,8 @@ def _connect_here(context: ActionContext) -> None:
         context.ui.show_message("Open a network's endpoints first.", bad=True)
 
 
-def _prune(context: ActionContext) -> None:
-    context.ui.prompt("prune", label=context.arguments[0] if context.arguments else "")
-
+_on_network = partial(ActionSpec, kinds=frozenset({Kind.NETWORK}), views=frozenset({"networks"}), changes=True)
+_on_endpoint = partial(ActionSpec, views=frozenset({"endpoints"}), footer=2, changes=True)
 
 NETWORKS: tuple[ActionSpec, ...] = (
     opens_form(
@@ -175,37 +159,30 @@ NETWORKS: tuple[ActionSpec, ...] = (
         when=needs_manager,
         run=OpensForm("network-shared"),
     ),
-    ActionSpec(
+    _on_network(
         id="network.mesh",
         title="replace",
         help="Replaces the ingress network with a new MTU or subnet; published ports are down meanwhile.",
         keys=("E",),
-        kinds=_NETWORK,
-        views=frozenset({"networks"}),
-        changes=True,
         low_priority=True,
         when=_is_ingress,
         run=OpensForm("network-mesh"),
     ),
-    ActionSpec(
+    program_command(
         id="network.new-mesh",
         title="new ingress network",
         help="Replaces the ingress network with a new MTU or subnet; published ports are down meanwhile.",
-        group="Program",
         verb="ingress",
         changes=True,
         when=needs_manager,
         run=OpensForm("network-mesh"),
     ),
-    ActionSpec(
+    _on_network(
         id="network.connect",
         title="connect",
         help="Connects a container to the network, with aliases and addresses of your choice.",
         keys=("a",),
-        kinds=_NETWORK,
-        views=frozenset({"networks"}),
         footer=3,
-        changes=True,
         when=_accepts_containers,
         run=Prompts("connect"),
     ),
@@ -214,7 +191,7 @@ NETWORKS: tuple[ActionSpec, ...] = (
         title="connect to network",
         help="Connects the container to another network, on any node; suggests free addresses.",
         keys=("a",),
-        kinds=_CONTAINER,
+        kinds=frozenset({Kind.CONTAINER}),
         views=frozenset({"containers"}),
         verb="connect",
         arguments="NAME",
@@ -223,50 +200,40 @@ NETWORKS: tuple[ActionSpec, ...] = (
         when=_can_connect,
         run=Prompts("connect"),
     ),
-    ActionSpec(
+    _on_endpoint(
         id="endpoint.connect",
         title="connect",
         help="Connects another container to the network.",
         keys=("a",),
-        views=frozenset({"endpoints"}),
         group="Object",
-        footer=2,
-        changes=True,
         run=_connect_here,
     ),
-    ActionSpec(
+    _on_endpoint(
         id="endpoint.detach",
         title="disconnect",
         help="In Endpoints: shows what would break, then disconnects the container. Force-removes stale endpoints.",
         keys=("ctrl+d",),
         kinds=frozenset({Kind.CONTAINER, Kind.TASK, Kind.ENGINE}),
-        views=frozenset({"endpoints"}),
-        footer=2,
-        changes=True,
         when=_detachable,
         run=_detach,
     ),
-    ActionSpec(
+    _on_network(
         id="network.remove",
         title="remove",
         help="Removes the network, or shows what uses it; in a container's networks, disconnects the container.",
         keys=("ctrl+d",),
-        kinds=_NETWORK,
         multi_target=True,
-        views=frozenset({"networks"}),
         footer=8,
-        changes=True,
         when=_removable,
         run=_remove,
     ),
-    ActionSpec(
+    program_command(
         id="network.prune",
         title="prune networks",
         help="Lists unused networks, optionally by label, and removes those you mark; shows why the rest are kept.",
-        group="Program",
         verb="prune",
         arguments="[LABEL]",
         changes=True,
-        run=_prune,
+        run=lambda context: context.ui.prompt("prune", label="".join(context.arguments[:1])),
     ),
 )

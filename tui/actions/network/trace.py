@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.model import Key, Kind
-from tui.actions.handlers import page_action
+from tui.actions.handlers import page_key, with_arguments
 from tui.actions.network.trace_endpoints import KINDS, parse_endpoint
 from tui.actions.opening import scope_with
 from tui.actions.spec import ActionContext, ActionSpec
@@ -42,13 +42,9 @@ def _preview(context: ActionContext) -> str:
     )
 
 
-def _trace(context: ActionContext) -> None:
+def _trace(context: ActionContext, endpoints: tuple[Key, str]) -> None:
     """Opens the page that traces connectivity to a destination. Prompts for the destination if none is given."""
-    try:
-        source, to = _parse_endpoints(context)
-    except ValueError as problem:
-        context.ui.show_message(f"{str(problem).rstrip('.')}.", bad=True)
-        return
+    source, to = endpoints
     if not to:
         context.ui.prompt("trace", source)
     elif context.target == source:
@@ -77,7 +73,7 @@ TRACE: tuple[ActionSpec, ...] = (
         verb="trace",
         arguments="[FROM] TO[:PORT]",
         preview=_preview,
-        run=_trace,
+        run=with_arguments(_parse_endpoints, _trace),
     ),
     ActionSpec(
         id="port.trace",
@@ -90,9 +86,7 @@ TRACE: tuple[ActionSpec, ...] = (
         footer=2,
         run=lambda context: context.ui.prompt("trace-port"),
     ),
-    page_action("trace.again", "rerun", "Tests every hop again.", "r", footer=1, low_priority=True),
-    page_action(
-        "trace.shell", "node shell", "Opens a shell on the node that needs the fix.", "x", footer=3, low_priority=True
-    ),
-    page_action("trace.reverse", "reverse", "Traces in the opposite direction.", "R", footer=2, low_priority=True),
+    page_key("trace.again", "rerun", "Tests every hop again.", "r", footer=1),
+    page_key("trace.shell", "node shell", "Opens a shell on the node that needs the fix.", "x", footer=3),
+    page_key("trace.reverse", "reverse", "Traces in the opposite direction.", "R", footer=2),
 )

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from backends.model import Kind
-from tui.actions.handlers import OpenHandler
-from tui.actions.opening import scope_with, show_in_list
+from functools import partial
+
+from backends.model import Key, Kind
+from tui.actions.handlers import GoToFound, OpenHandler, program_command
+from tui.actions.opening import in_its_list, scope_with
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS
 from tui.details.objects import get, name_of
 from tui.locations import Location
 
 _SIDES = frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NODE})
-_VIEW = frozenset({"traffic"})
 
 
 def _open(context: ActionContext) -> None:
@@ -24,28 +25,21 @@ def _open(context: ActionContext) -> None:
 
 
 def _is_other(context: ActionContext) -> Applies:
-    key, current = context.target, context.location.scope[-1:]
-    return (
-        f"already showing traffic of {name_of(context.snapshot, key)}"
-        if key is not None and current == (key,)
-        else True
-    )
+    key = context.targets[0]
+    return context.location.scope[-1:] != (key,) or f"already showing traffic of {name_of(context.snapshot, key)}"
 
 
-def _exists(context: ActionContext) -> Applies:
-    key = context.target
-    gone = key is not None and get(context.snapshot, key) is None
-    return f"the {key.kind.value} no longer exists" if key is not None and gone else True
-
-
-def _to_object(context: ActionContext) -> None:
-    if context.target is not None:
-        show_in_list(context, context.target)
+def _peer(context: ActionContext, key: Key) -> Location | str:
+    gone = get(context.snapshot, key) is None
+    return f"the {key.kind.value} no longer exists" if gone else in_its_list(context.snapshot, key)
 
 
 def _to(view: str, context: ActionContext) -> None:
     context.ui.go(Location(view, cursor=context.target))
 
+
+_PEER = GoToFound(_peer)
+_on_page = partial(ActionSpec, low_priority=True, views=frozenset({"traffic"}), group="Page")
 
 TRAFFIC: tuple[ActionSpec, ...] = (
     ActionSpec(
@@ -61,59 +55,47 @@ TRAFFIC: tuple[ActionSpec, ...] = (
         footer=7,
         run=_open,
     ),
-    ActionSpec(
+    _on_page(
         id="side.traffic",
         title="peer traffic",
         help="In Traffic: shows the traffic of the other end of the selected connection.",
         keys=("enter",),
-        low_priority=True,
         kinds=_SIDES,
-        views=_VIEW,
-        group="Page",
         footer=1,
         when=_is_other,
         run=_open,
     ),
-    ActionSpec(
+    _on_page(
         id="side.object",
         title="go to peer",
         help="Goes to the container, task, service or node at the other end of the connection.",
         keys=("o",),
-        low_priority=True,
         kinds=_SIDES,
-        views=_VIEW,
-        group="Page",
         footer=2,
-        when=_exists,
-        run=_to_object,
+        when=_PEER.applies,
+        run=_PEER,
     ),
-    ActionSpec(
+    program_command(
         id="flows",
         title="swarm traffic",
         help="Shows the connections in the whole swarm, and the ports and networks with no traffic.",
-        group="Program",
         verb="flows",
         run=OpenHandler("traffic"),
     ),
-    ActionSpec(
+    _on_page(
         id="matrix.does",
         title="traffic",
         help="Shows actual traffic instead of reachability.",
         keys=("m",),
-        low_priority=True,
         views=frozenset({"topology"}),
-        group="Page",
         footer=1,
         run=lambda context: _to("traffic", context),
     ),
-    ActionSpec(
+    _on_page(
         id="matrix.can",
         title="reachability",
         help="Shows reachability instead of actual traffic.",
         keys=("m",),
-        low_priority=True,
-        views=_VIEW,
-        group="Page",
         footer=3,
         run=lambda context: _to("topology", context),
     ),

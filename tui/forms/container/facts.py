@@ -194,7 +194,6 @@ def volume_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def restart_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Returns completions for the restart policy field."""
     return tuple(Candidate(text, about) for text, about in _RESTART if typed in text)
 
 
@@ -211,7 +210,6 @@ def memory_hint(view: FormView) -> Line | None:
 
 
 def command_hint(view: FormView) -> Line | None:
-    """Returns the hint beside the command field: ``image default`` while it is empty."""
     return None if view.text("COMMAND") else quiet("image default")
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from types import MappingProxyType
 
 from backends.change.cli import value_types as types
 from backends.change.cli.flags import Flag, Section, Source
@@ -15,51 +14,49 @@ from tui.forms.service.create import FIELDS as SERVICE_FIELDS
 from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, TargetEngine
 
 NODE = Flag("node", types.STRING, "Node to run it on", Section.BASIC, source=Source.NODE)
-FIELDS = MappingProxyType(
-    {
-        **{name: SERVICE_FIELDS[name] for name in ("env", "mount", "label", "cap-add", "cap-drop", "no-healthcheck")},
-        "IMAGE": replace(
-            SERVICE_FIELDS["IMAGE"], about="NAME:TAG. The node pulls it first if it is missing.", below=lambda _: None
-        ),
-        "COMMAND": replace(SERVICE_FIELDS["COMMAND"], hint=facts.command_hint),
-        "node": FieldSpec(
-            "Node", hint=facts.node_hint, below=facts.node_below, suggest=facts.node_list, offer=facts.node_offer
-        ),
-        "name": FieldSpec(hint=facts.name_hint),
-        "network": FieldSpec(
-            "Networks",
-            "A swarm network must be attachable. DNS names resolve on user-defined networks, not on the default one.",
-            hint=facts.network_hint,
-            suggest=facts.network_list,
-        ),
-        "publish": FieldSpec(
-            "Publish",
-            "8080:80 publishes port 80 of the container as port 8080 of its node.",
-            hint=facts.publish_hint,
-            offer=facts.publish_offer,
-        ),
-        "publish-all": FieldSpec("Publish all"),
-        "volume": FieldSpec(
-            "Volumes", "NAME:/PATH is a volume, /DIR:/PATH a bind mount from the node.", suggest=facts.volume_list
-        ),
-        "restart": FieldSpec("Restart", hint=facts.restart_hint, suggest=facts.restart_list),
-        "memory": FieldSpec("Memory limit", hint=facts.memory_hint),
-        "cpus": FieldSpec("CPU limit"),
-        "pids-limit": FieldSpec("PIDs limit"),
-        "rm": FieldSpec("Remove on exit"),
-        "add-host": FieldSpec("Extra hosts"),
-        "interactive": FieldSpec("Keep stdin open"),
-        "tty": FieldSpec("Terminal"),
-        "device": FieldSpec("Devices"),
-        "use-api-socket": FieldSpec("Docker socket"),
-        "cidfile": FieldSpec("CID file"),
-        "cpu-count": FieldSpec("CPUs (Windows)"),
-        "cpu-percent": FieldSpec("CPU % (Windows)"),
-        "io-maxbandwidth": FieldSpec("IO rate (Windows)"),
-        "io-maxiops": FieldSpec("IOps (Windows)"),
-        "gpus": FieldSpec("GPUs"),
-    }
-)
+FIELDS = {
+    **{name: SERVICE_FIELDS[name] for name in ("env", "mount", "label", "cap-add", "cap-drop", "no-healthcheck")},
+    "IMAGE": replace(
+        SERVICE_FIELDS["IMAGE"], about="NAME:TAG. The node pulls it first if it is missing.", below=lambda _: None
+    ),
+    "COMMAND": replace(SERVICE_FIELDS["COMMAND"], hint=facts.command_hint),
+    "node": FieldSpec(
+        "Node", hint=facts.node_hint, below=facts.node_below, suggest=facts.node_list, offer=facts.node_offer
+    ),
+    "name": FieldSpec(hint=facts.name_hint),
+    "network": FieldSpec(
+        "Networks",
+        "A swarm network must be attachable. DNS names resolve on user-defined networks, not on the default one.",
+        hint=facts.network_hint,
+        suggest=facts.network_list,
+    ),
+    "publish": FieldSpec(
+        "Publish",
+        "8080:80 publishes port 80 of the container as port 8080 of its node.",
+        hint=facts.publish_hint,
+        offer=facts.publish_offer,
+    ),
+    "publish-all": FieldSpec("Publish all"),
+    "volume": FieldSpec(
+        "Volumes", "NAME:/PATH is a volume, /DIR:/PATH a bind mount from the node.", suggest=facts.volume_list
+    ),
+    "restart": FieldSpec("Restart", hint=facts.restart_hint, suggest=facts.restart_list),
+    "memory": FieldSpec("Memory limit", hint=facts.memory_hint),
+    "cpus": FieldSpec("CPU limit"),
+    "pids-limit": FieldSpec("PIDs limit"),
+    "rm": FieldSpec("Remove on exit"),
+    "add-host": FieldSpec("Extra hosts"),
+    "interactive": FieldSpec("Keep stdin open"),
+    "tty": FieldSpec("Terminal"),
+    "device": FieldSpec("Devices"),
+    "use-api-socket": FieldSpec("Docker socket"),
+    "cidfile": FieldSpec("CID file"),
+    "cpu-count": FieldSpec("CPUs (Windows)"),
+    "cpu-percent": FieldSpec("CPU % (Windows)"),
+    "io-maxbandwidth": FieldSpec("IO rate (Windows)"),
+    "io-maxiops": FieldSpec("IOps (Windows)"),
+    "gpus": FieldSpec("GPUs"),
+}
 SPEC = FormSpec(
     id="container-run",
     command=verb_for(ContainerRun),
@@ -68,14 +65,12 @@ SPEC = FormSpec(
     button="Run",
     essentials=("IMAGE", "node", "name", "network", "publish", "env", "restart", "memory", "COMMAND"),
     fields=FIELDS,
-    sections=MappingProxyType(
-        {
-            Section.CONTAINER: "Command, user",
-            Section.SECURITY: "Security, ulimits",
-            Section.RESOURCES: "Resources",
-            Section.SENDING: "Pulling",
-        }
-    ),
+    sections={
+        Section.CONTAINER: "Command, user",
+        Section.SECURITY: "Security, ulimits",
+        Section.RESOURCES: "Resources",
+        Section.SENDING: "Pulling",
+    },
     hidden=frozenset({"detach"}),
     extra=ExtraFields((NODE,)),
     engine=TargetEngine(facts.node_id),

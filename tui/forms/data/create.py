@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from types import MappingProxyType
 
 from backends.api import Json
 from backends.change.cli import value_types as types
@@ -115,14 +114,12 @@ def _spec(request: type[DataCreate]) -> FormSpec:
         view=f"{noun}s",
         button="Create",
         essentials=(name, "text", "FILE", "label"),
-        fields=MappingProxyType(
-            {
-                name: FieldSpec("Name", hint=free_hint(name), placeholder=f"{noun}-not-typed-yet"),
-                "FILE": FieldSpec("Or a file", "Path of a local file with the content.", required=False),
-                "text": FieldSpec("Text" if noun == "config" else "Value", hint=_text_hint, lines=True),
-                "label": FieldSpec("Labels"),
-            }
-        ),
+        fields={
+            name: FieldSpec("Name", hint=free_hint(name), placeholder=f"{noun}-not-typed-yet"),
+            "FILE": FieldSpec("Or a file", "Path of a local file with the content.", required=False),
+            "text": FieldSpec("Text" if noun == "config" else "Value", hint=_text_hint, lines=True),
+            "label": FieldSpec("Labels"),
+        },
         extra=ExtraFields((_text_flag(noun),), _to_flags, _from_flags, _locate, _into),
         side=_side,
         checks=checks,

@@ -25,7 +25,7 @@ from backends.model import Key, Kind
 from backends.state.relations import relations
 from tui.forms.data import create
 from tui.forms.data.create import noun_of, values_of_stored
-from tui.forms.lines import caution, heading, quiet, restarts, wrapped
+from tui.forms.lines import and_more, caution, heading, quiet, restarts, wrapped
 from tui.forms.spec import EditCallbacks, FieldSpec, FormData, FormSpec, FormView, Original
 from tui.locations import Location
 from tui.text.ago import plural
@@ -144,7 +144,7 @@ def _difference(view: FormView, cells: int) -> list[Line]:
             rows += [line((f"{head + at:>4} − {text}", "muted")) for at, text in enumerate(old[i:to_i], i + 1)]
             rows += [line((f"{head + at:>4} + {text}", "bold")) for at, text in enumerate(new[j:to_j], j + 1)]
     count = plural(len(rows), "line") if rows else "nothing yet"
-    more = [quiet(f"and {len(rows) - _MAX_DIFF_LINES} more")] if len(rows) > _MAX_DIFF_LINES else []
+    more = and_more(len(rows), _MAX_DIFF_LINES)
     return [heading("Changes", quiet(count), cells), *(cut_line(row, cells) for row in rows[:_MAX_DIFF_LINES]), *more]
 
 
@@ -181,7 +181,8 @@ def _next(spec: FormSpec) -> FormSpec:
         first="text",
         side=_side,
         gather=_gather,
-        edit=EditCallbacks(build=_build, impact=_impact),
+        build=_build,
+        edit=EditCallbacks(impact=_impact),
         done=_done,
         follow_up=_remove_old,
         editor=True,

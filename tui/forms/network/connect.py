@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from types import MappingProxyType
 
 from backends.change.candidates import Candidate
 from backends.change.cli.flags import Section
@@ -135,7 +134,6 @@ def network_below(view: FormView) -> Line | None:
 
 
 def alias_hint(view: FormView) -> Line | None:
-    """Returns the hint beside the alias field: ``✓ free`` if the network alias is not in use."""
     if not view.list("alias"):
         return quiet("extra DNS name")
     return good("free") if not view.errors("alias") else None
@@ -242,29 +240,25 @@ SPEC = FormSpec(
     view="networks",
     button="Connect",
     essentials=("NETWORK", "CONTAINER", "alias", "ip", "gw-priority"),
-    fields=MappingProxyType(
-        {
-            "NETWORK": FieldSpec(hint=network_hint, below=network_below, suggest=network_list),
-            "CONTAINER": FieldSpec(suggest=container_list),
-            "alias": FieldSpec(
-                about="A DNS name of the container on this network, besides its name and its short ID.",
-                hint=alias_hint,
-            ),
-            "ip": _address_field("ip", 4),
-            "ip6": _address_field("ip6", 6),
-            "link-local-ip": FieldSpec("Link-local", "Additional addresses of the interface, 169.254.0.0/16."),
-            "gw-priority": FieldSpec(
-                "Gateway priority",
-                "The network with the highest priority provides the default gateway; ties go to the first by name.",
-                hint=priority_hint,
-            ),
-            "link": FieldSpec("Links"),
-            "driver-opt": FieldSpec(
-                "Options", "KEY=VALUE for the driver, such as com.docker.network.endpoint.sysctls=…."
-            ),
-        }
-    ),
-    sections=MappingProxyType({Section.OPTIONS: "Links, options", Section.BASIC: "Names"}),
+    fields={
+        "NETWORK": FieldSpec(hint=network_hint, below=network_below, suggest=network_list),
+        "CONTAINER": FieldSpec(suggest=container_list),
+        "alias": FieldSpec(
+            about="A DNS name of the container on this network, besides its name and its short ID.",
+            hint=alias_hint,
+        ),
+        "ip": _address_field("ip", 4),
+        "ip6": _address_field("ip6", 6),
+        "link-local-ip": FieldSpec("Link-local", "Additional addresses of the interface, 169.254.0.0/16."),
+        "gw-priority": FieldSpec(
+            "Gateway priority",
+            "The network with the highest priority provides the default gateway; ties go to the first by name.",
+            hint=priority_hint,
+        ),
+        "link": FieldSpec("Links"),
+        "driver-opt": FieldSpec("Options", "KEY=VALUE for the driver, such as com.docker.network.endpoint.sysctls=…."),
+    },
+    sections={Section.OPTIONS: "Links, options", Section.BASIC: "Names"},
     engine=TargetEngine(node_of, seen_from_node),
     side=side,
     gather=gather,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from types import MappingProxyType
 
 from backends.change.cli import value_types as types
 from backends.change.cli.flags import Flag, Section
@@ -21,61 +20,63 @@ from tui.forms.spec import ExtraFields, FieldSpec, FormData, FormSpec, FormView,
 #: The flags that select the kind of network; a form for one particular kind hides them.
 KIND_FLAGS = frozenset({"driver", "ingress", "attachable", "internal", "scope", "config-only", "config-from"})
 #: Extra fields that are written as ``--opt KEY=VALUE``.
-KEYS = MappingProxyType({"encrypted": ENCRYPTED, "mtu": MTU, "parent": PARENT})
+KEYS = {"encrypted": ENCRYPTED, "mtu": MTU, "parent": PARENT}
 EXTRA = (
     Flag("node", types.STRING, "Node to create it on; overlays exist on all nodes", Section.BASIC),
     Flag("encrypted", types.BOOL, "Encrypt traffic between nodes (--opt encrypted), overlays only", Section.OPTIONS),
     Flag("mtu", types.STRING, f"Maximum packet size in bytes (--opt {MTU})", Section.OPTIONS),
     Flag("parent", types.STRING, "Parent interface on the node (--opt parent), macvlan and ipvlan", Section.OPTIONS),
 )
-FIELDS = MappingProxyType(
-    {
-        "NETWORK": FieldSpec("Name", hint=free_hint("NETWORK"), placeholder="network-not-typed-yet"),
-        "driver": FieldSpec(hint=facts.driver_hint, below=facts.driver_below, choices=facts.drivers),
-        "subnet": FieldSpec(
-            about="IPv4 and IPv6; each has its own gateway and range.",
-            hint=facts.subnet_hint,
-            offer=facts.subnet_offer,
-            suggest=facts.subnet_list,
-        ),
-        "gateway": FieldSpec(hint=facts.gateway_hint, offer=facts.gateway_offer, suggest=facts.gateway_list),
-        "ip-range": FieldSpec(
-            "IP range",
-            "The part of the subnet from which containers get their addresses.",
-            hint=facts.range_hint,
-        ),
-        "attachable": FieldSpec(
-            about="Standalone containers can connect to it too, not only services.", below=facts.attachable_below
-        ),
-        "encrypted": FieldSpec(
-            about="Uses IPsec, which reduces throughput. Needs IP protocol 50 (ESP) between the nodes.",
-            hint=facts.encrypted_hint,
-        ),
-        "mtu": FieldSpec(
-            "MTU",
-            "VXLAN adds 50 bytes to each packet: 1450 suits interfaces with an MTU of 1500.",
-            hint=facts.mtu_hint,
-            offer=facts.mtu_offer,
-        ),
-        "parent": FieldSpec(hint=facts.parent_hint, suggest=facts.parent_list),
-        "node": FieldSpec("On node", hint=facts.node_hint, choices=facts.nodes),
-        "aux-address": FieldSpec(
-            "Reserved addresses", "Addresses never assigned to containers: router=192.168.1.1 for a macvlan on a LAN."
-        ),
-        "opt": FieldSpec("Other options", suggest=facts.option_list),
-        "label": FieldSpec("Labels"),
-        "ipam-opt": FieldSpec("IPAM options"),
-        "config-only": FieldSpec(about="Holds only node-local settings, from which swarm networks are created."),
-        "config-from": FieldSpec(
-            about="Name of the config-only network that holds this network's settings on each node.",
-            suggest=facts.config_list,
-        ),
-        "ingress": FieldSpec("Routing mesh", "Carries published ports to every node; a swarm has one."),
-        "scope": FieldSpec(
-            about="Scope swarm lets services use a macvlan or ipvlan; each node needs a config-only network."
-        ),
-    }
-)
+FIELDS = {
+    "NETWORK": FieldSpec("Name", hint=free_hint("NETWORK"), placeholder="network-not-typed-yet"),
+    "driver": FieldSpec(hint=facts.driver_hint, below=facts.driver_below, choices=facts.drivers),
+    "subnet": FieldSpec(
+        about="IPv4 and IPv6; each has its own gateway and range.",
+        hint=facts.subnet_hint,
+        offer=facts.subnet_offer,
+        suggest=facts.subnet_list,
+    ),
+    "gateway": FieldSpec(
+        hint=free_hint("gateway", "first address", "in the subnet"),
+        offer=facts.gateway_offer,
+        suggest=facts.gateway_list,
+    ),
+    "ip-range": FieldSpec(
+        "IP range",
+        "The part of the subnet from which containers get their addresses.",
+        hint=facts.range_hint,
+    ),
+    "attachable": FieldSpec(
+        about="Standalone containers can connect to it too, not only services.", below=facts.attachable_below
+    ),
+    "encrypted": FieldSpec(
+        about="Uses IPsec, which reduces throughput. Needs IP protocol 50 (ESP) between the nodes.",
+        hint=facts.encrypted_hint,
+    ),
+    "mtu": FieldSpec(
+        "MTU",
+        "VXLAN adds 50 bytes to each packet: 1450 suits interfaces with an MTU of 1500.",
+        hint=facts.mtu_hint,
+        offer=facts.mtu_offer,
+    ),
+    "parent": FieldSpec(hint=facts.parent_hint, suggest=facts.parent_list),
+    "node": FieldSpec("On node", hint=facts.node_hint, choices=facts.nodes),
+    "aux-address": FieldSpec(
+        "Reserved addresses", "Addresses never assigned to containers: router=192.168.1.1 for a macvlan on a LAN."
+    ),
+    "opt": FieldSpec("Other options", suggest=facts.option_list),
+    "label": FieldSpec("Labels"),
+    "ipam-opt": FieldSpec("IPAM options"),
+    "config-only": FieldSpec(about="Holds only node-local settings, from which swarm networks are created."),
+    "config-from": FieldSpec(
+        about="Name of the config-only network that holds this network's settings on each node.",
+        suggest=facts.config_list,
+    ),
+    "ingress": FieldSpec("Routing mesh", "Carries published ports to every node; a swarm has one."),
+    "scope": FieldSpec(
+        about="Scope swarm lets services use a macvlan or ipvlan; each node needs a config-only network."
+    ),
+}
 
 
 def to_flags(values: Values) -> Values:
@@ -152,7 +153,7 @@ SPEC = FormSpec(
         "node",
     ),
     fields=FIELDS,
-    sections=MappingProxyType({Section.BASIC: "Other settings", Section.OPTIONS: "Driver options"}),
+    sections={Section.BASIC: "Other settings", Section.OPTIONS: "Driver options"},
     defaults=lambda snapshot: {"driver": ("overlay",)} if snapshot.is_manager else {},
     extra=ExtraFields(EXTRA, to_flags, from_flags, locate),
     engine=TargetEngine(facts.node_id),

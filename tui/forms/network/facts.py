@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from ipaddress import IPv4Network, ip_address, ip_network
 
@@ -31,7 +32,6 @@ VXLAN_BYTES, ESP_BYTES = 50, 30
 
 
 def driver(view: FormView) -> str:
-    """Returns the driver of the network that the form will create."""
     return view.text("driver") or ("overlay" if "driver" in view.spec.hidden else "bridge")
 
 
@@ -105,12 +105,8 @@ def node_hint(view: FormView) -> Line | None:
 
 def plugins(view: FormView) -> dict[str, int]:
     """Returns the network driver plugins by name, each with the number of nodes that have it installed."""
-    counts: dict[str, int] = {}
-    nodes = view.snapshot.nodes.values()
-    for node in nodes:
-        for plugin in node.plugins:
-            if plugin.type.lower() == "network" and plugin.name not in (*BUILT_IN, *SINGLE):
-                counts[plugin.name] = counts.get(plugin.name, 0) + 1
+    installed = (plugin for node in view.snapshot.nodes.values() for plugin in node.plugins)
+    counts = Counter(p.name for p in installed if p.type.lower() == "network" and p.name not in (*BUILT_IN, *SINGLE))
     engine = view.snapshot.engine
     for name in engine.network_plugins if engine is not None else ():
         if name not in (*BUILT_IN, *SINGLE, "none"):
@@ -119,17 +115,13 @@ def plugins(view: FormView) -> dict[str, int]:
 
 
 def drivers(view: FormView) -> Sequence[Candidate]:
-    """Returns the choices for the driver field: the built-in network drivers, then the plugins."""
     swarm = view.snapshot.is_manager
     built_in = [name for name in BUILT_IN if name != "overlay" or swarm]
     return tuple(Candidate(name, purpose(name)) for name in (*built_in, *sorted(plugins(view))))
 
 
 def driver_hint(view: FormView) -> Line | None:
-    """Returns the hint ``← → other drivers`` while the form's driver field has the focus; else ``None``."""
-    if view.focused == "driver":
-        return line(("← → ", ""), ("other drivers", "muted"))
-    return None
+    return line("← → ", ("other drivers", "muted")) if view.focused == "driver" else None
 
 
 def driver_below(view: FormView) -> Line | None:
@@ -164,9 +156,7 @@ def subnet_hint(view: FormView) -> Line | None:
             return quiet("any") if driver(view) not in ("macvlan", "ipvlan") else quiet("LAN subnet")
         first = free_subnets(view)
         return quiet(f"{first[0]} if empty" if first else "")
-    if not view.is_valid("subnet"):
-        return None
-    if any(f.severity is Severity.WARNING for f in view.errors("subnet")):
+    if any(f.severity > Severity.NOTE for f in view.errors("subnet")):
         return None
     size = size_of(texts[0]) if len(texts) == 1 else plural(len(texts), "subnet")
     return good(size) if view.gathered.extra else quiet(size)  # no check mark until the routes are read
@@ -195,16 +185,6 @@ def subnet_offer(view: FormView) -> FieldOffer | None:
     return FieldOffer(f"{free[0]}, {size_of(free[0])}", (*texts[:-1], free[0])) if free else None
 
 
-def gateway_hint(view: FormView) -> Line | None:
-    """Returns the hint beside the gateway field, such as ``✓ in the subnet``.
-
-    While the field is empty, the hint names Docker's default: ``first address``.
-    """
-    if view.list("gateway"):
-        return good("in the subnet") if view.is_valid("gateway") else None
-    return quiet("first address")
-
-
 def gateway_offer(view: FormView) -> FieldOffer | None:
     """Suggests the subnet's first address as a replacement for an invalid gateway."""
     if not any(f.severity is Severity.ERROR for f in view.errors("gateway")):
@@ -224,7 +204,6 @@ def range_hint(view: FormView) -> Line | None:
 
 
 def attachable_below(view: FormView) -> Line | None:
-    """Returns a hint on which containers can connect to the network, if the "attachable" field has the focus."""
     if view.focused != "attachable":
         return None
     return quiet("standalone containers can connect" if is_overlay(view) else "any container of the node can connect")
@@ -276,11 +255,10 @@ def mtu_offer(view: FormView) -> FieldOffer | None:
     mtu, _, _ = _underlay_mtu(view)
     if not mtu or not view.errors("mtu"):
         return None
-    return FieldOffer(str(mtu - _overhead(view)), (str(mtu - _overhead(view)),))
+    return FieldOffer.first_of([str(mtu - _overhead(view))])
 
 
 def encrypted_hint(view: FormView) -> Line | None:
-    """Returns the hint beside the "encrypted" field: firewalls must allow ESP (IP protocol 50)."""
     return quiet("needs ESP, protocol 50") if is_overlay(view) else quiet("overlays only")
 
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from types import MappingProxyType
 
 from backends.change.cli import value_types as types
 from backends.change.cli.flag_error import FlagError
@@ -186,10 +185,8 @@ def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
 
     Returns ``()`` for invalid input, because the form already shows the errors.
     """
-    shares, subnet = (
-        [row.allocation for row in _rows(view) if row.allocation is not None and row.problem is None],
-        _subnet(view),
-    )
+    shares = [row.allocation for row in _rows(view) if row.allocation is not None and row.problem is None]
+    subnet = _subnet(view)
     if not isinstance(request, NetworkCreate) or subnet is None or all(share.skip_reason for share in shares):
         return ()
     gateway = view.text("gateway") or str(subnet[1])
@@ -208,11 +205,8 @@ def _node_hint(field: str, view: FormView) -> Line | None:
     row = next(one for one in _rows(view) if one.field == field)
     if row.allocation is None or row.problem is not None:
         return None
-    return (
-        quiet(row.allocation.skip_reason)
-        if row.allocation.skip_reason
-        else good(f"{row.allocation.parent} {row.allocation.range}")
-    )
+    share = row.allocation
+    return quiet(share.skip_reason) if share.skip_reason else good(f"{share.parent} {share.range}")
 
 
 def _default_hint(name: str, value: Callable[[FormView], object]) -> Callable[[FormView], Line | None]:
@@ -275,7 +269,7 @@ def _for_cluster(spec: FormSpec, snapshot: Snapshot) -> FormSpec:
     return replace(
         spec,
         essentials=(*spec.essentials, *fields),
-        fields=MappingProxyType({**spec.fields, **fields}),
+        fields={**spec.fields, **fields},
         extra=replace(spec.extra, flags=(*spec.extra.flags, *flags)),
     )
 

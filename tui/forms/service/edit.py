@@ -5,7 +5,6 @@ from __future__ import annotations
 import copy
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from types import MappingProxyType
 from typing import Any
 
 from backends.change.cli.environment import CommandEnvironment
@@ -28,7 +27,7 @@ from backends.model import Key, Service, Snapshot
 from backends.redaction import redacted_value
 from backends.state.wording import listing, plural
 from tui.details.spec_text import format_update_config
-from tui.forms.lines import alert, heading, pair, quiet, restarts, wrapped
+from tui.forms.lines import alert, and_more, heading, pair, quiet, restarts, wrapped
 from tui.forms.service import create, facts
 from tui.forms.spec import EditCallbacks, ExtraFields, FieldSpec, FormData, FormView, Original, cached
 from tui.forms.values import values_of
@@ -170,8 +169,7 @@ def side(view: FormView, cells: int) -> list[Line]:
     rows: list[Line] = [heading("Changes", quiet(plural(len(diffs), "value")), cells)]
     for change in diffs[:_MAX_CHANGES]:
         rows += _difference(change, _change_label(change, names), cells)
-    if len(diffs) > _MAX_CHANGES:
-        rows.append(quiet(f"and {len(diffs) - _MAX_CHANGES} more"))
+    rows += and_more(len(diffs), _MAX_CHANGES)
     rows += [(), *_restarts(view, diffs, names, cells), (), *_rollout(view, diffs, cells)]
     rows += [(), heading("Undo", (), cells)]
     rows.append(line((view.ctx.hint("^l"), "strong bold"), (" in Services rolls the update back", "muted")))
@@ -350,11 +348,12 @@ SPEC = replace(
     id="service-edit",
     title="edit",
     button="Update",
-    fields=MappingProxyType({name: field for name, field in _fields().items() if name not in _HIDDEN}),
+    fields={name: field for name, field in _fields().items() if name not in _HIDDEN},
     extra=ExtraFields((UPDATE["force"],)),
     hidden=_HIDDEN,
     side=side,
     gather=_gather,
-    edit=EditCallbacks(build=_update, specs=specs, impact=impact, fill=values_after, key_of=key_of, rebase=_rebase),
+    build=_update,
+    edit=EditCallbacks(specs=specs, impact=impact, fill=values_after, key_of=key_of, rebase=_rebase),
 )
 DUPLICATE = replace(create.SPEC, id="service-duplicate", title="duplicate", gather=_gather_copy, first="name")

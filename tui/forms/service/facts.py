@@ -19,7 +19,7 @@ from backends.state.constraints import parse_constraint, satisfies
 from backends.state.placement import Placement, placement
 from backends.state.relations import relations
 from backends.state.wording import listing, plural
-from tui.forms.lines import alert, good, heading, pair, quiet
+from tui.forms.lines import alert, and_more, good, heading, pair, quiet
 from tui.forms.spec import FieldOffer, FormView, cached
 from tui.text.ago import number, size
 from tui.text.span import Line, line
@@ -118,14 +118,10 @@ def image_offer(view: FormView) -> FieldOffer | None:
     """Suggests the lower-case form of the image reference if upper-case letters make the reference invalid."""
     text = view.text("IMAGE").strip()
     lower = text.lower()
-    if (
-        text
-        and lower != text
-        and reference_error(text.partition("@")[0])
-        and not reference_error(lower.partition("@")[0])
-    ):
-        return FieldOffer(lower, (lower,))
-    return None
+    fixes_it = (
+        lower != text and reference_error(text.partition("@")[0]) and not reference_error(lower.partition("@")[0])
+    )
+    return FieldOffer(lower, (lower,)) if fixes_it else None
 
 
 def name_offer(view: FormView) -> FieldOffer | None:
@@ -220,7 +216,6 @@ def publish_offer(view: FormView) -> FieldOffer | None:
 
 
 def env_hint(view: FormView) -> Line | None:
-    """Returns the hint for the environment field, such as ``2 variables``."""
     count = len(view.list("env"))
     return quiet(plural(count, "variable")) if count else None
 
@@ -319,8 +314,7 @@ def side(view: FormView, cells: int) -> list[Line]:
                 symbol = {"down": "fail", "drained": "drained", "paused": "paused"}.get(verdict.reasons[0], "ended")
                 text = ((f"{sym(symbol)} ", "muted"), (listing(verdict.reasons), "muted"))
             rows.append(pair(verdict.node.name, text, cells))
-        if len(verdicts) > 10:
-            rows.append(quiet(f"and {len(verdicts) - 10} more"))
+        rows += and_more(len(verdicts), 10)
         if not count and where.summary:
             rows.append(((where.summary, "warn"),))
     svc = service(view)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from types import MappingProxyType
 
 from backends.change.swarm.requests import SwarmCa
 from backends.change.verbs import verb_for
@@ -22,7 +21,6 @@ _EFFECTS = (
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
-    """Renders the side panel, which describes the effects of rotating the CA."""
     swarm, nodes = view.snapshot.swarm, view.snapshot.nodes
     out: list[Line] = [heading("Effects", quiet(plural(len(nodes), "node")), cells)]
     for text in _EFFECTS:
@@ -55,17 +53,15 @@ SPEC = FormSpec(
     essentials=("cert-expiry", "ca-cert", "ca-key", "external-ca"),
     hidden=frozenset({"rotate"}),
     extra=ExtraFields(to_flags=_rotate),
-    fields=MappingProxyType(
-        {
-            "cert-expiry": FieldSpec("Certificate expiry"),
-            "ca-cert": FieldSpec("Root certificate", "PEM file with the new root CA certificate; generated if empty."),
-            "ca-key": FieldSpec(
-                "Root key",
-                "PEM file with the root CA's private key. Sent to the managers, never saved in dnet-tui's journal.",
-            ),
-            "external-ca": FieldSpec("External CA", "External signing endpoint: protocol=cfssl,url=https://…"),
-        }
-    ),
+    fields={
+        "cert-expiry": FieldSpec("Certificate expiry"),
+        "ca-cert": FieldSpec("Root certificate", "PEM file with the new root CA certificate; generated if empty."),
+        "ca-key": FieldSpec(
+            "Root key",
+            "PEM file with the root CA's private key. Sent to the managers, never saved in dnet-tui's journal.",
+        ),
+        "external-ca": FieldSpec("External CA", "External signing endpoint: protocol=cfssl,url=https://…"),
+    },
     side=side,
     done=lambda *_: Location("tokens"),
 )

@@ -14,7 +14,7 @@ from backends.change.network import subnets
 from backends.joining.interfaces import Address
 from backends.joining.machine import MODULES, Facts
 from backends.state.wording import listing
-from tui.forms.lines import bad, caution, good, heading, quiet, wrapped
+from tui.forms.lines import and_more, bad, caution, good, heading, quiet, wrapped
 from tui.forms.spec import FieldOffer, FormView, cached
 from tui.text.ago import number
 from tui.text.fit import cut_line, fit
@@ -297,11 +297,9 @@ def _pool(view: FormView, cells: int) -> list[Line]:
     free = listing(free_pools(view), 3)
     offer = view.ctx.keys.get("form.offer", "^o")
     rows = wrapped(text, cells, indent=2)
-    rows += (
-        wrapped(f"Free pools: {free}. Press {offer} in the Address pools field to use the first one.", cells, indent=2)
-        if free
-        else []
-    )
+    if free:
+        advice = f"Free pools: {free}. Press {offer} in the Address pools field to use the first one."
+        rows += wrapped(advice, cells, indent=2)
     return [caution("address pool"), *rows, BLANK]
 
 
@@ -317,17 +315,9 @@ def _changes(view: FormView, cells: int) -> list[Line]:
 
 
 def _next_steps(cells: int) -> list[Line]:
-    return [
-        (("Next", "strong bold"),),
-        *(
-            cut_line(line((key, "strong bold"), (f" in {text}", "muted")), cells)
-            for key, text in (
-                ("n", "Nodes: join machines over SSH"),
-                ("n", "Networks: create an overlay network"),
-                ("n", "Services: create a service"),
-            )
-        ),
-    ]
+    steps = ("Nodes: join machines over SSH", "Networks: create an overlay network", "Services: create a service")
+    rows = [cut_line(line(("n", "strong bold"), (f" in {text}", "muted")), cells) for text in steps]
+    return [(("Next", "strong bold"),), *rows]
 
 
 def _existing_containers(view: FormView, cells: int) -> list[Line]:
@@ -347,6 +337,4 @@ def _existing_containers(view: FormView, cells: int) -> list[Line]:
             (networks, "muted"),
         )
         out.append(cut_line(row, cells))
-    if len(containers) > _MAX_CONTAINERS:
-        out.append(quiet(f"and {len(containers) - _MAX_CONTAINERS} more"))
-    return out
+    return out + and_more(len(containers), _MAX_CONTAINERS)

@@ -5,8 +5,6 @@ It suggests addresses from the machine's network interfaces, and checks the defa
 
 from __future__ import annotations
 
-from types import MappingProxyType
-
 from backends.change.cli.flags import Section
 from backends.change.swarm.requests import SwarmInit
 from backends.change.verbs import verb_for
@@ -19,66 +17,62 @@ from tui.forms.spec import FieldSpec, FormData, FormSpec
 from tui.forms.swarm import facts
 
 #: Fields that ``swarm update`` has too.
-SETTINGS = MappingProxyType(
-    {
-        "autolock": FieldSpec(
-            about="A restarted manager stays locked until it gets the unlock key.", hint=facts.autolock_hint
-        ),
-        "cert-expiry": FieldSpec("Certificate expiry", "Node certificates are renewed automatically."),
-        "task-history-limit": FieldSpec("Task history", "Past tasks kept for each replica."),
-        "dispatcher-heartbeat": FieldSpec("Heartbeat"),
-        "max-snapshots": FieldSpec("Snapshots kept"),
-        "snapshot-interval": FieldSpec("Snapshot interval"),
-        "external-ca": FieldSpec("External CA"),
-    }
-)
-FIELDS = MappingProxyType(
-    {
-        **SETTINGS,
-        "advertise-addr": FieldSpec(
-            "Advertise address",
-            "The address or interface on which the other nodes reach this one.",
-            hint=facts.advertise_hint,
-            below=facts.advertise_below,
-            offer=facts.advertise_offer,
-            suggest=facts.address_list,
-        ),
-        "listen-addr": FieldSpec(
-            "Listen address",
-            "The address on which this manager accepts connections from nodes.",
-            hint=facts.listen_hint,
-            suggest=facts.listen_list,
-        ),
-        "data-path-addr": FieldSpec(
-            "Data path address",
-            "The address for container traffic between nodes; by default the advertised one.",
-            hint=facts.data_hint,
-            suggest=facts.address_list,
-        ),
-        "data-path-port": FieldSpec(
-            "Data path port",
-            "The UDP port for container traffic on all nodes. It cannot be changed later.",
-            hint=facts.port_hint,
-        ),
-        "default-addr-pool": FieldSpec(
-            "Address pools",
-            "Overlay networks get their subnets from these. They cannot be changed later.",
-            hint=facts.pool_hint,
-            offer=facts.pool_offer,
-            suggest=facts.pool_list,
-        ),
-        "default-addr-pool-mask-length": FieldSpec(
-            "Subnet size", "Prefix length of overlay subnets: 24 gives about 250 addresses.", hint=facts.size_hint
-        ),
-        "availability": FieldSpec(
-            about="active accepts tasks, pause accepts no new ones, drain runs none.",
-            hint=facts.availability_hint,
-        ),
-        "force-new-cluster": FieldSpec(
-            about="Only after losing quorum: keeps the swarm's state and makes this node its only manager."
-        ),
-    }
-)
+SETTINGS = {
+    "autolock": FieldSpec(
+        about="A restarted manager stays locked until it gets the unlock key.", hint=facts.autolock_hint
+    ),
+    "cert-expiry": FieldSpec("Certificate expiry", "Node certificates are renewed automatically."),
+    "task-history-limit": FieldSpec("Task history", "Past tasks kept for each replica."),
+    "dispatcher-heartbeat": FieldSpec("Heartbeat"),
+    "max-snapshots": FieldSpec("Snapshots kept"),
+    "snapshot-interval": FieldSpec("Snapshot interval"),
+    "external-ca": FieldSpec("External CA"),
+}
+FIELDS = {
+    **SETTINGS,
+    "advertise-addr": FieldSpec(
+        "Advertise address",
+        "The address or interface on which the other nodes reach this one.",
+        hint=facts.advertise_hint,
+        below=facts.advertise_below,
+        offer=facts.advertise_offer,
+        suggest=facts.address_list,
+    ),
+    "listen-addr": FieldSpec(
+        "Listen address",
+        "The address on which this manager accepts connections from nodes.",
+        hint=facts.listen_hint,
+        suggest=facts.listen_list,
+    ),
+    "data-path-addr": FieldSpec(
+        "Data path address",
+        "The address for container traffic between nodes; by default the advertised one.",
+        hint=facts.data_hint,
+        suggest=facts.address_list,
+    ),
+    "data-path-port": FieldSpec(
+        "Data path port",
+        "The UDP port for container traffic on all nodes. It cannot be changed later.",
+        hint=facts.port_hint,
+    ),
+    "default-addr-pool": FieldSpec(
+        "Address pools",
+        "Overlay networks get their subnets from these. They cannot be changed later.",
+        hint=facts.pool_hint,
+        offer=facts.pool_offer,
+        suggest=facts.pool_list,
+    ),
+    "default-addr-pool-mask-length": FieldSpec(
+        "Subnet size", "Prefix length of overlay subnets: 24 gives about 250 addresses.", hint=facts.size_hint
+    ),
+    "availability": FieldSpec(
+        about="active accepts tasks, pause accepts no new ones, drain runs none.",
+        hint=facts.availability_hint,
+    ),
+    "force-new-cluster": FieldSpec(
+        about="Only after losing quorum: keeps the swarm's state and makes this node its only manager."
+    ),
+}
 
 
 #: A documentation address (RFC 5737) whose route is the default route. Nothing is sent there.
@@ -132,7 +126,7 @@ SPEC = FormSpec(
         "autolock",
     ),
     fields=FIELDS,
-    sections=MappingProxyType({Section.BASIC: "Recovery", Section.SWARM: "Raft, tasks, CA"}),
+    sections={Section.BASIC: "Recovery", Section.SWARM: "Raft, tasks, CA"},
     side=facts.side,
     checks=facts.checks,
     gather=gather,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from types import MappingProxyType
 from typing import Any
 
 from msgspec.structs import replace
@@ -38,7 +37,6 @@ def field_values(node: Node) -> dict[str, tuple[str, ...]]:
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
-    """Returns the initial data for the form that edits a node: the node's current settings."""
     node = cluster.snapshot.nodes.get(scope[-1].id) if scope else None
     if node is None:
         return FormData(problem="No node is selected.")
@@ -227,25 +225,24 @@ SPEC = FormSpec(
     view="nodes",
     button="Update",
     essentials=("NODE", "label", "availability", "role"),
-    fields=MappingProxyType(
-        {
-            "NODE": FieldSpec(fixed="The name of a node is the host name of its machine."),
-            "label": FieldSpec(
-                "Labels",
-                "zone=a, disk=ssd: services select them by constraints like node.labels.zone==a.",
-                hint=_label_hint,
-                suggest=_label_list,
-            ),
-            "availability": FieldSpec(
-                about="active accepts tasks, pause accepts no new ones, drain moves its tasks to other nodes."
-            ),
-            "role": FieldSpec(about="Managers need a quorum, so an odd number of them is best."),
-        }
-    ),
+    fields={
+        "NODE": FieldSpec(fixed="The name of a node is the host name of its machine."),
+        "label": FieldSpec(
+            "Labels",
+            "zone=a, disk=ssd: services select them by constraints like node.labels.zone==a.",
+            hint=_label_hint,
+            suggest=_label_list,
+        ),
+        "availability": FieldSpec(
+            about="active accepts tasks, pause accepts no new ones, drain moves its tasks to other nodes."
+        ),
+        "role": FieldSpec(about="Managers need a quorum, so an odd number of them is best."),
+    },
     hidden=frozenset({"label-add", "label-rm"}),
     first="label",
     extra=ExtraFields((LABEL,), _to_flags),
     side=side,
     gather=gather,
-    edit=EditCallbacks(build=build, fill=fill, key_of=key_of, rebase=rebase),
+    build=build,
+    edit=EditCallbacks(fill=fill, key_of=key_of, rebase=rebase),
 )

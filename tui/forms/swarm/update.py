@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from types import MappingProxyType
 from typing import Any
 
 from backends.change.cli.flag_error import BadValue, FlagError
@@ -128,16 +127,15 @@ SPEC = FormSpec(
     view="nodes",
     button="Update",
     essentials=("autolock", "task-history-limit", "dispatcher-heartbeat", "cert-expiry"),
-    fields=MappingProxyType(
-        {
-            **SETTINGS,
-            "autolock": replace(SETTINGS["autolock"], hint=_autolock),
-            "cert-expiry": replace(SETTINGS["cert-expiry"], hint=_expiry),
-        }
-    ),
-    sections=MappingProxyType({Section.SWARM: "Raft, tasks, CA"}),
+    fields={
+        **SETTINGS,
+        "autolock": replace(SETTINGS["autolock"], hint=_autolock),
+        "cert-expiry": replace(SETTINGS["cert-expiry"], hint=_expiry),
+    },
+    sections={Section.SWARM: "Raft, tasks, CA"},
     side=side,
     gather=gather,
     done=lambda *_: Location("tokens"),
-    edit=EditCallbacks(build=build),
+    build=build,
+    edit=EditCallbacks(),
 )
