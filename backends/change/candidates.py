@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from types import MappingProxyType
 
-from backends.change.cli.check_values import CAPABILITIES, SIGNALS
+from backends.change.check_values import CAPABILITIES, SIGNALS
 from backends.change.cli.flags import Flag, Source
 from backends.change.names import find_network
 from backends.change.network.check import is_valid_name

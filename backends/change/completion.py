@@ -108,7 +108,7 @@ def _complete_word(before: tuple[Word, ...], typed: str, context: CompletionCont
     verb = verb_named(*(word.text for word in before[:2]))
     if verb is None:
         return Completion(0, 0)
-    parsed = read_partial_flags(before[2:], verb.table, interspersed=verb.interspersed)
+    parsed = read_partial_flags(before[2:], verb.table, interspersed=verb.request.interspersed)
     if parsed.awaiting is not None:
         return _value(parsed.awaiting, "", typed, context)
     if not parsed.ended and typed.startswith("-"):
@@ -203,19 +203,10 @@ def value_candidates(flag: Flag, typed: str, context: CompletionContext) -> tupl
     """
     prefix, rest, options, source, more = _split_value(flag, typed, context)
     existing = tuple(Candidate(prefix + c.text, c.detail, c.more or more) for c in _matching(rest, options, source))
-    return (*existing, *_new_network_candidates(flag, prefix, rest, source, context))
-
-
-def _new_network_candidates(
-    flag: Flag, prefix: str, typed: str, source: Source, context: CompletionContext
-) -> Iterator[Candidate]:
-    """Yields a completion that offers to create a network named ``typed``, for flags such as ``--network``.
-
-    It is listed below the existing networks.
-    """
     if flag.type is NETWORK and source is Source.NETWORK and not flag.name.endswith("-rm"):
-        for candidate in new_network(typed, context):
-            yield replace(candidate, text=prefix + candidate.text)
+        # The offer to create a network is listed below the existing ones.
+        return (*existing, *(replace(c, text=prefix + c.text) for c in new_network(rest, context)))
+    return existing
 
 
 def _mount_types(flag: Flag) -> tuple[str, ...]:

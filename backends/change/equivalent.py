@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from backends.change.container import reconstruct
-from backends.change.network.reconstruct import recreate_request
+from backends.change.network.requests import recreate_request
 from backends.change.request import Request
 from backends.change.service import edit
 from backends.change.service.changes import path_label

@@ -1,29 +1,23 @@
-"""Parses a docker command line into a ``Request`` object, and formats a ``Request`` as a command line."""
+"""Parses a docker command line into a ``Request`` object, and finds the part of the line that an error refers to."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from difflib import get_close_matches
 
-from backends import quoting
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.flags import OptionSet
 from backends.change.cli.pflags import Parsed, read_flags
-from backends.change.cli.secrets import without_secret
 from backends.change.cli.words import Word, first_command, line_words, words_from_argv
-from backends.change.request import Request, RequestSequence
-from backends.change.verb import SHORT
-from backends.change.verbs import NOUNS, AnyVerb, verb_named, verb_of, verbs_of
-from backends.redaction import redacted_arguments
+from backends.change.request import SHORT, SSH_PREFIX, Request
+from backends.change.verbs import NOUNS, AnyVerb, verb_named, verbs_of
 
 #: Options of ``sudo`` that take a value.
 _SUDO_VALUED = frozenset({"-u", "--user", "-g", "--group", "-h", "-p", "-C", "-r", "-t"})
 _BUT = "but the Docker daemon API version is"
-#: Prefix of the engine address in a command for one swarm node: ``docker -H ssh://worker-1 stop web``.
-_SSH = "ssh://"
 
 
 def parse_line(text: str, env: CommandEnvironment | None = None) -> Request | tuple[FlagError, ...]:
@@ -49,47 +43,7 @@ def is_change(text: str) -> bool:
     """Returns whether a command line starts with a docker subcommand that changes something, even if its flags are
     invalid.
     """
-    rest = docker_words(first_command(text))
-    return not isinstance(rest, FlagError) and verb_named(*(word.text for word in rest[:2])) is not None
-
-
-def render(request: Request) -> str:
-    """Formats ``request`` as a docker command line. ``parse_line`` is the inverse."""
-    if isinstance(request, RequestSequence):
-        return " && ".join(map(render, (*request.parts, *request.last)))
-    return quoting.join(rendered_words(request))
-
-
-def redacted_line(request: Request) -> str:
-    """Returns ``request`` as a docker command line, with ``***`` in place of secret values such as passwords."""
-    if isinstance(request, RequestSequence):
-        return " && ".join(map(redacted_line, (*request.parts, *request.last)))
-    return quoting.join(rendered_words(request, secrets=False))
-
-
-def rendered_words(request: Request, *, secrets: bool = True) -> tuple[str, ...]:
-    """Returns a request's docker command as an argument list."""
-    verb = verb_of(request)
-    host_option = ("-H", f"{_SSH}{request.node}") if request.node else ()
-    words = ["docker", *host_option, *verb.short_name.split()]
-    entrypoint = request.options.text("entrypoint")
-    for name, values in request.options.items:
-        flag = verb.table[name]
-        for value in values:
-            if flag.is_bool:
-                words.append(f"--{name}" if value == "true" else f"--{name}={value}")
-            else:
-                words += [f"--{name}", value if secrets else without_secret(value, flag, entrypoint)]
-    arguments = request.arguments
-    flag_like = arguments[:1] if not verb.interspersed else arguments
-    if any(len(argument) > 1 and argument.startswith("-") for argument in flag_like):
-        words.append("--")
-    if not secrets:  # the image is between an entrypoint and its arguments
-        arguments = (
-            *redacted_arguments(arguments[:1]),
-            *redacted_arguments(arguments[1:], (*arguments[:1], *entrypoint.split())),
-        )
-    return (*words, *arguments)
+    return typed_command(first_command(text)) is not None
 
 
 def _parse(words: tuple[Word, ...], env: CommandEnvironment | None) -> Request | tuple[FlagError, ...]:
@@ -100,7 +54,7 @@ def _parse(words: tuple[Word, ...], env: CommandEnvironment | None) -> Request |
     verb = _verb(rest)
     if isinstance(verb, FlagError):
         return (verb,)
-    parsed = read_flags(rest[2:], verb.table, interspersed=verb.interspersed)
+    parsed = read_flags(rest[2:], verb.table, interspersed=verb.request.interspersed)
     if isinstance(parsed, FlagError):
         return (parsed,)
     arguments = tuple(word.text for word in parsed.arguments)
@@ -127,18 +81,17 @@ def version_errors(verb: AnyVerb, parsed: Parsed, env: CommandEnvironment | None
     """
     version = env.api_version if env is not None else ""
     if requires_newer_api(verb.since, version):
-        message = (
-            f"docker {verb.name} requires API version {verb.since}, but the Docker daemon API version is {version}"
-        )
-        return (FlagError(message),)
+        return (FlagError(f"docker {verb.name} requires API version {verb.since}, {_BUT} {version}"),)
     errors = []
     for name in sorted(parsed.values):
-        flag = verb.table[name]
-        if requires_newer_api(flag.since, version):
-            position = parsed.value_words[name][-1]
-            message = f'"--{name}" requires API version {flag.since}, {_BUT} {version}'
-            errors.append(FlagError(message, name, position.start, position.end, "omit it, or use a newer engine"))
+        if requires_newer_api(since := verb.table[name].since, version):
+            message = f'"--{name}" requires API version {since}, {_BUT} {version}'
+            errors.append(_error_at(parsed.value_words[name][-1], message, "omit it, or use a newer engine", name))
     return tuple(errors)
+
+
+def _error_at(word: Word, message: str, suggestion: str, flag: str = "") -> FlagError:
+    return FlagError(message, flag, word.start, word.end, suggestion)
 
 
 def docker_words(words: tuple[Word, ...]) -> tuple[Word, ...] | FlagError:
@@ -158,22 +111,14 @@ def docker_words(words: tuple[Word, ...]) -> tuple[Word, ...] | FlagError:
                 rest.pop(0)
     if rest and re.fullmatch(r"[A-Za-z_]\w*=.*", rest[0].text, re.DOTALL):
         name = rest[0].text.partition("=")[0]
-        return FlagError(
-            f"The prefix {name}=VALUE is not supported.",
-            "",
-            rest[0].start,
-            rest[0].end,
-            "remove it and select the engine with :ctx",
+        return _error_at(
+            rest[0], f"The prefix {name}=VALUE is not supported.", "remove it and select the engine with :ctx"
         )
     if rest and rest[0].text.rpartition("/")[2] == "docker":
         rest = _expand_shorthand(rest[1 + _engine(words)[1] :])
         if rest and rest[0].text.startswith("-"):
-            return FlagError(
-                f"The engine is selected with :ctx, not with {rest[0].text.partition('=')[0]}.",
-                "",
-                rest[0].start,
-                rest[0].end,
-                "remove it",
+            return _error_at(
+                rest[0], f"The engine is selected with :ctx, not with {rest[0].text.partition('=')[0]}.", "remove it"
             )
     return tuple(rest)
 
@@ -196,7 +141,7 @@ def _engine(words: Sequence[Word]) -> tuple[str, int]:
     if option not in ("-H", "--host"):
         return "", 0
     value = value if equals else words[at + 1].text if at + 1 < len(words) else ""
-    node = value.removeprefix(_SSH)
+    node = value.removeprefix(SSH_PREFIX)
     return (node, 1 if equals else 2) if node != value and node else ("", 0)
 
 
@@ -210,19 +155,74 @@ def _verb(words: Sequence[Word]) -> AnyVerb | FlagError:
     if noun.text not in NOUNS:
         near = get_close_matches(noun.text, NOUNS, n=1)
         message = f"docker: unknown command: docker {noun.text}"
-        return FlagError(
-            message,
-            "",
-            noun.start,
-            noun.end,
-            f"did you mean docker {near[0]}?" if near else f"one of {', '.join(NOUNS)}",
-        )
+        return _error_at(noun, message, f"did you mean docker {near[0]}?" if near else f"one of {', '.join(NOUNS)}")
     verbs = sorted({verb.words[1] for verb in verbs_of(noun.text).values()})
     one_of = f"one of {', '.join(verbs)}"
     if not name or name.startswith("-"):
-        return FlagError(f"docker {noun.text} requires a subcommand.", "", noun.start, noun.end, one_of)
+        return _error_at(noun, f"docker {noun.text} requires a subcommand.", one_of)
     near = get_close_matches(name, verbs, n=1)
     suggestion = f"did you mean {near[0]}?" if near else one_of
-    return FlagError(
-        f"docker: unknown command: docker {noun.text} {name}", "", words[1].start, words[1].end, suggestion
-    )
+    return _error_at(words[1], f"docker: unknown command: docker {noun.text} {name}", suggestion)
+
+
+def locate_in_line(errors: Iterable[FlagError], text: str) -> tuple[FlagError, ...]:
+    """Returns ``errors``, each with the position of its flag or argument in the command line ``text``.
+
+    Errors that already have a position are unchanged.
+    """
+    words = line_words(text)
+    return tuple(errors) if isinstance(words, FlagError) else _locate_all(errors, words)
+
+
+def locate_in_words(errors: Iterable[FlagError], words: Sequence[str]) -> tuple[FlagError, ...]:
+    """Returns the errors, each with the offsets of its flag or argument in ``quoting.join(words)``.
+
+    This is ``locate_in_line`` for arguments that a shell has already split.
+    """
+    return _locate_all(errors, words_from_argv(words))
+
+
+def position_of(text: str, flag: str, message: str = "") -> tuple[int, int]:
+    """Returns the (start, end) offsets of ``flag`` in the command line ``text``; (-1, -1) if it is absent.
+
+    ``flag`` may also name a positional argument, such as ``IMAGE``. If the flag occurs several times, picks the
+    occurrence that the error ``message`` mentions.
+    """
+    (error,) = locate_in_line((FlagError(message, flag),), text)
+    return error.start, error.end
+
+
+def typed_command(words: tuple[Word, ...]) -> tuple[AnyVerb, tuple[Word, ...]] | None:
+    """Splits a command line into its docker subcommand, such as ``service create``, and the remaining tokens.
+
+    Returns ``None`` if there is no known subcommand.
+    """
+    rest = docker_words(words)
+    if isinstance(rest, FlagError) or len(rest) < 2:
+        return None
+    verb = verb_named(rest[0].text, rest[1].text)
+    return (verb, rest[2:]) if verb is not None else None
+
+
+def _locate_all(errors: Iterable[FlagError], words: tuple[Word, ...]) -> tuple[FlagError, ...]:
+    command = typed_command(words)
+    if command is None:
+        return tuple(errors)
+    verb, rest = command
+    parsed = read_flags(rest, verb.table, interspersed=verb.request.interspersed)
+    return tuple(errors if isinstance(parsed, FlagError) else (_locate(error, verb, parsed) for error in errors))
+
+
+def _locate(error: FlagError, verb: AnyVerb, parsed: Parsed) -> FlagError:
+    name = error.flag
+    arguments = [word for i, word in enumerate(parsed.arguments) if name and verb.argument(i) == name]
+    # An error about ``env`` also applies to ``--env-add``.
+    words = parsed.value_words.get(name) or parsed.value_words.get(f"{name}-add") or arguments
+    if not words:
+        return error
+    word = next((word for word in words if word.text and _mentions(error.message, word.text)), words[-1])
+    return error.at(word.start, word.end)
+
+
+def _mentions(message: str, text: str) -> bool:
+    return re.search(rf"(?<![\w.=-]){re.escape(text)}(?![\w.=-])", message) is not None

@@ -10,19 +10,18 @@ from dataclasses import dataclass, field, fields, replace
 from enum import IntEnum
 
 from backends.api import Json
-from backends.change.cli.check_values import check_values
+from backends.change.check_values import check_values
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.secrets import has_redacted_secret
 from backends.change.diagnostic import Diagnostic, Severity, format_diagnostic
-from backends.change.line import redacted_line, render
+from backends.change.effects import Action, PredictedEffect, RiskLevel, danger_of
+from backends.change.kept_volumes import with_kept_volumes
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict import summary
-from backends.change.predict.effects import Action, PredictedEffect, RiskLevel, danger_of
 from backends.change.predict.inspector import EngineOf, Inspector, OtherTasks
-from backends.change.predict.volume_options import with_kept_volumes
-from backends.change.predict.writes import predicted
-from backends.change.request import Request
+from backends.change.prediction import predicted
+from backends.change.request import Request, redacted_line, render
 from backends.change.spec import Spec
 from backends.change.steps import ApiCall, Compiled, Lookup, Recorder
 from backends.change.verb import CheckContext
@@ -280,15 +279,10 @@ def check(
     """
     env = env or CommandEnvironment(environ={})
     context = CheckContext(env, routes, before, after)
-    findings = [*_general(request, env), *verb_of(request).check(request, snapshot, context)]
+    values = check_values(request.options, request.flags, env.api_version)
+    findings = [*_redacted_secrets(request), *values, *verb_of(request).check(request, snapshot, context)]
     unique = {(finding.flag, finding.message): finding for finding in findings}
     return tuple(sorted(unique.values(), key=lambda finding: -finding.severity))
-
-
-def _general(request: Request, env: CommandEnvironment) -> Iterator[Diagnostic]:
-    table = verb_of(request).table
-    yield from _redacted_secrets(request)
-    yield from check_values(request.options, table, env.api_version)
 
 
 def _redacted_secrets(request: Request) -> Iterator[Diagnostic]:
@@ -296,8 +290,7 @@ def _redacted_secrets(request: Request) -> Iterator[Diagnostic]:
 
     This happens when a command is reused from the change history or from a saved form.
     """
-    table = verb_of(request).table
-    values = [(name, value, table[name]) for name, texts in request.options.items for value in texts]
+    values = [(name, value, request.flags[name]) for name, texts in request.options.items for value in texts]
     for name, value, flag in (*values, ("args", " ".join(request.arguments), None)):
         if has_redacted_secret(value, flag, request.options.text("entrypoint")):
             yield Diagnostic("Sensitive values are not saved: replace *** with the value.", name, Severity.ERROR)

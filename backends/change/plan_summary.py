@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
-from backends.change.node.drain import Drain
-from backends.change.node.quorum import QuorumChange
+from backends.change.predict.drain import Drain
+from backends.change.predict.quorum import QuorumChange
 from backends.change.request import Request, RequestSequence
 
 

@@ -20,7 +20,7 @@ from backends import docker_config, folders
 from backends.change.cli import value_types as types
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
-from backends.change.cli.flags import Flag, FlagTable, Section
+from backends.change.cli.flags import Flag, FlagTable, Section, force_flag
 from backends.change.cli.numbers import parse_duration
 from backends.change.diagnostic import Diagnostic, error, warning
 from backends.change.request import Request
@@ -32,7 +32,7 @@ from backends.state.wording import listing
 PRUNE = FlagTable(
     (
         Flag("filter", types.FILTER, "Provide filter values (until=24h, label=KEY)", Section.BASIC, repeatable=True),
-        Flag("force", types.BOOL, "Do not prompt for confirmation", Section.SENDING, short="f"),
+        force_flag("Do not prompt for confirmation"),
     )
 )
 _OPPOSITE = {"label": "label!", "label!": "label"}

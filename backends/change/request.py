@@ -1,21 +1,46 @@
-"""Defines ``Request``, the immutable representation of a docker command that changes something.
+"""Defines ``Request``, the immutable representation of a docker command that changes something, and formats it as a
+command line.
 
 Forms, typed or pasted commands, and scripts all produce a ``Request``.
 """
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
+from types import MappingProxyType
 from typing import Any, ClassVar, Self
 
+from backends import quoting
 from backends.change.cli.flags import FlagTable, OptionSet
+from backends.change.cli.secrets import without_secret
+from backends.redaction import redacted_arguments
+
+SHORT: Mapping[str, tuple[str, str]] = MappingProxyType(
+    {
+        word: ("container", word)
+        for word in (
+            *("run", "create", "start", "stop", "restart", "pause"),
+            *("unpause", "kill", "wait", "rm", "rename", "update"),
+        )
+    }
+    | {"pull": ("image", "pull"), "rmi": ("image", "rm"), "tag": ("image", "tag")}
+)
+"""Maps docker's top-level shortcuts to the full command: ``docker stop`` is ``docker container stop``."""
+_SHORT_NAMES = {" ".join(words): short for short, words in SHORT.items()}
+#: Prefix of the engine address in a command for one swarm node: ``docker -H ssh://worker-1 stop web``.
+SSH_PREFIX = "ssh://"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Request:
     """A parsed docker command with its arguments and flags. Equal requests send the same API calls."""
 
+    syntax: ClassVar[str] = ""
+    """The full command name, then the arguments as in the CLI's usage line: ``service rm SERVICE [SERVICE...]``."""
     flags: ClassVar[FlagTable] = FlagTable(())
+    interspersed: ClassVar[bool] = True
+    """True if flags may follow arguments."""
     argument_fields: ClassVar[tuple[str, ...]] = ()
     """Names of the fields that store the positional arguments, in order."""
     subject: ClassVar[str] = ""
@@ -32,6 +57,20 @@ class Request:
         """Builds this command object from its arguments and flags. Raises ``BadCommand`` if they are invalid."""
         values: dict[str, Any] = dict(zip(cls.argument_fields, arguments, strict=False))
         return cls(**values, options=options)
+
+    @classmethod
+    def short_name(cls) -> str:
+        """Returns the command's name as usually typed: ``stop`` instead of ``container stop``."""
+        name = " ".join(cls.syntax.split()[:2])
+        return _SHORT_NAMES.get(name, name)
+
+    def value(self, flag: str, default: Any = None) -> Any:
+        """Returns the parsed last value of a flag. Raises ``BadValue``."""
+        return self.flags[flag].type.parse(self.options.text(flag)) if flag in self.options else default
+
+    def list_values(self, flag: str) -> list[str]:
+        """Returns all values of a flag that takes comma-separated lists, such as ``--alias a,b``."""
+        return [item for text in self.options.values(flag) for item in self.flags[flag].type.parse(text)]
 
     @property
     def arguments(self) -> tuple[str, ...]:
@@ -75,6 +114,7 @@ class MultiTargetRequest(Request):
 class FromImage(Request):
     """Base class for docker commands whose arguments are an image and an optional command to run in it."""
 
+    interspersed = False
     image: str
     command: tuple[str, ...] = ()
 
@@ -102,3 +142,41 @@ class RequestSequence(Request):
     @property
     def subjects(self) -> tuple[str, ...]:
         return tuple(name for part in self.parts for name in part.subjects)
+
+
+def render(request: Request) -> str:
+    """Formats ``request`` as a docker command line. ``parse_line`` is the inverse."""
+    if isinstance(request, RequestSequence):
+        return " && ".join(map(render, (*request.parts, *request.last)))
+    return quoting.join(rendered_words(request))
+
+
+def redacted_line(request: Request) -> str:
+    """Returns ``request`` as a docker command line, with ``***`` in place of secret values such as passwords."""
+    if isinstance(request, RequestSequence):
+        return " && ".join(map(redacted_line, (*request.parts, *request.last)))
+    return quoting.join(rendered_words(request, secrets=False))
+
+
+def rendered_words(request: Request, *, secrets: bool = True) -> tuple[str, ...]:
+    """Returns a request's docker command as an argument list."""
+    host_option = ("-H", f"{SSH_PREFIX}{request.node}") if request.node else ()
+    words = ["docker", *host_option, *request.short_name().split()]
+    entrypoint = request.options.text("entrypoint")
+    for name, values in request.options.items:
+        flag = request.flags[name]
+        for value in values:
+            if flag.is_bool:
+                words.append(f"--{name}" if value == "true" else f"--{name}={value}")
+            else:
+                words += [f"--{name}", value if secrets else without_secret(value, flag, entrypoint)]
+    arguments = request.arguments
+    flag_like = arguments[:1] if not request.interspersed else arguments
+    if any(len(argument) > 1 and argument.startswith("-") for argument in flag_like):
+        words.append("--")
+    if not secrets:  # the image is between an entrypoint and its arguments
+        arguments = (
+            *redacted_arguments(arguments[:1]),
+            *redacted_arguments(arguments[1:], (*arguments[:1], *entrypoint.split())),
+        )
+    return (*words, *arguments)

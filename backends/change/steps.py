@@ -16,7 +16,7 @@ from urllib.parse import parse_qsl, quote, unquote, urlencode
 from backends.api import Json
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
-from backends.change.predict.effects import PredictedEffect
+from backends.change.effects import PredictedEffect
 from backends.change.request import MultiTargetRequest, Request
 from backends.change.spec import Spec, as_object, nested
 from backends.errors import ApiError, BadResponse, NotFound
@@ -351,6 +351,12 @@ def segment(text: str) -> str:
 def image_segments(name: str) -> str:
     """Quotes an image reference for a URL path, keeping its slashes."""
     return "/".join(map(segment, filter(None, name.split("/"))))
+
+
+def pulled_reference(params: Mapping[str, str]) -> str:
+    """Returns the image that ``POST /images/create`` pulls. Its ``tag`` parameter may hold a digest."""
+    repository, tag = params.get("fromImage", ""), params.get("tag", "")
+    return f"{repository}{'@' if ':' in tag else ':'}{tag}" if tag else repository
 
 
 def inspect_path(collection: str, name: str) -> str:

@@ -7,9 +7,8 @@ it.
 from __future__ import annotations
 
 import re
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
-from types import MappingProxyType
 from typing import Any, Generic, TypeVar
 
 from backends.change.cli.environment import CommandEnvironment
@@ -23,18 +22,6 @@ from backends.model import Kind, Snapshot
 from backends.model.routes import SubnetRoute
 
 R = TypeVar("R", bound=Request)
-
-SHORT: Mapping[str, tuple[str, str]] = MappingProxyType(
-    {
-        word: ("container", word)
-        for word in (
-            *("run", "create", "start", "stop", "restart", "pause"),
-            *("unpause", "kill", "wait", "rm", "rename", "update"),
-        )
-    }
-    | {"pull": ("image", "pull"), "rmi": ("image", "rm"), "tag": ("image", "tag")}
-)
-"""Maps docker's top-level shortcuts to the full command: ``docker stop`` is ``docker container stop``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,16 +44,12 @@ class Verb(Generic[R]):
     """
 
     request: type[R]
-    name: str
-    """The full command name, such as ``service create``."""
     compile: Callable[[R, Recorder, CommandEnvironment], Awaitable[None]]
     """Records exactly the calls that the docker CLI would make. Raises ``BadCommand`` and ``backends.errors``."""
     plan: Callable[[R, Snapshot, Compiled | None], PlanSummary]
     """Returns a summary of what the command would do. The ``Compiled`` argument is ``None`` in a preview, before the
     API calls are built.
     """
-    arguments: str = ""
-    """The arguments as shown in the CLI's usage line: ``IMAGE [COMMAND] [ARG...]``."""
     sources: tuple[Source, ...] = ()
     """The ``Source`` of each argument, for completion and for binding names to IDs. The last entry applies to all
     further arguments.
@@ -126,8 +109,6 @@ class Verb(Generic[R]):
     """
     safer_alternative: Callable[[R], tuple[str, Request] | None] = lambda _: None
     """Returns the name and request of a less disruptive alternative, such as ``pause`` instead of a drain."""
-    interspersed: bool = True
-    """True if flags may follow arguments."""
     since: str = ""
     """API version that introduced the command."""
 
@@ -137,12 +118,20 @@ class Verb(Generic[R]):
 
     @property
     def words(self) -> tuple[str, ...]:
-        return tuple(self.name.split())
+        return tuple(self.request.syntax.split()[:2])
+
+    @property
+    def name(self) -> str:
+        return " ".join(self.words)
+
+    @property
+    def arguments(self) -> str:
+        """The arguments as shown in the CLI's usage line: ``IMAGE [COMMAND] [ARG...]``."""
+        return " ".join(self.request.syntax.split()[2:])
 
     @property
     def short_name(self) -> str:
-        """The name as usually typed: ``stop`` instead of ``container stop``."""
-        return next((short for short, words in SHORT.items() if words == self.words), self.name)
+        return self.request.short_name()
 
     @property
     def table(self) -> FlagTable:

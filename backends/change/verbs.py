@@ -4,7 +4,7 @@ imported on first use.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from functools import cache
 from importlib import import_module
 from types import MappingProxyType
@@ -40,7 +40,7 @@ def verbs_of(noun: str) -> Mapping[str, AnyVerb]:
     """
     if noun not in NOUNS:
         return MappingProxyType({})
-    declared: Sequence[AnyVerb] = import_module(f"backends.change.{NOUNS[noun]}.verbs").VERBS
+    declared = _declared(f"backends.change.{NOUNS[noun]}").values()
     verbs = {verb.words[1]: verb for verb in declared if verb.words[0] == noun}
     aliases = {"remove": "rm"} | ({"up": "deploy", "down": "rm"} if noun == "stack" else {})
     return MappingProxyType(verbs | {other: verbs[word] for other, word in aliases.items() if word in verbs})
@@ -56,8 +56,12 @@ def verb_for(request: type[Request]) -> AnyVerb:
 
     It is looked up in the ``verbs.py`` of the package that contains the class.
     """
-    declared: Sequence[AnyVerb] = import_module(f"{request.__module__.rpartition('.')[0]}.verbs").VERBS
-    return next(verb for verb in declared if verb.request is request)
+    return _declared(request.__module__.rpartition(".")[0])[request]
+
+
+@cache
+def _declared(package: str) -> Mapping[type[Request], AnyVerb]:
+    return {verb.request: verb for verb in import_module(f"{package}.verbs").VERBS}
 
 
 def verb_of(request: Request) -> AnyVerb:

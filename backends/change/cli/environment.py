@@ -25,10 +25,6 @@ def _read(path: str) -> bytes:
     return content
 
 
-def _nothing() -> bytes:
-    return b""
-
-
 def _stored_credentials(image: str) -> str:
     from backends.change.cli.credentials import registry_auth
 
@@ -53,7 +49,7 @@ class CommandEnvironment:
     """Reads a file by path. Raises ``OSError``."""
     folder: str = ""
     """Base directory for relative paths such as ``source=./data``; empty for the process's working directory."""
-    read_input: Callable[[], bytes] = _nothing
+    read_input: Callable[[], bytes] = bytes
     """Reads standard input, for ``secret create NAME -`` and ``swarm unlock``."""
     credentials: Credentials = _stored_credentials
     """Looks up registry credentials. May block on a credential store, so it is called in a thread."""
@@ -95,7 +91,7 @@ class CommandEnvironment:
 
 def requires_newer_api(since: str, version: str) -> bool:
     """Returns whether API version ``since`` is newer than the engine's ``version``; false if ``version`` is unknown."""
-    return bool(version) and _numbers(since) > _numbers(version)
+    return bool(since and version) and _numbers(since) > _numbers(version)
 
 
 def _numbers(version: str) -> tuple[int, ...]:

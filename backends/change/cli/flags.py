@@ -133,23 +133,25 @@ class FlagTable(dict[str, Flag]):
         super().__init__((flag.name, flag) for flag in flags)
         self.aliases = aliases
         self.ignored = {flag.name: flag for flag in ignored}
+        self._by_letter = {flag.short: flag for flag in (*self.ignored.values(), *self.values()) if flag.short}
 
     def long(self, name: str) -> Flag | None:
         """Looks up a flag by its long name or alias."""
         return self.get(self.aliases.get(name, name)) or self.ignored.get(name)
 
     def short(self, letter: str) -> Flag | None:
-        return next((flag for flag in (*self.values(), *self.ignored.values()) if flag.short == letter), None)
+        return self._by_letter.get(letter)
 
 
-DETACH = Flag(
-    "detach",
-    BOOL,
-    "Exit immediately instead of waiting for the service to converge",
-    Section.SENDING,
-    short="d",
-    since="1.29",
-)
+def force_flag(help: str, since: str = "") -> Flag:
+    return Flag("force", BOOL, help, Section.SENDING, short="f", since=since)
+
+
+def detach_flag(help: str, since: str = "") -> Flag:
+    return Flag("detach", BOOL, help, Section.SENDING, short="d", since=since)
+
+
+DETACH = detach_flag("Exit immediately instead of waiting for the service to converge", since="1.29")
 QUIET = Flag("quiet", BOOL, "Suppress progress output", Section.SENDING, short="q")
 #: Flags for ``FlagTable.ignored`` that several subcommands have.
 DETACH_KEYS = Flag("detach-keys", STRING, "Override the key sequence for detaching a container", Section.SENDING)
@@ -174,8 +176,8 @@ class OptionSet:
         Raises ``KeyError`` for a name that is not in the table.
         """
         texts = {table[name].name: tuple(values) for name, values in values_by_flag.items()}
-        flags = (flag for flag in table.values() if texts.get(flag.name))
-        return cls(tuple((f.name, texts[f.name] if f.repeatable else texts[f.name][-1:]) for f in flags))
+        given = [name for name in table if texts.get(name)]
+        return cls(tuple((name, texts[name] if table[name].repeatable else texts[name][-1:]) for name in given))
 
     def __contains__(self, name: object) -> bool:
         return any(n == name for n, _ in self.items)

@@ -142,11 +142,6 @@ def _float(text: str) -> float:
         raise BadValue(f"strconv.ParseFloat: parsing {quoted(text)}: value out of range") from None
 
 
-def show_float(value: float) -> str:
-    """Formats a float for use as a flag value, such as ``0.25``."""
-    return f"{value:g}"
-
-
 def parse_duration(text: str) -> int:
     """Parses a duration such as ``1m30s`` into nanoseconds, like Go's ``time.ParseDuration``."""
     bad = BadValue(f"time: invalid duration {quoted(text)}")

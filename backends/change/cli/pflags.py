@@ -118,7 +118,7 @@ class _FlagReader:
 
     def _set(self, flag: Flag, value: str, word: Word) -> None:
         try:
-            flag.type.parse(value)
+            parsed = flag.type.parse(value)
         except BadValue as reason:
             raise BadCommand(_invalid(flag, value, reason).at(*word.within(reason.part))) from None
         if flag.name in self._table.ignored:
@@ -127,7 +127,7 @@ class _FlagReader:
         if not flag.repeatable:
             texts.clear()
             self._parsed.value_words.pop(flag.name, None)
-        texts.append(("true" if flag.type.parse(value) else "false") if flag.is_bool else value)
+        texts.append(("true" if parsed else "false") if flag.is_bool else value)
         self._parsed.value_words.setdefault(flag.name, []).append(word)
 
     def _suggest(self, name: str) -> str:

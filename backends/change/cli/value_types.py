@@ -76,7 +76,7 @@ def _label(value: str) -> str:
     return value
 
 
-def _matching(pattern: str, message: str) -> Callable[[str], str]:
+def matching(pattern: str, message: str) -> Callable[[str], str]:
     """Returns a parser that accepts text whose start matches the regular expression ``pattern``.
 
     Other text raises ``BadValue`` with ``message``, in which ``{}`` is replaced by the text.
@@ -229,7 +229,7 @@ BOOL = ValueType("bool", numbers.parse_bool, lambda value: "true" if value else 
 UINT = ValueType("uint", numbers.parse_uint, str, "a number, 0 or greater")
 UINT32 = ValueType("uint32", lambda value: numbers.parse_uint(value, 32), str, "a number, 0 or greater")
 INT = ValueType("int", numbers.parse_int, str, "a whole number")
-FLOAT = ValueType("float", numbers.parse_float32, numbers.show_float, "a ratio between 0 and 1, such as 0.25")
+FLOAT = ValueType("float", numbers.parse_float32, "{:g}".format, "a ratio between 0 and 1, such as 0.25")
 DURATION = ValueType("duration", numbers.parse_duration, numbers.show_duration, "such as 10s, 1m30s or 2h")
 NON_NEGATIVE_DURATION = ValueType(
     "duration", numbers.parse_non_negative_duration, numbers.show_duration, "such as 10s, 1m30s or 2h"
@@ -241,10 +241,10 @@ SWAP = ValueType(
 )
 LIST = ValueType("list", str)
 LABEL = ValueType("list", _label, str, "KEY=VALUE")
-NODE_LABEL = ValueType("list", _matching("[^=]", "invalid label '{}': empty name"), str, "KEY=VALUE")
+NODE_LABEL = ValueType("list", matching("[^=]", "invalid label '{}': empty name"), str, "KEY=VALUE")
 ENV = ValueType(
     "list",
-    _matching("[^=]", "invalid environment variable: {}"),
+    matching("[^=]", "invalid environment variable: {}"),
     str,
     "NAME=VALUE, or NAME alone to copy it from your shell",
 )
@@ -253,7 +253,7 @@ DOMAIN = ValueType("list", _domain, str, "a domain such as example.com, or . for
 HOST = ValueType("list", _extra_host, str, "NAME:ADDRESS, such as db:10.0.0.7")
 GENERIC = ValueType(
     "list",
-    _matching("[^=]*=", "invalid generic-resource format `{}` expected `name=value`"),
+    matching("[^=]*=", "invalid generic-resource format `{}` expected `name=value`"),
     str,
     "KIND=NUMBER, such as gpu=2",
 )

@@ -69,6 +69,8 @@ _SPECIAL = re.compile(r"[^\S \t\r\n]+")
 _NEXT_WORD = re.compile(r"\s*(?:[-–—−‐‑‒―]|[\w.-]+=|$)")
 #: Quotes of word processors and web pages, with the characters that close them.
 _TYPOGRAPHIC = {"“": "”“", "”": "”", "„": "“”", "‘": "’‘", "‚": "‘’", "’": "’"}
+#: The start of a value that is not plain text.
+_SPECIAL_VALUE = re.compile(f"=[~{''.join(_TYPOGRAPHIC)}]")
 _ESCAPE = re.compile(
     r"\\(?:([abeEfnrtv\\'\"?])|([0-7]{1,3})|x([0-9a-fA-F]{1,2})|u([0-9a-fA-F]{1,4})|U([0-9a-fA-F]{1,8})|c(.))",
     re.DOTALL,
@@ -206,7 +208,7 @@ class _Splitter:
                 self._typographic(c)
             elif c in _OPERATORS:
                 self._operator()
-            elif expansion := self._expansion() or self._tilde():
+            elif c in "$`~" and (expansion := self._expansion() or self._tilde()):
                 value, end = expansion
                 if value:
                     self._add(value)
@@ -248,10 +250,8 @@ class _Splitter:
     def _plain(self, c: str) -> None:
         run = _PLAIN.match(self._text, self._at)
         part = run[0] if run else c
-        for i, letter in enumerate(part):
-            if i and part[i - 1] == "=" and (letter in _TYPOGRAPHIC or letter == "~"):
-                part = part[:i]
-                break
+        if special := _SPECIAL_VALUE.search(part):
+            part = part[: special.start() + 1]
         self._add(part)
         self._at += len(part)
 

@@ -70,7 +70,6 @@ stop, restart, wait = (
 
 
 async def remove(request: ContainerRemove, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker rm``: queues its API requests in ``recorder`` without sending them."""
     flags = {"force": "force", "link": "link", "volumes": "v"}
     params = {short: "1" for name, short in flags.items() if request.options.flag(name)}
     for name in request.names:
@@ -78,15 +77,11 @@ async def remove(request: ContainerRemove, recorder: Recorder, env: CommandEnvir
 
 
 async def rename(request: ContainerRename, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker rename``: queues its API request in ``recorder`` without sending it."""
     recorder.write("POST", f"{path_of(request.name)}/rename{query(name=request.new_name)}")
 
 
 async def update(request: ContainerUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker update``: queues its API requests in ``recorder`` without sending them.
-
-    Also saves each container's current limits, so that the update can be previewed and undone.
-    """
+    """Also saves each container's current limits, so that the update can be previewed and undone."""
     if not request.options.items:
         raise refuse("you must provide one or more flags when using this command", "", "such as --memory 512m")
     body = limits(request.options)
@@ -109,11 +104,8 @@ def limits(options: OptionSet) -> Spec:
         message = "invalid restart policy format: maximum retry count must be an integer"
         raise refuse(message, "restart", "such as on-failure:3")
     retries = int(count or 0)
-    return {**body, **_UNUSED, **_pids(flag_values), "RestartPolicy": {"Name": policy, "MaximumRetryCount": retries}}
-
-
-def _pids(flag_values: dict[str, Any]) -> Spec:
-    return {"PidsLimit": flag_values["pids-limit"]} if flag_values.get("pids-limit") else {}
+    pids = {"PidsLimit": flag_values.get("pids-limit") or None}
+    return {**body, **_UNUSED, **pids, "RestartPolicy": {"Name": policy, "MaximumRetryCount": retries}}
 
 
 async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:

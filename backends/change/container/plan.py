@@ -8,17 +8,19 @@ from backends.change.cli.flags import OptionSet
 from backends.change.cli.numbers import show_cpus, show_size
 from backends.change.container.compile import LIMITS
 from backends.change.container.requests import (
+    ContainerCreate,
     ContainerKill,
     ContainerPrune,
     ContainerRemove,
     ContainerRename,
+    ContainerRun,
     ContainerStart,
     ContainerUpdate,
 )
+from backends.change.effects import Action
 from backends.change.image.plan import on_node
 from backends.change.names import find_container, find_service, found
 from backends.change.plan_summary import PlanSummary, Undo
-from backends.change.predict.effects import Action
 from backends.change.predict.summary import lost_volumes
 from backends.change.predict.tasks import will_restart
 from backends.change.predict.volumes import is_generated
@@ -82,20 +84,13 @@ def action_planner(
             lines.append(
                 f"{listing(idle)} {'is already running' if needs_running is False else 'is not running'}: no change."
             )
-        return PlanSummary(
-            title(verb, request.names, snapshot),
-            tuple(lines),
-        )
+        return PlanSummary(title(verb, request.names, snapshot), tuple(lines))
 
     return plan
 
 
 def _signal(request: ContainerKill) -> str:
     return f"SIG{(request.options.text('signal') or 'KILL').upper().removeprefix('SIG')}"
-
-
-def _terminates(request: ContainerKill) -> bool:
-    return _signal(request) in _TERMINATING_SIGNALS
 
 
 def kill(request: ContainerKill, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
@@ -105,7 +100,7 @@ def kill(request: ContainerKill, snapshot: Snapshot, compiled: Compiled | None) 
     depends on the process.
     """
     signal = _signal(request)
-    if _terminates(request):
+    if signal in _TERMINATING_SIGNALS:
         effect = "is terminated immediately, without time to finish its work"
         return action_planner("Kill", effect, REPLACED)(request, snapshot, compiled)
     effect = f"receives {signal}; the effect depends on the process"
@@ -143,7 +138,6 @@ def remove(request: ContainerRemove, snapshot: Snapshot, compiled: Compiled | No
 
 
 def rename(request: ContainerRename, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
-    """Describes what ``docker rename`` will do."""
     container = find_container(snapshot, request.name)
     lines = (f"{request.name} is renamed to {request.new_name}, on its networks too; nothing restarts.",)
     service = container.service_name if container is not None else ""
@@ -207,7 +201,7 @@ def undo_kill(request: ContainerKill, compiled: Compiled, snapshot: Snapshot) ->
 
     If the signal does not terminate the containers, returns only a note that there is no undo.
     """
-    if _terminates(request):
+    if _signal(request) in _TERMINATING_SIGNALS:
         return Undo(ContainerStart(names=request.names))
     return Undo(note="none: a signal cannot be taken back")
 
@@ -232,7 +226,6 @@ def pruned(request: ContainerPrune, snapshot: Snapshot) -> list[Container]:
 
 
 def prune(request: ContainerPrune, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
-    """Describes what ``docker container prune`` will remove."""
     targets = pruned(request, snapshot)
     lines = [
         f"Removes {container.name} ({short_image(container.image)}), {container.status.lower() or container.state}."
@@ -246,3 +239,42 @@ def prune(request: ContainerPrune, snapshot: Snapshot, compiled: Compiled | None
         tuple(lines) or (f"Nothing to remove: no {reason}.",),
         cautions=notes if task_count else (),
     )
+
+
+def run(request: ContainerRun, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
+    options = request.options
+    lines = ["It runs in the background."]
+    if options.flag("tty") or options.flag("interactive"):
+        lines = ["It runs in the background; press x on its row for a shell."]
+    node_name = request.node or (snapshot.node_name(snapshot.node_id) if snapshot.node_id in snapshot.nodes else "")
+    if node_name:
+        lines.append(f"The swarm does not manage it: if {node_name} goes down, it is not rescheduled.")
+    return _summary("Run", request, snapshot, compiled, lines)
+
+
+def create(request: ContainerCreate, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
+    return _summary("Create container", request, snapshot, compiled, ["It does not run until you use docker start."])
+
+
+def _summary(
+    verb: str, request: ContainerCreate, snapshot: Snapshot, compiled: Compiled | None, lines: list[str]
+) -> PlanSummary:
+    pulls = compiled is not None and any(step.path.startswith("/images/create") for step in compiled.writes)
+    first = [f"Pulls {request.image} first."] if pulls else []
+    if path := request.options.text("cidfile"):
+        lines = [*lines, f"Writes its ID to {path} on this machine."]
+    ports = request.options.values("publish")
+    facts = (("publishes", listing(ports)),) if ports else ()
+    return PlanSummary(title(verb, request.subjects, snapshot), (*first, *lines), facts=facts)
+
+
+def undo_create(request: ContainerCreate, compiled: Compiled, snapshot: Snapshot) -> Undo:
+    """Returns the command that undoes ``docker run`` or ``create``: ``docker rm --force --volumes NAME``.
+
+    Without ``--name``, the container's name is not known yet. The result then has only a note for the user.
+    """
+    name = request.options.text("name")
+    if not name:
+        return Undo(note="run docker rm --force NAME, using the name that Docker assigns")
+    options = OptionSet.of(ContainerRemove.flags, {"force": ("true",), "volumes": ("true",)})
+    return Undo(ContainerRemove(names=(name,), options=options))

@@ -8,9 +8,9 @@ from typing import Any
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand
 from backends.change.cli.flags import Flag, OptionSet
+from backends.change.container.requests import ContainerRun
 from backends.change.container.run_compile import is_user_defined, new_container
 from backends.change.container.run_flags import RUN
-from backends.change.container.run_requests import ContainerRun
 from backends.change.service.container_parts import HEALTH, ULIMITS
 from backends.change.service.mounts import show_mount
 from backends.change.service.references import show_attachment

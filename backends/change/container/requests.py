@@ -1,4 +1,4 @@
-"""Arguments and flags of the ``docker container`` commands that act on existing containers."""
+"""Arguments and flags of the ``docker container`` commands. Those of ``run`` are in ``run_flags.py``."""
 
 from __future__ import annotations
 
@@ -9,8 +9,9 @@ from typing import Self
 from backends.change.cli import value_types as types
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import DETACH_KEYS, KERNEL_MEMORY, Flag, FlagTable, OptionSet, Section, Source
+from backends.change.container.run_flags import CREATE, RUN
 from backends.change.pruning import Prune
-from backends.change.request import MultiTargetRequest, SingleTargetRequest
+from backends.change.request import FromImage, MultiTargetRequest, SingleTargetRequest
 from backends.model import Kind
 
 _basic = partial(Flag, section=Section.BASIC)
@@ -29,8 +30,9 @@ _STOPPING = FlagTable(
 
 
 class ContainerStart(MultiTargetRequest):
-    """``docker start CONTAINER…``. The containers always start in the background; ``--attach`` is ignored."""
+    """The containers always start in the background; ``--attach`` is ignored."""
 
+    syntax = "container start CONTAINER [CONTAINER...]"
     flags = FlagTable(
         (
             _basic("checkpoint", types.STRING, "Restore from this checkpoint"),
@@ -45,38 +47,34 @@ class ContainerStart(MultiTargetRequest):
 
 
 class ContainerStop(MultiTargetRequest):
-    """``docker stop CONTAINER…``."""
-
+    syntax = "container stop CONTAINER [CONTAINER...]"
     flags = _STOPPING
 
 
 class ContainerRestart(MultiTargetRequest):
-    """``docker restart CONTAINER…``."""
-
+    syntax = "container restart CONTAINER [CONTAINER...]"
     flags = _STOPPING
 
 
 class ContainerKill(MultiTargetRequest):
-    """``docker kill CONTAINER…``."""
-
+    syntax = "container kill CONTAINER [CONTAINER...]"
     flags = FlagTable((_SIGNAL,))
 
 
 class ContainerPause(MultiTargetRequest):
-    """``docker pause CONTAINER…``."""
+    syntax = "container pause CONTAINER [CONTAINER...]"
 
 
 class ContainerUnpause(MultiTargetRequest):
-    """``docker unpause CONTAINER…``."""
+    syntax = "container unpause CONTAINER [CONTAINER...]"
 
 
 class ContainerWait(MultiTargetRequest):
-    """``docker wait CONTAINER…``."""
+    syntax = "container wait CONTAINER [CONTAINER...]"
 
 
 class ContainerRemove(MultiTargetRequest):
-    """``docker rm CONTAINER…``."""
-
+    syntax = "container rm CONTAINER [CONTAINER...]"
     flags = FlagTable(
         (
             _basic("force", types.BOOL, "Force the removal of a running container (uses SIGKILL)", short="f"),
@@ -88,8 +86,7 @@ class ContainerRemove(MultiTargetRequest):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ContainerRename(SingleTargetRequest):
-    """``docker rename CONTAINER NEW_NAME``."""
-
+    syntax = "container rename CONTAINER NEW_NAME"
     argument_fields = ("name", "new_name")
     new_name: str
 
@@ -103,8 +100,7 @@ class ContainerRename(SingleTargetRequest):
 
 
 class ContainerUpdate(MultiTargetRequest):
-    """``docker update CONTAINER…``."""
-
+    syntax = "container update CONTAINER [CONTAINER...]"
     flags = FlagTable(
         (
             _limit("cpus", types.CPUS, "Number of CPUs", since="1.29"),
@@ -127,6 +123,21 @@ class ContainerUpdate(MultiTargetRequest):
 
 
 class ContainerPrune(Prune):
-    """``docker container prune``."""
-
+    syntax = "container prune"
     kind = Kind.CONTAINER
+
+
+class ContainerCreate(FromImage):
+    syntax = "container create IMAGE [COMMAND] [ARG...]"
+    flags = CREATE
+
+
+class ContainerRun(ContainerCreate):
+    """The container always runs in the background, as with ``--detach``."""
+
+    syntax = "container run IMAGE [COMMAND] [ARG...]"
+    flags = RUN
+
+    @classmethod
+    def read(cls, arguments: tuple[str, ...], options: OptionSet) -> Self:
+        return cls(image=arguments[0], command=arguments[1:], options=options.with_values(RUN, "detach", ("true",)))

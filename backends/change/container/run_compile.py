@@ -11,22 +11,21 @@ import json
 import os
 from collections.abc import Sequence
 from typing import Any
-from urllib.parse import parse_qs
 
 from backends.api import Json
-from backends.change.cli.check_values import capability
+from backends.change.check_values import capability
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.cli.image_reference import name_and_tag, reference_error
 from backends.change.cli.value_types import cut
 from backends.change.container import compile
-from backends.change.container.run_requests import ContainerCreate, ContainerRun
+from backends.change.container.requests import ContainerCreate, ContainerRun
 from backends.change.network import compile as network_compile
 from backends.change.service.container_parts import HEALTH, ULIMITS, env_file, resolve_env
 from backends.change.service.mounts import MOUNTS
 from backends.change.service.parts import Build, FlagValues
 from backends.change.spec import Spec, as_object, assign, nested
-from backends.change.steps import ApiCall, Lookup, Recorder, WriteResult, query, segment
+from backends.change.steps import ApiCall, Lookup, Recorder, WriteResult, inspect, pulled_reference, query, segment
 from backends.errors import BackendError, NotFound
 from backends.quoting import command_line
 
@@ -345,23 +344,15 @@ async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:
 
     Handles the calls that ``docker run`` makes: pull, create, network connect and start.
     """
-    path, _, tail = step.path.partition("?")
-    if path.endswith("/start"):
+    path = step.parsed
+    if path.action == "start":
         return await compile.verify_write(step, engine)
-    if path.endswith("/connect"):
+    if path.action == "connect":
         return await network_compile.verify_write(step, engine)
-    params = parse_qs(tail)
-    if path == "/images/create":
-        inspect_path = f"/images/{segment(params['fromImage'][0])}:{segment(params['tag'][0])}/json"
-    elif "name" in params:
-        inspect_path = f"/containers/{segment(params['name'][0])}/json"
-    else:
+    name = pulled_reference(path.params) if step.is_pull else path.params.get("name")
+    if not name:
         return WriteResult.UNSURE
-    try:
-        await engine.call("GET", inspect_path)
-    except NotFound:
-        return WriteResult.NOT_YET
-    return WriteResult.DONE
+    return WriteResult.NOT_YET if await inspect(engine, path.collection, name) is None else WriteResult.DONE
 
 
 async def describe_leftovers(responses: Sequence[Json], engine: Lookup) -> str:
@@ -375,8 +366,6 @@ async def describe_leftovers(responses: Sequence[Json], engine: Lookup) -> str:
     except BackendError:
         return ""
     name = str(inspected.get("Name", "")).removeprefix("/")
-    return (
-        f"The container {name} was created and still exists: {command_line('docker rm', name)} removes it."
-        if name
-        else ""
-    )
+    if not name:
+        return ""
+    return f"The container {name} was created and still exists: {command_line('docker rm', name)} removes it."

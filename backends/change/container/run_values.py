@@ -9,18 +9,18 @@ import posixpath
 import re
 from collections.abc import Callable
 from functools import partial
-from typing import Any
 
+from backends.change.check_values import SYSCTLS
 from backends.change.cli import numbers
-from backends.change.cli.check_values import SYSCTLS
 from backends.change.cli.flag_error import BadValue
-from backends.change.cli.value_types import ValueType, cut, read_record
+from backends.change.cli.value_types import ValueType, cut, matching, read_record
 from backends.change.service.ports import short_port
 from backends.change.service.references import parse_attachment, show_attachment
 from backends.change.spec import Spec
 
-_MAC = re.compile(r"[0-9a-fA-F]{2}(?:([:-])[0-9a-fA-F]{2})(?:\1[0-9a-fA-F]{2}){4}(?:(?:\1[0-9a-fA-F]{2}){2})?\Z")
-_RULE = re.compile(r"[acb] ([0-9]+|\*):([0-9]+|\*) [rwm]{1,3}\Z")
+#: The docker CLI accepts an empty value for both.
+_MAC = r"\Z|[0-9a-fA-F]{2}(?:([:-])[0-9a-fA-F]{2})(?:\1[0-9a-fA-F]{2}){4}(?:(?:\1[0-9a-fA-F]{2}){2})?\Z"
+_RULE = r"\Z|[acb] ([0-9]+|\*):([0-9]+|\*) [rwm]{1,3}\Z"
 #: A CDI device name: ``nvidia.com/gpu=all``.
 _CDI_DEVICE = re.compile(r"[A-Za-z][\w.-]*[A-Za-z0-9]/[A-Za-z][\w-]*[A-Za-z0-9]=[A-Za-z0-9][\w.:-]*\Z", re.ASCII)
 _MODE = re.compile(r"(?!.*(.).*\1)[rwm]+\Z")
@@ -160,15 +160,6 @@ def _pair(separator: str, error_message: str = "") -> Callable[[str], tuple[str,
     return parse
 
 
-def _matching(pattern: re.Pattern[str], error_message: str) -> Callable[[str], str]:
-    def parse(value: str) -> str:
-        if value and not pattern.match(value):
-            raise BadValue(error_message.format(value))
-        return value
-
-    return parse
-
-
 def _sysctl(value: str) -> tuple[str, str]:
     if "=" not in value or not SYSCTLS.match(cut(value)[0]):
         raise BadValue(f"sysctl '{value}' is not allowed")
@@ -182,10 +173,6 @@ def _swappiness(value: str) -> int:
     return number
 
 
-def _show_pair(value: Any) -> str:
-    return "=".join(value)
-
-
 def _stream(value: str) -> str:
     if value.lower() not in ("stdin", "stdout", "stderr"):
         raise BadValue("valid streams are STDIN, STDOUT and STDERR")
@@ -194,7 +181,7 @@ def _stream(value: str) -> str:
 
 def _mac(value: str) -> str:
     """Validates a MAC address and normalizes it to lower case with colons, as the docker CLI does."""
-    return _matching(_MAC, "{} is not a valid mac address")(value).lower().replace("-", ":")
+    return matching(_MAC, "{} is not a valid mac address")(value).lower().replace("-", ":")
 
 
 STREAM = ValueType("list", _stream, str, "stdin, stdout or stderr")
@@ -212,10 +199,10 @@ BYTE_RATE = ValueType("list", partial(_device_limit, "Rate", numbers.parse_size)
 RATE = ValueType("list", partial(_device_limit, "Rate", partial(numbers.parse_uint, based=False)), str, "/dev/sda:1000")
 RESTART = ValueType("string", _restart, str, "no, always, unless-stopped, on-failure or on-failure:3")
 TMPFS = ValueType("list", _pair(":"), str, "/PATH or /PATH:size=64m")
-STORAGE = ValueType("list", _pair("=", "invalid storage option"), _show_pair, "KEY=VALUE")
-SYSCTL = ValueType("map", _sysctl, _show_pair, "such as net.core.somaxconn=1024")
+STORAGE = ValueType("list", _pair("=", "invalid storage option"), "=".join, "KEY=VALUE")
+SYSCTL = ValueType("map", _sysctl, "=".join, "such as net.core.somaxconn=1024")
 MAC = ValueType("string", _mac, str, "such as 92:d0:c6:0a:29:33")
-RULE = ValueType("list", _matching(_RULE, "invalid device cgroup format '{}'"), str, "such as c 13:* rmw")
+RULE = ValueType("list", matching(_RULE, "invalid device cgroup format '{}'"), str, "such as c 13:* rmw")
 NETWORK = ValueType(
     "network",
     partial(parse_attachment, for_container=True),

@@ -10,21 +10,22 @@ from types import MappingProxyType
 from typing import Any
 
 from backends.change.cli.flags import Source
-from backends.change.container import check, compile, plan, run_check, run_compile, run_plan
+from backends.change.container import check, compile, plan, run_compile
 from backends.change.container.requests import (
+    ContainerCreate,
     ContainerKill,
     ContainerPause,
     ContainerPrune,
     ContainerRemove,
     ContainerRename,
     ContainerRestart,
+    ContainerRun,
     ContainerStart,
     ContainerStop,
     ContainerUnpause,
     ContainerUpdate,
     ContainerWait,
 )
-from backends.change.container.run_requests import ContainerCreate, ContainerRun
 from backends.change.names import find_container, node_of
 from backends.change.plan_summary import UNDO_RECREATE, Undo
 from backends.change.pruning import check_filters, delete_each, fetch_inputs, prunes
@@ -60,7 +61,6 @@ async def _exit_codes(
 #: Settings shared by the subcommands that act on containers of one node.
 _COMMON: Mapping[str, Any] = MappingProxyType(
     {
-        "arguments": "CONTAINER [CONTAINER...]",
         "sources": (Source.CONTAINER,),
         "node": _node,
         "needs_target_node_only": True,
@@ -70,15 +70,13 @@ _COMMON: Mapping[str, Any] = MappingProxyType(
 #: Settings shared by ``run`` and ``create``.
 _NEW: Mapping[str, Any] = MappingProxyType(
     {
-        "arguments": "IMAGE [COMMAND] [ARG...]",
         "sources": (Source.IMAGE, Source.NONE),
-        "check": run_check.check,
-        "undo": run_plan.undo,
+        "check": check.create,
+        "undo": plan.undo_create,
         "needs": frozenset({Kind.CONTAINER}),
         "check_applied": run_compile.verify_write,
         "describe_leftovers": run_compile.describe_leftovers,
         "needs_target_node_only": True,
-        "interspersed": False,
     }
 )
 _PAUSED = frozenset({"paused"})
@@ -87,7 +85,6 @@ _STOPPED = frozenset({"created", "exited", "dead", "removing"})
 VERBS = (
     Verb(
         ContainerStart,
-        "container start",
         compile.action_compiler("start"),
         plan.action_planner("Start", "starts again and keeps its data", needs_running=False),
         accepts_candidate=_in("created", "exited", "dead"),
@@ -98,7 +95,6 @@ VERBS = (
     ),
     Verb(
         ContainerStop,
-        "container stop",
         compile.stop,
         plan.action_planner("Stop", "stays stopped until you start it", plan.REPLACED, needs_running=True),
         accepts_candidate=_in("running", "restarting", "paused"),
@@ -109,7 +105,6 @@ VERBS = (
     ),
     Verb(
         ContainerRestart,
-        "container restart",
         compile.restart,
         plan.action_planner("Restart", "stops, starts again and keeps its data", plan.REPLACED),
         check=check.state_check(),
@@ -119,7 +114,6 @@ VERBS = (
     ),
     Verb(
         ContainerKill,
-        "container kill",
         compile.action_compiler("kill"),
         plan.kill,
         accepts_candidate=_in("running", "paused"),
@@ -130,7 +124,6 @@ VERBS = (
     ),
     Verb(
         ContainerPause,
-        "container pause",
         compile.action_compiler("pause"),
         plan.action_planner("Pause", "is frozen: its processes are suspended and connections hang"),
         accepts_candidate=_in("running"),
@@ -141,7 +134,6 @@ VERBS = (
     ),
     Verb(
         ContainerUnpause,
-        "container unpause",
         compile.action_compiler("unpause"),
         plan.action_planner("Unpause", "resumes where it was paused"),
         accepts_candidate=_in("paused"),
@@ -152,7 +144,6 @@ VERBS = (
     ),
     Verb(
         ContainerWait,
-        "container wait",
         compile.wait,
         plan.action_planner("Wait for", "is not changed: the command waits until it stops"),
         accepts_candidate=_in("running", "paused", "restarting"),
@@ -163,7 +154,6 @@ VERBS = (
     ),
     Verb(
         ContainerRemove,
-        "container rm",
         compile.remove,
         plan.remove,
         check=check.remove,
@@ -173,17 +163,15 @@ VERBS = (
     ),
     Verb(
         ContainerRename,
-        "container rename",
         compile.rename,
         plan.rename,
         check=check.rename,
         undo=plan.undo_rename,
         done=lambda request, _: f"renamed to {request.new_name}",
-        **{**_COMMON, "arguments": "CONTAINER NEW_NAME", "sources": (Source.CONTAINER, Source.NONE)},
+        **{**_COMMON, "sources": (Source.CONTAINER, Source.NONE)},
     ),
     Verb(
         ContainerUpdate,
-        "container update",
         compile.update,
         plan.update,
         check=check.update,
@@ -193,7 +181,6 @@ VERBS = (
     ),
     Verb(
         ContainerPrune,
-        "container prune",
         prunes("containers"),
         plan.prune,
         undo=lambda *_: Undo(note=UNDO_RECREATE),
@@ -207,11 +194,10 @@ VERBS = (
     ),
     Verb(
         ContainerRun,
-        "container run",
         run_compile.run,
-        run_plan.run,
+        plan.run,
         done=lambda request, _: f"started on {request.node}" if request.node else "started",
         **_NEW,
     ),
-    Verb(ContainerCreate, "container create", run_compile.create, run_plan.create, done="created", **_NEW),
+    Verb(ContainerCreate, run_compile.create, plan.create, done="created", **_NEW),
 )

@@ -55,8 +55,7 @@ class DataCreate(Request):
 
 
 class SecretCreate(DataCreate):
-    """``docker secret create SECRET [FILE|-]``."""
-
+    syntax = "secret create SECRET [file|-]"
     noun = "secret"
     flags = FlagTable(
         (Flag("driver", types.STRING, "Secret driver", Section.BASIC, short="d", since="1.31"), *_flags("Secret"))
@@ -75,8 +74,7 @@ class SecretCreate(DataCreate):
 
 
 class ConfigCreate(DataCreate):
-    """``docker config create CONFIG FILE|-``."""
-
+    syntax = "config create CONFIG file|-"
     noun = "config"
     flags = FlagTable(_flags("Config"))
 
@@ -89,14 +87,12 @@ class DataRemove(MultiTargetRequest):
 
 
 class SecretRemove(DataRemove):
-    """``docker secret rm SECRET…``."""
-
+    syntax = "secret rm SECRET [SECRET...]"
     noun = "secret"
 
 
 class ConfigRemove(DataRemove):
-    """``docker config rm CONFIG…``."""
-
+    syntax = "config rm CONFIG [CONFIG...]"
     noun = "config"
 
 
@@ -165,15 +161,13 @@ def _plan_remove(request: DataRemove, snapshot: Snapshot, compiled: Compiled | N
     return PlanSummary(f"Remove {request.noun} {listing(request.names)}", tuple(lines))
 
 
-def _verbs(create: type[DataCreate], remove: type[DataRemove], file: str, since: str) -> tuple[Verb[Any], ...]:
+def _verbs(create: type[DataCreate], remove: type[DataRemove], since: str) -> tuple[Verb[Any], ...]:
     noun = create.noun
     return (
         Verb(
             create,
-            f"{noun} create",
             _create,
             _plan_create,
-            f"{noun.upper()} {file}",
             (Source.NONE, Source.FILE),
             check=_check_name,
             undo=lambda request, *_: Undo(remove(names=(request.name,))),
@@ -182,10 +176,8 @@ def _verbs(create: type[DataCreate], remove: type[DataRemove], file: str, since:
         ),
         Verb(
             remove,
-            f"{noun} rm",
             removes(f"{noun}s"),
             _plan_remove,
-            f"{noun.upper()} [{noun.upper()}...]",
             (Source(noun),),
             check=_check_removable,
             undo=lambda *_: Undo(note="none: its content is deleted"),
@@ -195,4 +187,4 @@ def _verbs(create: type[DataCreate], remove: type[DataRemove], file: str, since:
     )
 
 
-VERBS = (*_verbs(SecretCreate, SecretRemove, "[file|-]", "1.25"), *_verbs(ConfigCreate, ConfigRemove, "file|-", "1.30"))
+VERBS = (*_verbs(SecretCreate, SecretRemove, "1.25"), *_verbs(ConfigCreate, ConfigRemove, "1.30"))

@@ -84,9 +84,7 @@ def container_users(resource: Image | Volume, snapshot: Snapshot) -> tuple[str, 
     """
     index = relations(snapshot)
     if isinstance(resource, Image):
-        users = tuple(
-            container for container in index.containers_on(resource.node_id) if container.image_id == resource.image_id
-        )
+        users = tuple(c for c in index.containers_on(resource.node_id) if c.image_id == resource.image_id)
     else:
         users = index.users(resource.key).containers
     running, stopped = list[str](), list[str]()

@@ -9,11 +9,11 @@ from urllib.parse import urlencode
 from backends.change.cli import value_types as types
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import refuse
-from backends.change.cli.flags import CONTENT_TRUST, QUIET, Flag, FlagTable, Section
+from backends.change.cli.flags import CONTENT_TRUST, QUIET, Flag, FlagTable, Section, force_flag
 from backends.change.cli.image_reference import name_and_tag, reference_error
 from backends.change.cli.numbers import parse_duration
 from backends.change.cli.platforms import platform_json
-from backends.change.image.removal import uses_containerd
+from backends.change.image.removal import repository, uses_containerd
 from backends.change.pruning import PRUNE, Prune, PruneFilter, parse_until, prune_query
 from backends.change.request import MultiTargetRequest, Request, SingleTargetRequest
 from backends.change.steps import Recorder, image_segments, query
@@ -24,8 +24,7 @@ _PRUNE_TIMEOUT = 600.0
 
 
 class ImagePull(SingleTargetRequest):
-    """``docker image pull NAME``."""
-
+    syntax = "image pull NAME[:TAG|@DIGEST]"
     flags = FlagTable(
         (
             Flag("all-tags", types.BOOL, "Download all tagged images in the repository", Section.BASIC, short="a"),
@@ -43,11 +42,10 @@ class ImagePull(SingleTargetRequest):
 
 
 class ImageRemove(MultiTargetRequest):
-    """``docker image rm IMAGE…``."""
-
+    syntax = "image rm IMAGE [IMAGE...]"
     flags = FlagTable(
         (
-            Flag("force", types.BOOL, "Force removal of the image", Section.SENDING, short="f"),
+            force_flag("Force removal of the image"),
             Flag("no-prune", types.BOOL, "Do not delete untagged parents", Section.BASIC),
             Flag(
                 "platform",
@@ -62,13 +60,13 @@ class ImageRemove(MultiTargetRequest):
 
     @property
     def platforms(self) -> list[str]:
-        return [platform for text in self.options.values("platform") for platform in types.STRINGS.parse(text)]
+        return self.list_values("platform")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ImageTag(Request):
-    """``docker image tag SOURCE TARGET``."""
-
+    syntax = "image tag SOURCE_IMAGE[:TAG] TARGET_IMAGE[:TAG]"
+    interspersed = False
     argument_fields = ("source", "target")
     subject = "source"
     source: str
@@ -76,8 +74,7 @@ class ImageTag(Request):
 
 
 class ImagePrune(Prune):
-    """``docker image prune``."""
-
+    syntax = "image prune"
     flags = FlagTable(
         (
             Flag("all", types.BOOL, "Remove all unused images, not just dangling ones", Section.BASIC, short="a"),
@@ -107,25 +104,17 @@ class ImagePrune(Prune):
 
 
 async def pull(request: ImagePull, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker image pull``: queues its API request in ``recorder`` without sending it.
-
-    The request includes the registry credentials.
-    """
+    """The request includes the registry credentials."""
     if problem := reference_error(request.name):
         raise refuse(problem, "NAME", "such as nginx:1.28")
     name, tag = name_and_tag(request.name)
     every = request.options.flag("all-tags")
-    if every and request.name.partition("@")[0] != _without_tag(request.name):
+    if every and request.name != repository(request.name):
         raise refuse("tag can't be used with --all-tags/-a", "NAME", name)
     platform = request.options.text("platform")
     params = {"fromImage": name, **({} if every else {"tag": tag}), **({"platform": platform} if platform else {})}
     headers = {"X-Registry-Auth": await asyncio.to_thread(env.credentials, request.name)}
     recorder.write("POST", f"/images/create{query(**params)}", headers=headers)
-
-
-def _without_tag(text: str) -> str:
-    head, _, tag = text.rpartition(":")
-    return text if not head or "/" in tag else head
 
 
 async def remove(request: ImageRemove, recorder: Recorder, env: CommandEnvironment) -> None:
@@ -149,8 +138,7 @@ async def tag(request: ImageTag, recorder: Recorder, env: CommandEnvironment) ->
 
 
 class BuilderPrune(Prune):
-    """``docker builder prune``."""
-
+    syntax = "builder prune"
     flags = FlagTable(
         (
             Flag("all", types.BOOL, "Remove all unused build cache, not just dangling ones", Section.BASIC, short="a"),
@@ -181,7 +169,7 @@ class BuilderPrune(Prune):
 
 async def prune_builds(request: BuilderPrune, recorder: Recorder, env: CommandEnvironment) -> None:
     params = ["all=1" if request.options.flag("all") else "", prune_query(request).removeprefix("?")]
-    if size := types.BYTES.parse(request.options.text("keep-storage", "0")):
+    if size := request.value("keep-storage"):
         params.append(
             f"{'keep-storage' if requires_newer_api('1.48', recorder.api_version) else 'reserved-space'}={size}"
         )

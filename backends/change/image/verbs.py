@@ -24,10 +24,8 @@ _COMMON: Mapping[str, Any] = MappingProxyType(
 VERBS = (
     Verb(
         ImagePull,
-        "image pull",
         requests.pull,
         plan.pull,
-        "NAME[:TAG|@DIGEST]",
         (Source.IMAGE,),
         undo=plan.undo_pull,
         **_COMMON,
@@ -35,10 +33,8 @@ VERBS = (
     ),
     Verb(
         ImageRemove,
-        "image rm",
         requests.remove,
         plan.remove,
-        "IMAGE [IMAGE...]",
         (Source.IMAGE,),
         check=plan.check_remove,
         fetch_inputs=plan.read_platforms,
@@ -49,20 +45,16 @@ VERBS = (
     ),
     Verb(
         ImageTag,
-        "image tag",
         requests.tag,
         plan.tag,
-        "SOURCE_IMAGE[:TAG] TARGET_IMAGE[:TAG]",
         (Source.IMAGE, Source.NONE),
         undo=plan.undo_tag,
         **_COMMON,
         node=lambda request, snapshot: node_of(snapshot, Kind.IMAGE, (request.source,)),
         done=lambda request, _: f"tagged as {request.target}",
-        interspersed=False,
     ),
     Verb(
         ImagePrune,
-        "image prune",
         prunes("images", lambda request: {"dangling": str(not request.options.flag("all")).lower()}),
         plan.prune,
         undo=lambda *_: Undo(note="none: each has to be pulled or built again"),
@@ -75,7 +67,6 @@ VERBS = (
     ),
     Verb(
         BuilderPrune,
-        "builder prune",
         requests.prune_builds,
         plan.prune_builds,
         undo=lambda *_: Undo(note="none: the next build recreates it"),

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from ipaddress import ip_address
 
-from backends.change.network.subnets import Subnet, read
+from backends.change.network.subnets import Subnet, read, read_address
 from backends.model import Network, Snapshot
 from backends.state.relations import relations
 from backends.state.wording import listing, plural
@@ -128,9 +127,7 @@ def far_address(network: Network, snapshot: Snapshot) -> str:
     return ""
 
 
-def choices(
-    network: Network, snapshot: Snapshot, typed: str, version: int = 4, limit: int = 5
-) -> tuple[AddressChoice, ...]:
+def choices(network: Network, snapshot: Snapshot, typed: str, version: int = 4) -> tuple[AddressChoice, ...]:
     """Returns completions for a partly typed IP address on ``network``.
 
     Free addresses that start with ``typed`` come first. They are followed by at most one matching address that is
@@ -143,36 +140,24 @@ def choices(
     if far and far.startswith(typed) and all(c.address != far for c in offered):
         offered.append(AddressChoice(far, "free, unlikely to be auto-assigned"))
     held = holders_of_addresses(network, snapshot)
-    taken = sorted((a for a in held if a.startswith(typed) and ("." in a) == (version == 4)), key=_numeric)
+    taken = sorted(
+        (a for a in held if a.startswith(typed) and ("." in a) == (version == 4)),
+        key=lambda a: int(read_address(a) or 0),
+    )
     exact = [a for a in taken if a == typed]
     offered += [AddressChoice(a, held[a], free=False) for a in exact or taken[-1:]]
-    if not offered and _fits(typed, network, version):
+    address = read_address(typed)
+    if not offered and address is not None and any(address in subnet for subnet in subnets_of(network, version)):
         offered.append(AddressChoice(typed, "free"))
-    return tuple(offered[:limit])
-
-
-def _numeric(text: str) -> int:
-    try:
-        return int(ip_address(text))
-    except ValueError:
-        return 0
-
-
-def _fits(text: str, network: Network, version: int) -> bool:
-    try:
-        address = ip_address(text)
-    except ValueError:
-        return False
-    return any(address in subnet for subnet in subnets_of(network, version))
+    return tuple(offered)
 
 
 def address_problem(text: str, version: int, network: Network) -> tuple[str, str]:
     """Returns (problem, hint) if the address is not valid for the network, otherwise two empty strings."""
     own = subnets_of(network, version)
     hint = f"use an IPv{version} address in {listing([str(s) for s in own])}" if own else f"use an IPv{version} address"
-    try:
-        address = ip_address(text)
-    except ValueError:
+    address = read_address(text)
+    if address is None:
         return f"{text} is not an IP address.", hint
     if address.version != version:
         return f"{text} is an IPv{address.version} address.", f"use an IPv{version} address"
@@ -189,8 +174,6 @@ def describe_capacity(network: Network, snapshot: Snapshot) -> str:
     use = relations(snapshot).addresses(network)
     if use.size is None:
         return ""
-    return (
-        f"{use.free:,} of {use.size:,} free"
-        if use.free
-        else f"full: all {plural(use.size, 'address', 'addresses')} are in use"
-    )
+    if not use.free:
+        return f"full: all {plural(use.size, 'address', 'addresses')} are in use"
+    return f"{use.free:,} of {use.size:,} free"

@@ -6,13 +6,11 @@ Finds settings that the engine would reject, and settings that it would accept b
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from ipaddress import ip_address
 
 from backends.change.diagnostic import Diagnostic, Severity, choose_from, error, note, warning
 from backends.change.names import check_name, find_container, find_network, matching, not_found, unknown
 from backends.change.network import subnets
 from backends.change.network.addresses import address_problem, free_addresses, holders_of_addresses, reserved_kind
-from backends.change.network.compile import list_values
 from backends.change.network.driver_options import (
     BUILT_IN,
     ENCRYPTED,
@@ -34,14 +32,12 @@ from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing, plural
 
-_SWARM_DRIVERS = frozenset({"overlay"})
-
 
 def create(request: NetworkCreate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     """Checks the name, driver, subnets and options of ``docker network create``."""
     options = request.options
     driver = options.text("driver", "bridge")
-    swarm_scope = driver in _SWARM_DRIVERS or options.text("scope") == "swarm"
+    swarm_scope = driver == "overlay" or options.text("scope") == "swarm"
     yield from _name(request.name, swarm_scope, snapshot)
     yield from _driver(driver, swarm_scope, snapshot)
     yield from _ingress(request, snapshot)
@@ -114,7 +110,7 @@ def _subnets(
     overlay = options.text("driver", "bridge") == "overlay"
     # A config-only network allocates no addresses, and may describe a LAN that its node is on.
     used = subnets.used_subnets(snapshot, routes) if not options.flag("config-only") else ()
-    requested = list_values(options, "subnet")
+    requested = request.list_values("subnet")
     if not requested and not options.flag("config-only") and not options.text("config-from"):
         if options.text("driver") in ("macvlan", "ipvlan"):
             message = "Without a subnet, it gets addresses that do not belong to the parent interface's network."
@@ -137,16 +133,10 @@ def _subnets(
                 "use several networks, or --endpoint-mode dnsrr",
             )
         yield from _overlaps(subnet, request, overlay, snapshot, used)
-    for flag in ("gateway", "ip-range"):
-        for text in list_values(options, flag):
-            try:
-                ip_address(text.partition("/")[0])
-            except ValueError:
-                yield error(
-                    f"{text} is not an IP address.",
-                    flag,
-                    "such as 10.20.0.1" if flag == "gateway" else "such as 10.20.0.128/25",
-                )
+    for flag, example in (("gateway", "10.20.0.1"), ("ip-range", "10.20.0.128/25")):
+        for text in request.list_values(flag):
+            if subnets.read_address(text.partition("/")[0]) is None:
+                yield error(f"{text} is not an IP address.", flag, f"such as {example}")
     if options.flag("ipv6") and requested and all(":" not in text for text in requested):
         message = "IPv6 is enabled without an IPv6 subnet: older engines reject that."
         yield warning(message, "ipv6", "add --subnet 2001:db8:1::/64")
@@ -175,9 +165,8 @@ def _overlaps(
     diagnostics = list(_overlapped(subnet, request, overlay, snapshot, used))
     worst = max((diagnostic.severity for diagnostic in diagnostics), default=None)
     # Show one error, or up to two warnings.
-    yield from [diagnostic for diagnostic in diagnostics if diagnostic.severity is worst][
-        : 1 if worst is Severity.ERROR else 2
-    ]
+    shown = [diagnostic for diagnostic in diagnostics if diagnostic.severity is worst]
+    yield from shown[: 1 if worst is Severity.ERROR else 2]
 
 
 def _overlapped(
@@ -206,13 +195,8 @@ def _overlapped(
 
 def _holds_nodes(other: subnets.UsedSubnet, snapshot: Snapshot) -> bool:
     """Returns whether a subnet contains the IP address of a swarm node."""
-    for node in snapshot.nodes.values():
-        try:
-            if node.address and ip_address(node.address) in other.subnet:
-                return True
-        except ValueError:
-            continue
-    return False
+    addresses = (subnets.read_address(node.address) for node in snapshot.nodes.values())
+    return any(address is not None and address in other.subnet for address in addresses)
 
 
 def parent_of(request: NetworkCreate) -> str:
@@ -297,14 +281,10 @@ def _config_only(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
 
 def _gateways(request: NetworkCreate) -> Iterator[Diagnostic]:
     """Rejects a gateway that is the network or broadcast address."""
-    requested = [subnet for subnet in map(subnets.read, list_values(request.options, "subnet")) if subnet is not None]
-    for text in list_values(request.options, "gateway"):
-        try:
-            address = ip_address(text)
-        except ValueError:
-            continue
+    requested = [subnet for subnet in map(subnets.read, request.list_values("subnet")) if subnet is not None]
+    for text in request.list_values("gateway"):
         for subnet in requested:
-            if end := reserved_kind(address, subnet):
+            if end := reserved_kind(subnets.read_address(text), subnet):
                 yield error(f"{text} is the {end} address of {subnet}.", "gateway", f"use {subnet[1]}")
 
 
@@ -374,10 +354,8 @@ def _addresses(request: NetworkConnect, network: Network, snapshot: Snapshot) ->
             yield error(f"Address already in use: {text} ({held[text]}).", flag, suggestion)
         elif default:
             yield error("On the default bridge network, the engine assigns the addresses.", flag, "leave it empty")
-    for text in list_values(options, "link-local-ip"):
-        try:
-            ip_address(text)
-        except ValueError:
+    for text in request.list_values("link-local-ip"):
+        if subnets.read_address(text) is None:
             yield error(f"{text} is not an IP address.", "link-local-ip", "such as 169.254.34.68")
     if default and options.values("alias"):
         yield error("Aliases only work on user-defined networks, not on bridge.", "alias", "leave it empty")
@@ -391,7 +369,7 @@ def _addresses(request: NetworkConnect, network: Network, snapshot: Snapshot) ->
 
 def _aliases(request: NetworkConnect, network: Network, snapshot: Snapshot) -> Iterator[Diagnostic]:
     index = relations(snapshot)
-    for alias in list_values(request.options, "alias"):
+    for alias in request.list_values("alias"):
         services = [s.name for s in index.services_on(network) if s.name == alias]
         others = [
             c.name

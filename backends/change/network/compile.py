@@ -13,7 +13,6 @@ from urllib.parse import unquote
 
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import refuse
-from backends.change.cli.flags import OptionSet
 from backends.change.network.requests import (
     NetworkConnect,
     NetworkCreate,
@@ -35,7 +34,7 @@ def new_network(request: NetworkCreate, api_version: str = "") -> Spec:
         "IPAM": {
             "Driver": options.text("ipam-driver", "default"),
             "Options": mapping(options.values("ipam-opt")),
-            "Config": ipam_configs(options),
+            "Config": _ipam_configs(request),
         },
         "Internal": options.flag("internal"),
         "Attachable": options.flag("attachable"),
@@ -54,15 +53,9 @@ def new_network(request: NetworkCreate, api_version: str = "") -> Spec:
     return body
 
 
-def list_values(options: OptionSet, flag: str) -> list[str]:
-    """Returns all values of a ``docker network`` flag, splitting comma-separated lists such as ``--alias a,b``."""
-    parse = NetworkCreate.flags.get(flag, NetworkConnect.flags.get(flag))
-    return [text for value in options.values(flag) for text in (parse.type.parse(value) if parse else [value])]
-
-
-def ipam_configs(options: OptionSet) -> list[Spec]:
+def _ipam_configs(request: NetworkCreate) -> list[Spec]:
     """Returns one IPAM config per subnet, with its range, gateway and auxiliary addresses. Raises ``BadCommand``."""
-    subnets, ranges, gateways = (list_values(options, flag) for flag in ("subnet", "ip-range", "gateway"))
+    subnets, ranges, gateways = (request.list_values(flag) for flag in ("subnet", "ip-range", "gateway"))
     if len(subnets) < len(ranges) or len(subnets) < len(gateways):
         flag = "ip-range" if len(subnets) < len(ranges) else "gateway"
         raise refuse("every ip-range or gateway must have a corresponding subnet", flag, "add --subnet")
@@ -73,9 +66,9 @@ def ipam_configs(options: OptionSet) -> list[Spec]:
                 "multiple overlapping subnet configuration is not supported", "subnet", "subnets that do not overlap"
             )
         configs[subnet] = {"Subnet": subnet}
-    _assign_to_subnets(configs, ranges, "IPRange", "ip-range", "range", "ranges")
-    _assign_to_subnets(configs, gateways, "Gateway", "gateway", "gateway", "gateways")
-    for text in options.values("aux-address"):
+    _assign_to_subnets(configs, ranges, "IPRange", "ip-range", "range")
+    _assign_to_subnets(configs, gateways, "Gateway", "gateway", "gateway")
+    for text in request.options.values("aux-address"):
         name, _, address = text.partition("=")
         if not address:
             raise refuse(f"no matching subnet for aux-address {text}: it has no address", "aux-address", "NAME=ADDRESS")
@@ -87,9 +80,7 @@ def ipam_configs(options: OptionSet) -> list[Spec]:
     return list(configs.values())
 
 
-def _assign_to_subnets(
-    configs: dict[str, Spec], values: Sequence[str], key: str, flag: str, noun: str, nouns: str
-) -> None:
+def _assign_to_subnets(configs: dict[str, Spec], values: Sequence[str], key: str, flag: str, noun: str) -> None:
     for value in values:
         matching = [subnet for subnet in configs if _within(value, subnet)]
         if not matching:
@@ -98,7 +89,7 @@ def _assign_to_subnets(
             present = configs[subnet].get(key)
             if present:
                 where = f"on the same subnet ({subnet})" if flag == "ip-range" else f"for the same subnet ({subnet})"
-                raise refuse(f"cannot configure multiple {nouns} ({value}, {present}) {where}", flag)
+                raise refuse(f"cannot configure multiple {noun}s ({value}, {present}) {where}", flag)
             assign(configs[subnet], key, value)
 
 
@@ -119,26 +110,22 @@ def _within(inner: str, subnet: str) -> bool:
 
 
 async def create(request: NetworkCreate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker network create``: queues its API request in ``recorder`` without sending it."""
     recorder.write("POST", "/networks/create", new_network(request, recorder.api_version))
 
 
 async def connect(request: NetworkConnect, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker network connect``: queues its API request in ``recorder`` without sending it.
-
-    As with the docker CLI, the request includes all endpoint fields, even empty ones.
-    """
+    """As with the docker CLI, the request includes all endpoint fields, even empty ones."""
     options = request.options
     addresses: Spec = {}
     assign(addresses, "IPv4Address", options.text("ip"))
     assign(addresses, "IPv6Address", options.text("ip6"))
-    assign(addresses, "LinkLocalIPs", list_values(options, "link-local-ip"))
+    assign(addresses, "LinkLocalIPs", request.list_values("link-local-ip"))
     endpoint = new_endpoint(
         IPAMConfig=addresses,
         Links=list(options.values("link")) or None,
-        Aliases=list_values(options, "alias"),
-        DriverOpts=driver_options(list_values(options, "driver-opt")),
-        GwPriority=NetworkConnect.flags["gw-priority"].type.parse(options.text("gw-priority", "0")),
+        Aliases=request.list_values("alias"),
+        DriverOpts=driver_options(request.list_values("driver-opt")),
+        GwPriority=request.value("gw-priority", 0),
     )
     body: Spec = {"Container": request.container, "EndpointConfig": endpoint}
     _membership(request, recorder, "connect", body)
@@ -197,7 +184,6 @@ def driver_options(texts: Sequence[str]) -> dict[str, str]:
 
 
 async def disconnect(request: NetworkDisconnect, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker network disconnect``: queues its API request in ``recorder`` without sending it."""
     body: Spec = {"Container": request.container, "Force": request.options.flag("force")}
     _membership(request, recorder, "disconnect", body)
 

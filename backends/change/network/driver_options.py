@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from ipaddress import ip_address
 from types import MappingProxyType
+
+from backends.change.network.subnets import read_address
 
 #: Built-in drivers that can create networks, in the order in which they are offered.
 BUILT_IN = ("bridge", "overlay", "macvlan", "ipvlan")
@@ -33,7 +34,12 @@ class DriverOption:
     """All accepted values, if there are only a few."""
 
 
+def _choice(key: str, help: str, *values: str) -> DriverOption:
+    return DriverOption(key, f"{', '.join(values[:-1])} or {values[-1]}", help, values)
+
+
 _BOOL = ("true", "false")
+_GATEWAY_MODES = ("nat", "routed", "isolated", "nat-unprotected")
 _MTU = DriverOption(MTU, "bytes, 68 to 65535", "maximum packet size")
 _IFNAMES = DriverOption(
     "com.docker.network.container_iface_prefix", "a prefix", "prefix of container interfaces, default eth"
@@ -42,27 +48,12 @@ OPTIONS: Mapping[str, tuple[DriverOption, ...]] = MappingProxyType(
     {
         "bridge": (
             DriverOption(f"{_BRIDGE}name", "an interface name", "name of the bridge on the node, default br-ID"),
-            DriverOption(f"{_BRIDGE}enable_icc", "true or false", "false isolates containers from each other", _BOOL),
-            DriverOption(
-                f"{_BRIDGE}enable_ip_masquerade",
-                "true or false",
-                "false disables NAT for outgoing traffic",
-                _BOOL,
-            ),
+            _choice(f"{_BRIDGE}enable_icc", "false isolates containers from each other", *_BOOL),
+            _choice(f"{_BRIDGE}enable_ip_masquerade", "false disables NAT for outgoing traffic", *_BOOL),
             DriverOption(f"{_BRIDGE}host_binding_ipv4", "an address", "address for published ports, default 0.0.0.0"),
-            DriverOption(
-                f"{_BRIDGE}gateway_mode_ipv4",
-                "nat, routed, isolated or nat-unprotected",
-                "IPv4 access from outside the node",
-                ("nat", "routed", "isolated", "nat-unprotected"),
-            ),
-            DriverOption(
-                f"{_BRIDGE}gateway_mode_ipv6",
-                "nat, routed, isolated or nat-unprotected",
-                "IPv6 access from outside the node",
-                ("nat", "routed", "isolated", "nat-unprotected"),
-            ),
-            DriverOption(f"{_BRIDGE}inhibit_ipv4", "true or false", "true gives the bridge no IP address", _BOOL),
+            _choice(f"{_BRIDGE}gateway_mode_ipv4", "IPv4 access from outside the node", *_GATEWAY_MODES),
+            _choice(f"{_BRIDGE}gateway_mode_ipv6", "IPv6 access from outside the node", *_GATEWAY_MODES),
+            _choice(f"{_BRIDGE}inhibit_ipv4", "true gives the bridge no IP address", *_BOOL),
             DriverOption(
                 f"{_BRIDGE}trusted_host_interfaces", "names, separated by :", "interfaces that may reach all ports"
             ),
@@ -76,18 +67,13 @@ OPTIONS: Mapping[str, tuple[DriverOption, ...]] = MappingProxyType(
         ),
         "macvlan": (
             DriverOption(PARENT, "an interface of the node", "the parent interface, or a VLAN: eth0.120"),
-            DriverOption(
-                "macvlan_mode",
-                "bridge, vepa, private or passthru",
-                "default: bridge",
-                ("bridge", "vepa", "private", "passthru"),
-            ),
+            _choice("macvlan_mode", "default: bridge", "bridge", "vepa", "private", "passthru"),
             _MTU,
         ),
         "ipvlan": (
             DriverOption(PARENT, "an interface of the node", "the parent interface"),
-            DriverOption("ipvlan_mode", "l2, l3 or l3s", "default: l2 (layer 2); l3 is routed", ("l2", "l3", "l3s")),
-            DriverOption("ipvlan_flag", "bridge, private or vepa", "default: bridge", ("bridge", "private", "vepa")),
+            _choice("ipvlan_mode", "default: l2 (layer 2); l3 is routed", "l2", "l3", "l3s"),
+            _choice("ipvlan_flag", "default: bridge", "bridge", "private", "vepa"),
             _MTU,
         ),
     }
@@ -109,26 +95,20 @@ def option_of(driver: str, key: str) -> DriverOption | None:
 
 def value_problem(option: DriverOption, value: str) -> str:
     """Returns why ``value`` is invalid for a driver option, or an empty string if it is valid."""
+    shown = value or "An empty value"
     if option.key == MTU:
-        return (
-            ""
-            if value.isdecimal() and 68 <= int(value[:6]) <= 65535
-            else f"{value or 'An empty value'} is not a valid MTU."
-        )
+        return "" if value.isdecimal() and 68 <= int(value[:6]) <= 65535 else f"{shown} is not a valid MTU."
     if option.key == VXLAN:
         good = all(part.strip().isdecimal() and 256 <= int(part.strip()[:9]) < 1 << 24 for part in value.split(","))
-        return "" if good else f"{value or 'An empty value'} is not a list of VXLAN IDs from 256 to 16777215."
+        return "" if good else f"{shown} is not a list of VXLAN IDs from 256 to 16777215."
     if option.key == f"{_BRIDGE}host_binding_ipv4":
-        try:
-            return "" if ip_address(value).version == 4 else f"{value} is not an IPv4 address."
-        except ValueError:
-            return f"{value or 'An empty value'} is not an IP address."
+        if (address := read_address(value)) is None:
+            return f"{shown} is not an IP address."
+        return "" if address.version == 4 else f"{value} is not an IPv4 address."
     if option.key in (f"{_BRIDGE}name", PARENT):
         if not value:
             return "" if option.key == PARENT else "Enter a bridge name, or omit the option."
-        return (
-            "" if len(value) <= 15 and "/" not in value and " " not in value else f"{value} is not an interface name."
-        )
+        return f"{value} is not an interface name." if len(value) > 15 or "/" in value or " " in value else ""
     if option.values and value not in option.values and not (option.key == ENCRYPTED and value in ("", "1", "0")):
         return f"{option.key.rpartition('.')[2]} takes {option.accepts}, not {value or 'an empty value'}."
     return ""

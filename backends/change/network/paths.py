@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from backends.change.network.users import GATEWAY
-from backends.model import Container, Network, PortBinding, Snapshot
+from backends.model import Container, Network, Snapshot
 from backends.state.mentions import hosts
 from backends.state.relations import relations
 from backends.state.wording import listing
@@ -89,16 +89,12 @@ def describe_lost_peers(container: Container, network: Network, snapshot: Snapsh
     by = listing(list(dict.fromkeys(shared_networks[name] for name in still_connected)), 2)
     if not lost:
         return f"{listing(still_connected, 4)} can still reach the container over {by}; open connections break."
-    ports = listing([f"{p.container_port}/{p.protocol}" for p in _exposed_ports(container)], 3)
+    ports = listing(list(dict.fromkeys(f"{p.container_port}/{p.protocol}" for p in container.ports)), 3)
     still = f"; {listing(still_connected, 2)} can still reach it over {by}" if still_connected else ""
     return (
         f"{listing(lost, 4)} can no longer reach the container{f' ({ports})' if ports else ''} over {network.name},"
         f" and any open connections break{still}."
     )
-
-
-def _exposed_ports(container: Container) -> list[PortBinding]:
-    return list({(p.container_port, p.protocol): p for p in container.ports}.values())
 
 
 def disconnect_facts(container: Container, network: Network, snapshot: Snapshot) -> list[tuple[str, str]]:
@@ -110,20 +106,12 @@ def disconnect_facts(container: Container, network: Network, snapshot: Snapshot)
     attached_networks = [n for n in snapshot.networks.values() if index.attachment(container, n) is not None]
     rest = [n for n in attached_networks if n.id != network.id]
     before, after = _default_gateway(attached_networks), _default_gateway(rest)
-    facts = []
     if not rest:
-        facts.append(("gateway", "none: it is on no other network"))
+        gateway = "none: it is on no other network"
     elif before == after:
-        facts.append(("gateway", f"stays {after}" if after else "none"))
+        gateway = f"stays {after}" if after else "none"
     else:
-        facts.append(("gateway", f"becomes {after}" if after else "none left"))
-    users = referring_services(container, network, snapshot)
-    facts.append(
-        (
-            "used by",
-            f"{listing(users, 3)} (in environment variables)"
-            if users
-            else "no service (none names it in environment variables)",
-        )
-    )
-    return facts
+        gateway = f"becomes {after}" if after else "none left"
+    if users := referring_services(container, network, snapshot):
+        return [("gateway", gateway), ("used by", f"{listing(users, 3)} (in environment variables)")]
+    return [("gateway", gateway), ("used by", "no service (none names it in environment variables)")]

@@ -7,16 +7,16 @@ from dataclasses import replace
 from types import MappingProxyType
 
 from backends.change.cli.flags import OptionSet
-from backends.change.names import find_container, find_network, find_node
+from backends.change.names import find_container, find_network, find_node, found
 from backends.change.network.paths import describe_lost_peers, disconnect_facts
 from backends.change.network.prune import reason_to_keep, user_defined_networks
-from backends.change.network.reconstruct import recreate_request
 from backends.change.network.requests import (
     NetworkConnect,
     NetworkCreate,
     NetworkDisconnect,
     NetworkPrune,
     NetworkRemove,
+    recreate_request,
 )
 from backends.change.network.subnets import free_subnets, pools, used_subnets
 from backends.change.network.users import GATEWAY, seen_from
@@ -39,7 +39,7 @@ def create(request: NetworkCreate, snapshot: Snapshot, compiled: Compiled | None
     overlay = driver == "overlay"
     if requested:
         lines.append(f"Addresses from {listing(requested)}.")
-    elif driver in ("bridge", "overlay") and not request.options.flag("config-only"):
+    elif driver in ("bridge", "overlay"):
         used = [t for t in used_subnets(snapshot) if t.network is None or overlay == t.network.is_swarm]
         following = free_subnets(used, pools(snapshot, overlay), 1)
         lines.append(f"Addresses from the next free subnet{f', most likely {following[0]}' if following else ''}.")
@@ -78,7 +78,7 @@ def after_remove(request: NetworkRemove, snapshot: Snapshot) -> Snapshot:
     """
     node = find_node(snapshot, request.node) if request.node else None
     node_view = seen_from(snapshot, node.id) if node is not None else snapshot
-    networks = [network for name in request.names if (network := find_network(node_view, name)) is not None]
+    networks = found(find_network, request.names, node_view)
     removed_ids = {network.id for network in networks if node is None or network.node_id in ("", node.id)}
     return replace(
         snapshot, networks=MappingProxyType({i: n for i, n in snapshot.networks.items() if i not in removed_ids})
@@ -129,7 +129,6 @@ def disconnect(request: NetworkDisconnect, snapshot: Snapshot, compiled: Compile
 
 
 def remove(request: NetworkRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """Describes what ``docker network rm`` will do."""
     networks = [find_network(snapshot, name) for name in request.names]
     names = [n.name if n is not None else name for n, name in zip(networks, request.names, strict=True)]
     nodes = {snapshot.node_name(n.node_id) if n is not None and n.node_id else "" for n in networks}
@@ -174,19 +173,14 @@ def pruned(request: NetworkPrune, snapshot: Snapshot) -> tuple[Network, ...]:
     It considers the user-defined networks of the swarm and of the connected engine. Of these, it removes those that
     match the filters and are unused. A stopped container still counts as using its networks.
     """
-    unused = (n for n in user_defined_networks(snapshot, _own(snapshot)) if reason_to_keep(n, snapshot) is None)
+    unused = (n for n in user_defined_networks(snapshot, ("", snapshot.node_id)) if reason_to_keep(n, snapshot) is None)
     return tuple(sorted(filter(matcher(request, snapshot), unused), key=lambda network: network.name))
-
-
-def _own(snapshot: Snapshot) -> tuple[str, ...]:
-    """Returns the two ways that ``Network.node_id`` can say "on this engine": empty, or the engine's node ID."""
-    return ("", snapshot.node_id)
 
 
 def prune(request: NetworkPrune, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     removed = pruned(request, snapshot)
     lines = [f"Removes {network.name} ({network.driver})." for network in removed] or ["No network will be removed."]
-    for network in sorted(user_defined_networks(snapshot, _own(snapshot)), key=lambda n: n.name):
+    for network in sorted(user_defined_networks(snapshot, ("", snapshot.node_id)), key=lambda n: n.name):
         if network not in removed:
             retained = reason_to_keep(network, snapshot)
             lines.append(
@@ -210,15 +204,10 @@ def undo_disconnect(request: NetworkDisconnect, compiled: Compiled, snapshot: Sn
     """Returns the ``network connect`` command that reconnects the container with its current aliases."""
     container = find_container(snapshot, request.container)
     network = find_network(snapshot, request.network)
-    attachment = (
-        relations(snapshot).attachment(container, network) if container is not None and network is not None else None
-    )
-    # The container's short ID resolves on every network anyway.
-    aliases = (
-        [a for a in attachment.aliases if container is not None and not container.id.startswith(a)]
-        if attachment
-        else []
-    )
+    attachment, aliases = None, []
+    if container and network and (attachment := relations(snapshot).attachment(container, network)):
+        # The container's short ID resolves on every network anyway.
+        aliases = [alias for alias in attachment.aliases if not container.id.startswith(alias)]
     options = OptionSet.of(NetworkConnect.flags, {"alias": aliases})
     note = "it may get a new address" if attachment is not None and attachment.ipv4 else ""
     return Undo(NetworkConnect(network=request.network, container=request.container, options=options), note)

@@ -6,10 +6,11 @@ from dataclasses import dataclass
 from functools import partial
 
 from backends.change.cli import value_types as types
-from backends.change.cli.flags import Flag, FlagTable, Section, Source
+from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section, Source, force_flag
+from backends.change.network.driver_options import VXLAN
 from backends.change.pruning import Prune
 from backends.change.request import MultiTargetRequest, Request, SingleTargetRequest
-from backends.model import Kind
+from backends.model import Kind, Network
 
 _address = partial(Flag, section=Section.ADDRESSES)
 _addresses = partial(Flag, section=Section.ADDRESSES, repeatable=True)
@@ -18,8 +19,7 @@ _options = partial(Flag, section=Section.OPTIONS, repeatable=True)
 
 
 class NetworkCreate(SingleTargetRequest):
-    """``docker network create NETWORK``."""
-
+    syntax = "network create NETWORK"
     flags = FlagTable(
         (
             _basic(
@@ -71,8 +71,7 @@ class _Membership(Request):
 
 
 class NetworkConnect(_Membership):
-    """``docker network connect NETWORK CONTAINER``."""
-
+    syntax = "network connect NETWORK CONTAINER"
     flags = FlagTable(
         (
             _basic("alias", types.STRINGS, "Add network-scoped alias for the container", repeatable=True),
@@ -93,22 +92,42 @@ class NetworkConnect(_Membership):
 
 
 class NetworkDisconnect(_Membership):
-    """``docker network disconnect NETWORK CONTAINER``."""
-
-    flags = FlagTable(
-        (Flag("force", types.BOOL, "Force the container to disconnect from a network", Section.SENDING, short="f"),)
-    )
+    syntax = "network disconnect NETWORK CONTAINER"
+    flags = FlagTable((force_flag("Force the container to disconnect from a network"),))
 
 
 class NetworkRemove(MultiTargetRequest):
-    """``docker network rm NETWORK…``."""
-
-    flags = FlagTable(
-        (Flag("force", types.BOOL, "Do not error if the network does not exist", Section.SENDING, short="f"),)
-    )
+    syntax = "network rm NETWORK [NETWORK...]"
+    flags = FlagTable((force_flag("Do not error if the network does not exist"),))
 
 
 class NetworkPrune(Prune):
-    """``docker network prune``."""
-
+    syntax = "network prune"
     kind = Kind.NETWORK
+
+
+def recreate_request(network: Network) -> NetworkCreate:
+    """Returns the ``docker network create`` command that recreates ``network``.
+
+    The new network has the same name, driver, subnets, options and labels. It gets a different ID and VXLAN ID.
+    """
+    switches = ("attachable", "internal", "ingress", "config_only")
+    flag_values = {name.replace("_", "-"): ["true"] for name in switches if getattr(network, name)} | {
+        "driver": [network.driver] if network.driver and not network.config_only else [],
+        "config-from": [network.config_from] if network.config_from else [],
+        "scope": ["swarm"] if network.is_swarm and network.driver not in ("", "overlay") else [],
+        "label": [f"{key}={value}" for key, value in network.labels.items()],
+    }
+    if not network.config_from:
+        ipam = network.ipam
+        flag_values |= {
+            "subnet": [config.subnet for config in ipam.configs if config.subnet],
+            "gateway": [config.gateway.partition("/")[0] for config in ipam.configs if config.gateway],
+            "ip-range": [config.ip_range for config in ipam.configs if config.ip_range],
+            "aux-address": [f"{name}={address}" for config in ipam.configs for name, address in config.aux.items()],
+            "ipv6": ["true"] if network.ipv6 else [],
+            "ipam-driver": [ipam.driver] if ipam.driver not in ("", "default") else [],
+            "ipam-opt": [f"{key}={value}" for key, value in ipam.options.items()],
+            "opt": [f"{key}={value}" if value else key for key, value in network.options.items() if key != VXLAN],
+        }
+    return NetworkCreate(name=network.name, options=OptionSet.of(NetworkCreate.flags, flag_values))

@@ -10,12 +10,14 @@ from dataclasses import dataclass, replace
 from ipaddress import ip_address
 from itertools import islice
 
+from backends.change.cli.environment import requires_newer_api
 from backends.change.cli.flags import OptionSet
-from backends.change.line import render
 from backends.change.network.driver_options import PARENT
 from backends.change.network.requests import NetworkCreate
 from backends.change.network.subnets import Subnet
 from backends.change.plan_summary import AtomicSequence, PlanSummary
+from backends.change.request import render
+from backends.model import EngineInfo
 from backends.model.routes import NodeRoutes
 from backends.quoting import command_line
 from backends.state.wording import listing, plural
@@ -135,4 +137,34 @@ def shared_network(
     )
     return AtomicSequence(
         parts=parts, name=name, summary=summary, done=f"{name} created on {plural(len(used), 'node')}"
+    )
+
+
+#: A parent interface that no node has, so that a task on the manager is rejected instead of starting without
+#: connectivity.
+_PLACEHOLDER = OptionSet.of(NetworkCreate.flags, {"config-only": ["true"], "opt": [f"{PARENT}=left-out"]})
+
+
+def with_placeholder(change: AtomicSequence, manager: EngineInfo | None) -> AtomicSequence:
+    """Adds a step that creates a dummy config-only network on the manager, if Docker requires one.
+
+    ``change`` must end with ``network create --config-from NAME``. Since Docker 28.1, that fails on a manager without
+    NAME, even if the manager will never use the network.
+    """
+    *configurations, network = change.parts
+    if (
+        manager is None
+        or requires_newer_api("1.49", manager.api_version)
+        or any(c.node == manager.name for c in configurations)
+    ):
+        return change
+    name = network.options.text("config-from")
+    note = (
+        f"Docker requires {name} on the manager too, so {manager.name} gets a dummy config-only network of that name. "
+        f"To use the real network on {manager.name} later, first remove {name} from that node."
+    )
+    return replace(
+        change,
+        parts=(*configurations, NetworkCreate(name=name, options=_PLACEHOLDER), network),
+        summary=replace(change.summary, cautions=(*change.summary.cautions, note)),
     )

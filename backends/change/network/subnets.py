@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from ipaddress import IPv4Network, IPv6Network, ip_network
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 
 from backends.model import Network, Snapshot
 from backends.model.routes import SubnetRoute
@@ -47,6 +47,14 @@ def read(text: str) -> Subnet | None:
         return None
     try:
         return ip_network(text.strip(), strict=False)
+    except ValueError:
+        return None
+
+
+def read_address(text: str) -> IPv4Address | IPv6Address | None:
+    """Parses an IP address; ``None`` if it is invalid."""
+    try:
+        return ip_address(text)
     except ValueError:
         return None
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
@@ -68,13 +69,9 @@ def network_users(network: Network, snapshot: Snapshot) -> tuple[NetworkUser, ..
 
 def summarize_users(users: Sequence[NetworkUser]) -> str:
     """Counts the objects that use a network, as in ``2 services and 1 container``; empty if it is unused."""
-    counts = [
-        plural(sum(h.kind is UsageKind.SERVICE for h in users), "service"),
-        plural(sum(h.kind in (UsageKind.CONTAINER, UsageKind.STOPPED) for h in users), "container"),
-        plural(sum(h.kind is UsageKind.STALE for h in users), "stale endpoint"),
-        plural(sum(h.kind is UsageKind.NETWORK for h in users), "network"),
-    ]
-    words = [text for text in counts if not text.startswith("0 ")]
+    counts = Counter[UsageKind](UsageKind.CONTAINER if user.kind is UsageKind.STOPPED else user.kind for user in users)
+    kinds = (UsageKind.SERVICE, UsageKind.CONTAINER, UsageKind.STALE, UsageKind.NETWORK)
+    words = [plural(counts[k], "stale endpoint" if k is UsageKind.STALE else k.value) for k in kinds if counts[k]]
     return " and ".join((", ".join(words[:-1]), words[-1])) if len(words) > 1 else "".join(words)
 
 

@@ -58,10 +58,8 @@ def _is_connected(container: str, arguments: tuple[str, ...], snapshot: Snapshot
 VERBS = (
     Verb(
         NetworkCreate,
-        "network create",
         compile.create,
         plan.create,
-        "NETWORK",
         check=check.create,
         undo=lambda request, *_: Undo(NetworkRemove(names=(request.name,))),
         after=plan.after_create,
@@ -70,10 +68,8 @@ VERBS = (
     ),
     Verb(
         NetworkConnect,
-        "network connect",
         compile.connect,
         plan.connect,
-        "NETWORK CONTAINER",
         _MEMBERS,
         check=check.connect,
         undo=lambda request, *_: Undo(NetworkDisconnect(network=request.network, container=request.container)),
@@ -85,10 +81,8 @@ VERBS = (
     ),
     Verb(
         NetworkDisconnect,
-        "network disconnect",
         compile.disconnect,
         plan.disconnect,
-        "NETWORK CONTAINER",
         _MEMBERS,
         accepts_candidate=_is_connected,
         check=check.disconnect,
@@ -101,10 +95,8 @@ VERBS = (
     ),
     Verb(
         NetworkRemove,
-        "network rm",
         compile.remove,
         plan.remove,
-        "NETWORK [NETWORK...]",
         (Source.NETWORK,),
         accepts_candidate=lambda name, *_: name not in PREDEFINED,
         check=check.remove,
@@ -117,7 +109,6 @@ VERBS = (
     ),
     Verb(
         NetworkPrune,
-        "network prune",
         prunes("networks"),
         plan.prune,
         undo=lambda *_: Undo(note=UNDO_RECREATE),

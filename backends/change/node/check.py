@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from backends.change.diagnostic import Diagnostic, choose_from, error, note, warning
 from backends.change.names import find_node, found, unknown
-from backends.change.node.quorum import is_manager
 from backends.change.node.requests import NodeDemote, NodePromote, NodeRemove, NodeUpdate
+from backends.change.predict.quorum import is_manager
 from backends.change.verb import CheckContext
 from backends.model import Kind, Snapshot
 from backends.quoting import command_line

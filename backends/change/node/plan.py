@@ -12,12 +12,12 @@ from types import MappingProxyType
 import msgspec
 
 from backends.change.cli.flags import OptionSet
+from backends.change.effects import Action
 from backends.change.names import find_node, found
-from backends.change.node.drain import drain
-from backends.change.node.quorum import QuorumChange, demoting, is_manager, promoting, votes
 from backends.change.node.requests import NodeDemote, NodePromote, NodeRemove, NodeUpdate
 from backends.change.plan_summary import PlanRefusal, PlanSummary, Undo
-from backends.change.predict.effects import Action
+from backends.change.predict.drain import drain
+from backends.change.predict.quorum import QuorumChange, demoting, is_manager, promoting, votes
 from backends.change.predict.summary import task_counts, task_summary
 from backends.change.spec import as_object
 from backends.change.steps import Compiled
@@ -48,13 +48,9 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
             lines.append("Tasks whose constraints no longer match move to other nodes.")
         elif not availability:
             actions = {effect.action for effect in compiled.effects if effect.kind == "task"}
-            cause = (
-                "placement constraints or tasks with old service settings"
-                if Action.REPLACE in actions
-                else "placement constraints"
-            )
+            old_settings = " or tasks with old service settings" if Action.REPLACE in actions else ""
             unaffected = "Tasks may start or be replaced." if actions else "No task is affected."
-            lines.append(f"Because of {cause}, {summary}." if summary else unaffected)
+            lines.append(f"Because of placement constraints{old_settings}, {summary}." if summary else unaffected)
         description = _merge(description, PlanSummary(f"Label {name}", tuple(lines)))
     return description
 
@@ -181,7 +177,7 @@ def undo_update(request: NodeUpdate, compiled: Compiled, snapshot: Snapshot) -> 
     old_labels, new_labels = as_object(before.get("Labels")), as_object(after.get("Labels"))
     flags["label-add"] = [f"{key}={value}" for key, value in old_labels.items() if new_labels.get(key) != value]
     flags["label-rm"] = [key for key in new_labels if key not in old_labels]
-    options = OptionSet.of(NodeUpdate.flags, {flag: values for flag, values in flags.items() if values})
+    options = OptionSet.of(NodeUpdate.flags, flags)
     note = "tasks do not move back automatically" if after.get("Availability") == "drain" else ""
     return Undo(NodeUpdate(name=request.name, options=options), note)
 

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from backends.change.cli import value_types as types
-from backends.change.cli.flags import Flag, FlagTable, Section
+from backends.change.cli.flags import Flag, FlagTable, Section, force_flag
 from backends.change.request import MultiTargetRequest, SingleTargetRequest
 
 
 class NodeUpdate(SingleTargetRequest):
-    """``docker node update NODE``."""
-
+    syntax = "node update NODE"
     flags = FlagTable(
         (
             Flag(
@@ -29,14 +28,13 @@ class NodeUpdate(SingleTargetRequest):
 
 
 class NodePromote(MultiTargetRequest):
-    """``docker node promote NODE…``."""
+    syntax = "node promote NODE [NODE...]"
 
 
 class NodeDemote(MultiTargetRequest):
-    """``docker node demote NODE…``."""
+    syntax = "node demote NODE [NODE...]"
 
 
 class NodeRemove(MultiTargetRequest):
-    """``docker node rm NODE…``."""
-
-    flags = FlagTable((Flag("force", types.BOOL, "Force remove a node from the swarm", Section.SENDING, short="f"),))
+    syntax = "node rm NODE [NODE...]"
+    flags = FlagTable((force_flag("Force remove a node from the swarm"),))

@@ -41,10 +41,8 @@ def _pause(request: NodeUpdate) -> tuple[str, Request] | None:
 VERBS = (
     Verb(
         NodeUpdate,
-        "node update",
         compile.update,
         plan.update,
-        "NODE",
         _NODE,
         check=check.update,
         undo=plan.undo_update,
@@ -56,10 +54,8 @@ VERBS = (
     ),
     Verb(
         NodePromote,
-        "node promote",
         compile.set_role("manager"),
         lambda request, snapshot, _: plan.promote(request.names, snapshot),
-        "NODE [NODE...]",
         _NODE,
         accepts_candidate=_with_role("worker"),
         check=check.promote,
@@ -70,10 +66,8 @@ VERBS = (
     ),
     Verb(
         NodeDemote,
-        "node demote",
         compile.set_role("worker"),
         lambda request, snapshot, _: plan.demote(request.names, snapshot),
-        "NODE [NODE...]",
         _NODE,
         accepts_candidate=_with_role("manager"),
         check=check.demote,
@@ -84,10 +78,8 @@ VERBS = (
     ),
     Verb(
         NodeRemove,
-        "node rm",
         removes("nodes"),
         plan.remove,
-        "NODE [NODE...]",
         _NODE,
         check=check.remove,
         undo=lambda *_: Undo(note=UNDO_REJOIN),

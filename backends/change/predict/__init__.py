@@ -1,1 +1,1 @@
-"""Predicts what a docker command's API requests will create, stop or remove, and rates how risky that is."""
+"""Rules that predict what an API request will create, stop or remove. ``prediction.py`` applies them to a command."""

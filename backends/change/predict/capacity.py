@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from operator import attrgetter
 
-from backends.change.predict.effects import Action, PredictedEffect
+from backends.change.effects import Action, PredictedEffect
 from backends.model import Kind, Mode, Node, Resources, Service, Snapshot, Task
 from backends.state.placement import capacity, generic_of, matches, placement, reserved
 from backends.state.relations import relations

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
+from backends.change.effects import Action, PredictedEffect
 from backends.change.predict import tasks
-from backends.change.predict.effects import Action, PredictedEffect
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.volumes import anonymous_paths, mounts_of
 from backends.change.spec import Spec, as_object, nested

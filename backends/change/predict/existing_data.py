@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import replace
 
-from backends.change.predict.effects import Action, PredictedEffect
+from backends.change.effects import Action, PredictedEffect
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.tasks import data_of_pending, eligible_nodes, local_data, volumes_in_use
 from backends.change.spec import nested

@@ -108,10 +108,3 @@ class Inspector:
             except BackendError:
                 self._unreadable.add(node_id)
         return None
-
-    async def try_objects(self, path: str, node_id: str) -> list[Spec] | None:
-        """Like ``objects``, but returns ``None`` if the node cannot be queried."""
-        try:
-            return await self.objects(path, node_id)
-        except BackendError:
-            return None

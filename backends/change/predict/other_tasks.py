@@ -10,9 +10,9 @@ from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from math import ceil
 
+from backends.change.effects import Action, PredictedEffect
 from backends.change.predict import tasks
 from backends.change.predict.capacity import competitors, is_too_small, may_stay_pending, needs_room
-from backends.change.predict.effects import Action, PredictedEffect
 from backends.model import Mode, Node, Resources, Service, Snapshot, Task
 from backends.state.placement import matches
 from backends.state.relations import relations

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
-from backends.change.predict.effects import Action, PredictedEffect
+from backends.change.effects import Action, PredictedEffect
 from backends.state.wording import listing, plural
 
 _TASK_VERBS = {

@@ -7,9 +7,9 @@ from dataclasses import replace
 
 from msgspec.structs import replace as changed
 
-from backends.change.node.quorum import QuorumChange, is_manager, promoting
+from backends.change.effects import Action, PredictedEffect, changed_fields
 from backends.change.predict import tasks
-from backends.change.predict.effects import Action, PredictedEffect, changed_fields
+from backends.change.predict.quorum import QuorumChange, is_manager, promoting
 from backends.change.spec import Spec, as_object
 from backends.model import Node, Snapshot
 

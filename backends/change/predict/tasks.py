@@ -11,8 +11,8 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from types import MappingProxyType
 
+from backends.change.effects import Action, PredictedEffect
 from backends.change.predict.capacity import is_too_small, with_capacity
-from backends.change.predict.effects import Action, PredictedEffect
 from backends.change.spec import Spec, as_object
 from backends.model import Mode, MountSpec, Node, Service, Snapshot, Task
 from backends.state.placement import matches, placement

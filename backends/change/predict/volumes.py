@@ -12,7 +12,7 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from backends.change.predict.effects import Action, PredictedEffect
+from backends.change.effects import Action, PredictedEffect
 from backends.change.predict.inspector import Inspector
 from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import filters, query, segment
@@ -144,12 +144,12 @@ async def _containers(inspector: Inspector, node_id: str, values: Sequence[str],
     containers: list[Spec] = []
     for start in range(0, len(values), 50):
         path = f"/containers/json{query(all='1', filters=filters(**{by: list(values[start : start + 50])}))}"
-        if node_id == inspector.snapshot.node_id:
-            containers += await inspector.objects(path)
-        elif (listed := await inspector.try_objects(path, node_id)) is None:
+        try:
+            containers += await inspector.objects(path, node_id)
+        except BackendError:
+            if node_id == inspector.snapshot.node_id:
+                raise
             return None
-        else:
-            containers += listed
     return containers
 
 

@@ -9,14 +9,14 @@ from dataclasses import dataclass, fields, replace
 from backends.change.cli.flag_error import FlagError
 from backends.change.cli.flags import OptionSet
 from backends.change.diagnostic import format_diagnostic
-from backends.change.line import render
 from backends.change.network.requests import NetworkRemove
 from backends.change.plan import Plan
 from backends.change.plan_summary import AtomicSequence
 from backends.change.predict.summary import warnings
-from backends.change.request import Request
+from backends.change.request import Request, render
 from backends.change.run.batch import Batch, apply_part, prepare_all, with_step_prefix
-from backends.change.run.changer import AcceptedCallback, Changer, Prepared, ProgressCallback
+from backends.change.run.bound import Prepared
+from backends.change.run.changer import AcceptedCallback, Changer, ProgressCallback
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.report import ChangeResult, target_label

@@ -7,14 +7,14 @@ from dataclasses import dataclass, replace
 
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.data.verbs import DataCreate
-from backends.change.node.drain import Drain
+from backends.change.effects import Action
 from backends.change.plan import Plan
-from backends.change.predict.effects import Action
+from backends.change.predict.drain import Drain
 from backends.change.predict.summary import warnings
-from backends.change.predict.writes import predicted
+from backends.change.prediction import predicted
 from backends.change.request import Request, RequestSequence
-from backends.change.run.bound import Bound
-from backends.change.run.changer import AcceptedCallback, Changer, Prepared, ProgressCallback
+from backends.change.run.bound import Bound, Prepared
+from backends.change.run.changer import AcceptedCallback, Changer, ProgressCallback
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.report import ChangeResult
 from backends.change.run.unfinished import Operation
@@ -46,29 +46,24 @@ class Batch:
         """
         first = self.parts[0][0]
         first.require_writable()
+        results: list[ChangeResult] = []
+        created_ids: dict[str, str] = {}
         with first.operation(self.whole.plan.title, [prepared for _, prepared in self.parts]) as operation:
-            return await self._apply(self.tracked(operation), on_progress, on_accepted)
+            parts = self.tracked(operation)
+            for number, (changer, planned) in enumerate(parts, 1):
+                prepared = replace(planned, plan=replace(planned.plan, compiled=planned.compiled.with_ids(created_ids)))
+                report_step = with_step_prefix(on_progress, number, len(parts))
+                result = await apply_part(changer, prepared, report_step, on_accepted)
+                results.append(result)
+                if not result.ok:
+                    break
+                if isinstance(request := prepared.plan.request, DataCreate):
+                    created_ids.update(zip((awaited_id(request.noun, request.name),), result.outcome.ids, strict=False))
+        return tuple(results)
 
     def tracked(self, operation: Operation) -> list[tuple[Changer, Prepared]]:
         """Returns ``parts``, with each command set to record its progress in ``operation`` for crash recovery."""
         return [(replace(at, tracker=operation.part(n)), prepared) for n, (at, prepared) in enumerate(self.parts)]
-
-    @staticmethod
-    async def _apply(
-        parts: Sequence[tuple[Changer, Prepared]], on_progress: ProgressCallback, on_accepted: AcceptedCallback | None
-    ) -> tuple[ChangeResult, ...]:
-        results: list[ChangeResult] = []
-        created_ids: dict[str, str] = {}
-        for number, (changer, planned) in enumerate(parts, 1):
-            prepared = replace(planned, plan=replace(planned.plan, compiled=planned.compiled.with_ids(created_ids)))
-            result = await apply_part(changer, prepared, with_step_prefix(on_progress, number, len(parts)), on_accepted)
-            results.append(result)
-            if not result.ok:
-                break
-            request = prepared.plan.request
-            if isinstance(request, DataCreate):
-                created_ids.update(zip((awaited_id(request.noun, request.name),), result.outcome.ids, strict=False))
-        return tuple(results)
 
     def record_unsent(self, ending: ChangeStatus) -> None:
         """Adds each of the batch's docker commands to dnet-tui's change log, marked as not sent.

@@ -9,15 +9,18 @@ Volumes and image tags can be removed only by name, so they are inspected again 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any
 
 from backends.api import Json
 from backends.change.cli.flags import Source
 from backends.change.names import find
+from backends.change.plan import Plan
 from backends.change.request import Request
 from backends.change.run.identity import Identities
-from backends.change.steps import ApiCall, Lookup, segment
+from backends.change.run.journal import JournalEntry
+from backends.change.steps import ApiCall, Compiled, Lookup, segment
 from backends.change.verbs import verb_of
 from backends.errors import NotFound
 from backends.model import Key, Kind, Snapshot
@@ -28,6 +31,34 @@ Bound = Mapping[NamedObject, str]
 """Maps each object that a request names to the ID that the name resolved to when the change was planned."""
 
 _KINDS = {Source(kind): Kind(kind) for kind in ("service", "node", "network", "container", "secret", "config")}
+
+
+@dataclass(frozen=True, slots=True)
+class Prepared:
+    """A docker command whose preview and API calls have been built, ready to be sent."""
+
+    plan: Plan
+    snapshot: Snapshot
+    """The snapshot that the plan is based on, with the tasks from before the change."""
+    entry: JournalEntry
+    """The journal entry in its initial state, before the change is sent."""
+    bound: Bound = field(default_factory=dict)
+    """IDs of the target objects. The change applies to these even if their names are later reused."""
+
+    @property
+    def keys(self) -> tuple[Key, ...]:
+        return tuple(Key(kind, id) for (kind, _), id in self.bound.items())
+
+    @property
+    def compiled(self) -> Compiled:
+        """The API requests that carry out the docker command."""
+        assert self.plan.compiled is not None
+        return self.plan.compiled
+
+    @property
+    def changes(self) -> bool:
+        """True if the planned docker command would send any API call that changes something."""
+        return bool(self.compiled.writes)
 
 
 def named_objects(request: Request) -> tuple[NamedObject, ...]:
@@ -51,10 +82,6 @@ def bind(request: Request, snapshot: Snapshot) -> Bound:
     """Maps each object that a docker command names, such as the service ``web``, to its current ID."""
     ids = {target: bind_one(target, snapshot) for target in named_objects(request)}
     return MappingProxyType({target: id for target, id in ids.items() if id})
-
-
-def keys_of(bound: Bound) -> tuple[Key, ...]:
-    return tuple(Key(kind, id) for (kind, _), id in bound.items())
 
 
 def stale_target_message(request: Request, snapshot: Snapshot, expected: Collection[Key]) -> str:

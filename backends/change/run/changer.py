@@ -20,24 +20,21 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FlagError, refuse
 from backends.change.cli.flag_error import did_you_mean as suggested
 from backends.change.cli.secrets import has_no_redactions
-from backends.change.line import redacted_line
 from backends.change.names import find_container, find_node, unlisted_nodes
 from backends.change.network.users import seen_from
-from backends.change.node.watch import NodeWatch
 from backends.change.plan import ConfirmationLevel, Plan, plan, plan_of
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.other_tasks import affected_services
-from backends.change.request import Request
+from backends.change.request import Request, redacted_line
 from backends.change.run.bound import (
-    Bound,
     BoundEngine,
+    Prepared,
     bind,
-    keys_of,
     named_objects,
     removed_message,
     stale_target_message,
 )
-from backends.change.run.journal import ChangeStatus, Journal, JournalEntry, cluster_ids, new_entry
+from backends.change.run.journal import ChangeStatus, Journal, cluster_ids, new_entry
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import OverwriteCheck
 from backends.change.run.progress import pull
@@ -45,7 +42,7 @@ from backends.change.run.recording import WriteRecorder, record_of
 from backends.change.run.report import ChangeResult, build_result, target_label
 from backends.change.run.send import recheck, send, with_outcome
 from backends.change.run.unfinished import Operation, Tracker, folder_of
-from backends.change.run.watch import Goal, is_watched, progress_text, watch_all, watches
+from backends.change.run.watch import Goal, NodeWatch, is_watched, progress_text, watch_all, watches
 from backends.change.service.convergence import Convergence, ConvergenceState
 from backends.change.spec import as_object, nested
 from backends.change.steps import Compiled, segment
@@ -65,34 +62,6 @@ AcceptedCallback = Callable[[Outcome, tuple[Goal, ...]], None]
 """Called when the engine has accepted a change, with the target states (such as a converged service) that are then
 waited for.
 """
-
-
-@dataclass(frozen=True, slots=True)
-class Prepared:
-    """A docker command whose preview and API calls have been built, ready to be sent."""
-
-    plan: Plan
-    snapshot: Snapshot
-    """The snapshot that the plan is based on, with the tasks from before the change."""
-    entry: JournalEntry
-    """The journal entry in its initial state, before the change is sent."""
-    bound: Bound = field(default_factory=dict)
-    """IDs of the target objects. The change applies to these even if their names are later reused."""
-
-    @property
-    def keys(self) -> tuple[Key, ...]:
-        return keys_of(self.bound)
-
-    @property
-    def compiled(self) -> Compiled:
-        """The API requests that carry out the docker command."""
-        assert self.plan.compiled is not None
-        return self.plan.compiled
-
-    @property
-    def changes(self) -> bool:
-        """True if the planned docker command would send any API call that changes something."""
-        return bool(self.compiled.writes)
 
 
 @dataclass(frozen=True, slots=True)
@@ -140,11 +109,8 @@ class Changer:
         if request.node:
             node = find_node(snapshot, request.node)
             if node is None:
-                raise refuse(
-                    f"node {request.node} not found",
-                    "",
-                    suggested(request.node, (n.name for n in snapshot.nodes.values())),
-                )
+                hint = suggested(request.node, (n.name for n in snapshot.nodes.values()))
+                raise refuse(f"node {request.node} not found", "", hint)
             node_id = node.id
         elif verb.node is not None:
             if verb.needs_target_node_only and any(
@@ -363,7 +329,7 @@ class Changer:
             undo=undo if has_no_redactions(undo) else "",
             lost=planned.undo.note if has_no_redactions(undo) else "the previous values are sensitive and not saved",
             node=snapshot.node_id if verb.is_node_local(planned.request, snapshot) else "",
-            objects=tuple(f"{key.kind}/{key.id}" for key in keys_of(bound)),
+            objects=tuple(f"{kind}/{id}" for (kind, _), id in bound.items()),
         )
         return Prepared(planned, snapshot, entry, bound)
 

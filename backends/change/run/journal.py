@@ -23,8 +23,7 @@ from uuid import uuid4
 import msgspec
 
 from backends import folders
-from backends.change.line import redacted_line
-from backends.change.request import Request
+from backends.change.request import Request, redacted_line
 from backends.model import Key, Kind, Snapshot
 from backends.redaction import redacted_text
 
@@ -163,31 +162,26 @@ class Journal:
         If a change cannot be written to the journal, ``on_unwritable`` decides whether to send it to the engine anyway.
         By default it is not sent.
         """
-        self._path, self._on_unwritable = path, on_unwritable
+        self.path, self._on_unwritable = path, on_unwritable
         self._entries: list[JournalEntry] = []
-
-    @property
-    def path(self) -> Path | None:
-        """Path of the file that holds this log of changes; ``None`` if the log is kept only in memory."""
-        return self._path
 
     def append(self, entry: JournalEntry) -> None:
         """Appends an entry to the log of changes, and syncs the file to disk.
 
         On failure, raises ``JournalWriteError`` and leaves no partial entry.
         """
-        if self._path is None:
+        if self.path is None:
             self._entries.append(entry)
             return
         data = json.dumps({"format": FORMAT, **asdict(entry)}, ensure_ascii=True, separators=(",", ":")).encode()
         try:
-            self._path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            with _write_lock(self._path.with_suffix(".lock")) as locked:
+            self.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+            with _write_lock(self.path.with_suffix(".lock")) as locked:
                 if locked:
                     self._rotate()
-                _add(self._path, data + b"\n")
+                _add(self.path, data + b"\n")
         except OSError as error:
-            raise JournalWriteError(error.errno, error.strerror, str(self._path)) from error
+            raise JournalWriteError(error.errno, error.strerror, str(self.path)) from error
 
     async def record_start(self, entry: JournalEntry) -> None:
         """Appends ``entry`` to the log of changes, just before its docker command is sent.
@@ -205,17 +199,17 @@ class Journal:
 
         The size limit is ``_MAX_SIZE``.
         """
-        assert self._path is not None
+        assert self.path is not None
         with contextlib.suppress(FileNotFoundError):
-            if self._path.stat().st_size >= _MAX_SIZE:
+            if self.path.stat().st_size >= _MAX_SIZE:
                 newest = max((number for number, _ in self._rotated_files()), default=0)
-                self._path.rename(self._path.with_name(f"{self._path.stem}-{newest + 1}{self._path.suffix}"))
+                self.path.rename(self.path.with_name(f"{self.path.stem}-{newest + 1}{self.path.suffix}"))
 
     def _rotated_files(self) -> list[tuple[int, Path]]:
         """Returns (number, path) for each rotated file of the log of changes, newest first."""
-        assert self._path is not None
-        paths = self._path.parent.glob(f"{self._path.stem}-*{self._path.suffix}")
-        numbers = ((path.stem.removeprefix(f"{self._path.stem}-"), path) for path in paths)
+        assert self.path is not None
+        paths = self.path.parent.glob(f"{self.path.stem}-*{self.path.suffix}")
+        numbers = ((path.stem.removeprefix(f"{self.path.stem}-"), path) for path in paths)
         return sorted(((int(text), path) for text, path in numbers if text.isdecimal()), reverse=True)
 
     def tail(self, count: int = 500) -> tuple[JournalEntry, ...]:
@@ -231,10 +225,10 @@ class Journal:
         return tuple(entries.values())[-count:]
 
     def _read(self) -> list[JournalEntry | None]:
-        if self._path is None:
+        if self.path is None:
             return list(self._entries)
         remaining, lines = _TAIL, list[bytes]()
-        for path in (self._path, *(path for _, path in self._rotated_files())):
+        for path in (self.path, *(path for _, path in self._rotated_files())):
             file_lines = _last_lines(path, remaining)
             lines = file_lines + lines
             remaining -= sum(map(len, file_lines))

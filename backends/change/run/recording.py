@@ -9,13 +9,12 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
 from uuid import uuid4
 
 from backends import quoting
 from backends.api import Json
-from backends.change.line import redacted_line, render
-from backends.change.request import Request
+from backends.change.request import Request, redacted_line, render
+from backends.change.run.bound import Prepared
 from backends.change.run.identity import digest, fingerprint, inspected_identity, planned_identity
 from backends.change.run.outcome import id_of
 from backends.change.run.unfinished import ChangeRecord, Step, StepState, Tracker
@@ -24,9 +23,6 @@ from backends.change.steps import ApiCall, Compiled, SpecChange
 from backends.change.verbs import verb_of
 from backends.model import Kind
 from backends.redaction import redacted_text
-
-if TYPE_CHECKING:
-    from backends.change.run.changer import Prepared
 
 
 def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> ChangeRecord:
@@ -102,7 +98,7 @@ def step_of(write: ApiCall, prepared: Prepared) -> Step:
 class WriteRecorder:
     """Records the progress of a command's API requests, so that it can be finished or undone after a crash.
 
-    Implements ``WriteObserver``.
+    If the outcome of a request is unknown, neither ``accepted`` nor ``rejected`` is called.
     """
 
     def __init__(self, tracker: Tracker, prepared: Prepared, now: Callable[[], float], api_version: str) -> None:
@@ -122,7 +118,7 @@ class WriteRecorder:
         return [at for at in positions if (steps[at].action, steps[at].target) == (new.action, new.target)]
 
     def sending(self, number: int, write: ApiCall, target: SpecChange | None) -> None:
-        """Notes on disk that the API request ``write`` is about to be sent, for recovery after a crash."""
+        """Notes on disk that the API request ``write`` is about to be sent. ``number`` is its position, from 0."""
         self._previous = {at: self._operation.record.steps[at] for at in self._positions(number)}
         path = write.parsed
         spec = write.body if target is None else target.result_of(write)

@@ -20,7 +20,8 @@ from backends.change.plan_summary import AtomicSequence, PlanSummary
 from backends.change.request import Request
 from backends.change.run.atomic import AtomicBatch, Part, apply_concurrently, refused, wait_for_network_removal
 from backends.change.run.batch import merge_plans
-from backends.change.run.changer import AcceptedCallback, Changer, Prepared, ProgressCallback
+from backends.change.run.bound import Prepared
+from backends.change.run.changer import AcceptedCallback, Changer, ProgressCallback
 from backends.change.run.identity import digest, fingerprint, inspected_identity
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.outcome import Outcome, OutcomeState

@@ -8,17 +8,17 @@ from __future__ import annotations
 import contextlib
 import json
 from collections.abc import Awaitable, Callable
-from dataclasses import replace
-from typing import Protocol
+from dataclasses import dataclass, field, replace
 
 from backends.api import Json
 from backends.change.request import Request
 from backends.change.run.engine_errors import explain_error
 from backends.change.run.journal import ChangeStatus, Journal, JournalEntry
 from backends.change.run.outcome import Outcome, OutcomeState, id_of
+from backends.change.run.recording import WriteRecorder
 from backends.change.run.settle import Reconnect, inconclusive_reason, poll_for_effect, recover_response, service_exists
 from backends.change.run.watch import is_watched
-from backends.change.service.merge import merge
+from backends.change.service.changes import merge
 from backends.change.spec import as_object, nested
 from backends.change.steps import ApiCall, Compiled, Lookup, SpecChange, WriteResult, query
 from backends.change.verbs import verb_of
@@ -48,25 +48,6 @@ Pull = Callable[[ApiCall], Awaitable[Json]]
 """Sends an image pull request, whose response is streamed."""
 
 
-class WriteObserver(Protocol):
-    """Callbacks that run before and after each API request that a docker command sends.
-
-    If the outcome of a request is unknown, neither ``accepted`` nor ``rejected`` is called.
-    """
-
-    def sending(self, number: int, write: ApiCall, target: SpecChange | None) -> None:
-        """Called just before the API request ``write`` is sent.
-
-        ``number`` is its position among the docker command's requests, starting at 0.
-        """
-
-    def accepted(self, write: ApiCall, response: Json) -> None:
-        """Called when the engine has applied the API request."""
-
-    def rejected(self) -> None:
-        """Called when the engine did not apply the API request."""
-
-
 async def _nothing() -> None:
     return None
 
@@ -81,7 +62,7 @@ async def send(
     journal: Journal | None = None,
     entry: JournalEntry | None = None,
     pull: Pull | None = None,
-    observer: WriteObserver | None = None,
+    observer: WriteRecorder | None = None,
 ) -> Outcome:
     """Sends the API requests of a docker command in order. Failures are reported in the returned outcome.
 
@@ -164,25 +145,21 @@ async def recheck(outcome: Outcome, compiled: Compiled, engine: Lookup, reconnec
     )
 
 
+@dataclass
 class _Sender:
     """Sends the API requests of one docker command and collects the responses."""
 
-    def __init__(
-        self,
-        compiled: Compiled,
-        engine: Lookup,
-        reconnect: Reconnect,
-        clock: Clock,
-        pull: Pull | None,
-        observer: WriteObserver | None,
-    ) -> None:
-        self._compiled, self._engine, self._pull = compiled, engine, pull
-        self._reconnect, self._clock, self._observer = reconnect, clock, observer
-        self._done: list[ApiCall] = []
-        self._responses: list[Json] = []
-        self._errors: list[BackendError] = []
-        self._warnings = [*compiled.warnings]
-        self._done_message = "Done."
+    _compiled: Compiled
+    _engine: Lookup
+    _reconnect: Reconnect
+    _clock: Clock
+    _pull: Pull | None
+    _observer: WriteRecorder | None
+    _done: list[ApiCall] = field(default_factory=list)
+    _responses: list[Json] = field(default_factory=list)
+    _errors: list[BackendError] = field(default_factory=list)
+    _warnings: list[str] = field(default_factory=list)
+    _done_message: str = "Done."
 
     @property
     def _request(self) -> Request:
@@ -340,10 +317,9 @@ class _Sender:
         Returns ``None`` if the update went through anyway, as can happen when the swarm's leader changes.
         """
         try:
-            response = await self._engine.call("GET", target.path)
+            current = as_object(await self._engine.call("GET", target.path))
         except BackendError as error:
             return self._refusal(error)
-        current = response if isinstance(response, dict) else {}
         version = int(nested(current, "Version", "Index") or 0)
         theirs = current.get("Spec")
         if theirs == target.result_of(step) != target.before:
@@ -391,7 +367,7 @@ class _Sender:
         return self._outcome(OutcomeState.UNKNOWN, message, error=error, hint=hint, unanswered_call=(step, target))
 
     def _outcome(self, state: OutcomeState, message: str, **more: object) -> Outcome:
-        warnings = [*self._warnings]
+        warnings = [*self._compiled.warnings, *self._warnings]
         for response in self._responses:
             reported = response.get("Warnings") or response.get("Warning") if isinstance(response, dict) else None
             warnings += (

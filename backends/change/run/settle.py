@@ -128,9 +128,7 @@ async def _service(name: str, body: dict[str, Any], engine: Lookup) -> WriteResu
     if service is None:
         return WriteResult.NOT_YET
     # The engine adds fields of its own; what was sent must be there.
-    missing = [
-        change for change in changes(body, as_object(as_object(service).get("Spec"))) if change.before is not None
-    ]
+    missing = any(change.before is not None for change in changes(body, as_object(service.get("Spec"))))
     return WriteResult.UNSURE if missing else WriteResult.DONE
 
 

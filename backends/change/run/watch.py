@@ -7,11 +7,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any
 
 from backends.api import Interest
-from backends.change.node.watch import NodeWatch, evaluate_node
 from backends.change.plan_summary import Effect
 from backends.change.request import Request
 from backends.change.run.outcome import Outcome, OutcomeState
@@ -21,10 +20,26 @@ from backends.change.spec import as_object
 from backends.change.steps import Compiled, SpecChange
 from backends.change.verbs import verb_of
 from backends.cluster_api import Cluster
-from backends.model import Changes, Key, Kind, LinkState, Service, Snapshot
+from backends.model import Key, Kind, LinkState, Node, Service, Snapshot
 from backends.quoting import command_line
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.relations import relations
+from backends.state.wording import plural
+
+
+@dataclass(frozen=True, slots=True)
+class NodeWatch:
+    """Describes what to wait for after ``docker node update``: the node is drained, or its role has changed."""
+
+    node_id: str
+    name: str
+    version: int
+    """The node's version index before the change was sent."""
+    drained: bool = False
+    """True to wait until the node has no tasks."""
+    role: str = ""
+    """``manager`` or ``worker``, if the role changes."""
+
 
 #: The service or node state that a change is expected to reach.
 Goal = Watch | NodeWatch
@@ -309,11 +324,7 @@ async def watch_all(
     """
     clock = clock or SystemClock()
     updated, until = asyncio.Event(), until or asyncio.Event()
-
-    def listen(_: Changes) -> None:
-        updated.set()
-
-    unsubscribe = cluster.subscribe(listen)
+    unsubscribe = cluster.subscribe(lambda _: updated.set())
     last: tuple[Convergence, ...] | None = None
     watchers = [ChangeWatcher(target, clock, wait_forever=wait_forever) for target in targets]
     try:
@@ -378,3 +389,39 @@ async def _pause(events: Sequence[asyncio.Event], clock: Clock, wait: float | No
         for task in tasks:
             task.cancel()
         await asyncio.wait(tasks)
+
+
+def evaluate_node(watch: NodeWatch, snapshot: Snapshot) -> Convergence:
+    """Returns whether a node's role change or drain has finished, with a progress message."""
+    if watch.role == "worker" and watch.node_id == snapshot.node_id and snapshot.manager_problem:
+        return Convergence(ConvergenceState.CONVERGED, f"{watch.name} is a worker: it cannot list swarm objects.")
+    node = snapshot.nodes.get(watch.node_id)
+    if node is None:
+        return Convergence(ConvergenceState.GONE, f"{watch.name} no longer exists.")
+    if node.version <= watch.version:
+        return Convergence(ConvergenceState.WORKING, f"Waiting for {watch.name} to update.")
+    if watch.role:
+        return _role_progress(watch, node)
+    return _drain_progress(watch, node, snapshot)
+
+
+def _role_progress(watch: NodeWatch, node: Node) -> Convergence:
+    if watch.role == "manager":
+        if node.manager is not None and node.manager.reachability == "reachable":
+            return Convergence(ConvergenceState.CONVERGED, f"{node.name} is a manager.")
+        return Convergence(ConvergenceState.WORKING, f"{node.name} is becoming a manager.")
+    if node.manager is None:
+        return Convergence(ConvergenceState.CONVERGED, f"{node.name} is a worker.")
+    return Convergence(ConvergenceState.WORKING, f"{node.name} is becoming a worker.")
+
+
+def _drain_progress(watch: NodeWatch, node: Node, snapshot: Snapshot) -> Convergence:
+    if not watch.drained or node.state != "ready":
+        # Tasks of a node that is down are unknown: do not wait for them.
+        return Convergence(ConvergenceState.CONVERGED, f"{node.name} is {node.availability}.")
+    if Kind.TASK not in snapshot.listed:
+        return Convergence(ConvergenceState.WORKING, f"Waiting for the tasks of {node.name}.")
+    tasks = [t for t in relations(snapshot).tasks_on(node.id) if not t.is_over]
+    if tasks:
+        return Convergence(ConvergenceState.WORKING, f"{plural(len(tasks), 'task')} left on {node.name}.")
+    return Convergence(ConvergenceState.CONVERGED, f"{node.name} has no tasks left.")

@@ -1,11 +1,14 @@
 """Compares two specs of a service, and describes each change and its effect on running tasks.
 
+Also merges two edited versions of a spec, for when two people have edited the same service.
+
 As in swarmkit, a task is replaced if the task template or endpoint spec changed. If only the placement changed, a task
 keeps running as long as its node still qualifies. See ``IsTaskDirty`` in ``manager/orchestrator/task.go``.
 """
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -324,3 +327,38 @@ def _format_value(path: Path, value: Any) -> str:
     if isinstance(value, list):
         return " ".join(_format_value((), member) for member in value)
     return str(value)
+
+
+_ABSENT = object()
+
+
+def merge(base: Spec, mine: Spec, theirs: Spec) -> Spec:
+    """Merges two edited versions of the service spec ``base``. If they conflict, ``mine`` wins over ``theirs``.
+
+    List entries are matched by key: environment variables by name, ports by published port, mounts by target.
+    A merged list keeps the order that it has in ``theirs``. Entries that ``mine`` added go at the end.
+    """
+    merged: Spec = copy.deepcopy(_merged((), base, mine, theirs))
+    return merged
+
+
+def _merged(path: Path, base: Any, mine: Any, theirs: Any) -> Any:
+    if mine == theirs or base == mine:
+        return theirs
+    if base == theirs:
+        return mine
+    if isinstance(mine, dict) and isinstance(theirs, dict) and (isinstance(base, dict) or base is _ABSENT):
+        return _members(path, base if isinstance(base, dict) else {}, mine, theirs)
+    lists = [keyed(path, [] if value is _ABSENT else value) for value in (base, mine, theirs)]
+    if None in lists:
+        return mine
+    return list(_members(path, *(members or {} for members in lists)).values())
+
+
+def _members(path: Path, *specs: dict[str, Any]) -> dict[str, Any]:
+    _, mine, theirs = specs
+    merged = {
+        key: _merged((*path, key), *(members.get(key, _ABSENT) for members in specs))
+        for key in dict.fromkeys((*theirs, *mine))
+    }
+    return {key: value for key, value in merged.items() if value is not _ABSENT}

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 import msgspec
 
@@ -17,13 +18,13 @@ from backends.change.diagnostic import Diagnostic, Severity, as_diagnostic, choo
 from backends.change.names import check_name, find_service, found, unknown
 from backends.change.request import Request
 from backends.change.service.compile import new_spec
+from backends.change.service.defaults import SINCE
 from backends.change.service.mounts import MOUNT_TYPES, check_versions
-from backends.change.service.old_engines import ignored_settings
-from backends.change.service.parts import CONTAINER, RESOURCES
+from backends.change.service.parts import CONTAINER, RESOURCES, Path
 from backends.change.service.requests import ServiceCreate, ServiceRemove, ServiceRollback, ServiceScale, ServiceUpdate
 from backends.change.spec import Spec, nested
 from backends.change.verb import CheckContext
-from backends.model import Kind, Mode, Network, Service, Snapshot
+from backends.model import Kind, Mode, Network, Node, Service, Snapshot
 from backends.state.constraints import parse_constraint, satisfies
 from backends.state.placement import placement
 from backends.state.ports import PublishedAt
@@ -263,7 +264,6 @@ def _placement(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnost
 
 
 def create(request: ServiceCreate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Yields errors and warnings about a ``docker service create`` command before it is sent."""
     try:
         build = new_spec(request, context.env)
     except BadCommand as failure:
@@ -311,7 +311,6 @@ def scale(request: ServiceScale, snapshot: Snapshot, context: CheckContext) -> I
 def rollback(
     request: ServiceUpdate | ServiceRollback, snapshot: Snapshot, context: CheckContext
 ) -> Iterator[Diagnostic]:
-    """Yields errors and warnings for ``service rollback`` and ``service update --rollback``."""
     for service in _services(request, snapshot):
         if not service.previous_image:
             yield error(f"{service.name} has no previous spec to roll back to.", "SERVICE", "use docker service update")
@@ -325,3 +324,52 @@ def remove(request: ServiceRemove, snapshot: Snapshot, context: CheckContext) ->
 
 def _services(request: Request, snapshot: Snapshot) -> list[Service]:
     return found(find_service, request.subjects if Kind.SERVICE in snapshot.listed else (), snapshot)
+
+
+#: The Docker release that introduced an API version.
+_RELEASES = {"1.37": "18.03", "1.40": "19.03", "1.41": "20.10", "1.44": "25", "1.45": "26", "1.46": "27", "1.52": "29"}
+#: Flags and mount options by API field. A field that no flag sets keeps its API name.
+_FLAGS = {
+    "Init": "--init",
+    "Sysctls": "--sysctl",
+    "CapabilityAdd": "--cap-add",
+    "CapabilityDrop": "--cap-drop",
+    "Ulimits": "--ulimit",
+    "Limits.Pids": "--limit-pids",
+    "Healthcheck.StartInterval": "--health-start-interval",
+    "VolumeOptions.Subpath": "--mount volume-subpath",
+    "OomScoreAdj": "--oom-score-adj",
+    "Resources.SwapBytes": "--memory-swap",
+    "Resources.MemorySwappiness": "--memory-swappiness",
+}
+
+
+def ignored_settings(spec: Spec, service: Service, snapshot: Snapshot) -> Iterator[str]:
+    """Yields a warning for each setting in ``spec`` that some nodes' Docker version is too old to support.
+
+    Only nodes that could run the service are checked.
+    """
+    used = [path for path in SINCE if "Placement" not in path and _is_set(spec, path)]  # the managers place tasks
+    nodes = placement(service, snapshot).fitting if used else ()
+    for path in used:
+        release = _RELEASES[SINCE[path]]
+        if old := [node.name for node in nodes if _is_older(node, release)]:
+            field = ".".join(path[-2:]).removeprefix("ContainerSpec.")
+            setting = _FLAGS.get(field, field)
+            whose = f" of {service.name}" if service.name else ""
+            yield f"{setting}{whose} needs Docker {release}: tasks on {listing(old)} run without it."
+
+
+def _is_set(value: Any, path: Path) -> bool:
+    if isinstance(value, list) and path:
+        return any(_is_set(member, path) for member in value)
+    return bool(value) and (not path or _is_set(value.get(path[0]), path[1:]))
+
+
+def _is_older(node: Node, release: str) -> bool:
+    """Returns whether a node's Docker version is older than ``release``.
+
+    An engine without a version number, such as a development build, is assumed to be new.
+    """
+    version = re.match(r"v?(\d+)\.(\d+)", node.engine_version)
+    return version is not None and (int(version[1]), int(version[2])) < tuple(map(int, release.split(".")))

@@ -86,10 +86,6 @@ def _apply(build: Build, table: FlagTable, options: OptionSet) -> None:
 
 
 async def create(request: ServiceCreate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Builds the API calls for ``docker service create`` and adds them to ``recorder``, to be sent later.
-
-    Raises ``BadCommand`` or ``BackendError``.
-    """
     build = new_spec(request, env)
     attached = await _attachments(build, recorder, "network")
     if attached:
@@ -102,10 +98,6 @@ async def create(request: ServiceCreate, recorder: Recorder, env: CommandEnviron
 
 
 async def update(request: ServiceUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker service update``: queues its API requests in ``recorder`` without sending them.
-
-    Raises ``BadCommand`` or ``BackendError``.
-    """
     service = await _service(request.name, recorder)
     options = request.options
     params = {}
@@ -128,16 +120,12 @@ async def update(request: ServiceUpdate, recorder: Recorder, env: CommandEnviron
 
 
 async def rollback(request: ServiceRollback, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker service rollback``: queues its API request in ``recorder`` without sending it.
-
-    The request includes the current spec, but the engine ignores it and restores the previous one.
-    """
+    """The request includes the current spec, but the engine ignores it and restores the previous one."""
     service = await _service(request.name, recorder)
     _replace(service, copy.deepcopy(service.get("Spec") or {}), recorder, {"rollback": "previous"})
 
 
 async def scale(request: ServiceScale, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker service scale``: queues its API requests in ``recorder`` without sending them."""
     for name, count in request.replicas:
         service = await _service(name, recorder)
         spec = copy.deepcopy(service.get("Spec") or {})

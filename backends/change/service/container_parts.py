@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 
 from backends import quoting
+from backends.change.check_values import capability
 from backends.change.cli import numbers
-from backends.change.cli.check_values import capability
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.value_types import CREDENTIAL, ULIMIT
 from backends.change.service.parts import CONTAINER, Build, FlagTexts, FlagValues, last, same_members
@@ -187,9 +187,6 @@ class CredentialPart:
         return {"credential-spec": (text,)} if text else {}
 
 
-CREDENTIALS = CredentialPart()
-
-
 class HostPart:
     """Handles ``--host``: entries of ``/etc/hosts``, stored in the spec as ``ADDRESS NAME [ALIAS…]``."""
 
@@ -222,9 +219,6 @@ class HostPart:
 
 def _entries(texts: Iterable[str]) -> list[str]:
     return [f"{address} {name}" for name, _, address in (text.partition(":") for text in texts)]
-
-
-HOSTS = HostPart()
 
 
 class UlimitPart:
@@ -291,6 +285,3 @@ class CapabilityPart:
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
         return {flag: list(nested(spec, *CONTAINER, field) or ()) for flag, field in self._fields.items()}
-
-
-CAPABILITIES = CapabilityPart()

@@ -27,8 +27,8 @@ from backends.change.service.parts import (
     TextList,
     TextMap,
 )
-from backends.change.service.ports import PORT, PORTS
-from backends.change.service.references import CONFIG, CONFIGS, NETWORK, NETWORKS, SECRET, SECRETS
+from backends.change.service.ports import PORT, PortPart
+from backends.change.service.references import CONFIG, CONFIGS, NETWORK, SECRET, SECRETS, NetworkPart
 
 #: (flags of ``create``, flags of ``update``).
 _Declared = tuple[Sequence[Flag], Sequence[Flag]]
@@ -36,6 +36,14 @@ _Declared = tuple[Sequence[Flag], Sequence[Flag]]
 
 def _both(*flags: Flag) -> _Declared:
     return flags, flags
+
+
+def _create_only(*flags: Flag) -> _Declared:
+    return flags, ()
+
+
+def _update_only(*flags: Flag) -> _Declared:
+    return (), flags
 
 
 def _listed(
@@ -146,14 +154,14 @@ def _dns(name: str, type: ValueType, key: str, texts: tuple[str, str, str]) -> _
     return _listed(name, type, Section.DNS, part, texts, since="1.25")
 
 
-_mode = partial(Flag, section=Section.MODE, part=task_parts.MODE)
+_mode = partial(Flag, section=Section.MODE, part=task_parts.ModePart())
 _health = partial(Flag, section=Section.HEALTH, part=container_parts.HEALTH)
 _restart = partial(Flag, section=Section.RESTART)
-_log = partial(Flag, section=Section.LOGGING, part=task_parts.LOG)
+_log = partial(Flag, section=Section.LOGGING, part=task_parts.LogPart())
 _capability = partial(
     Flag,
     section=Section.SECURITY,
-    part=container_parts.CAPABILITIES,
+    part=container_parts.CapabilityPart(),
     repeatable=True,
     since="1.41",
     source=Source.CAPABILITY,
@@ -161,22 +169,20 @@ _capability = partial(
 _sending = partial(Flag, type=types.BOOL, section=Section.SENDING)
 
 _DECLARED: tuple[_Declared, ...] = (
-    ((_scalar("name", types.STRING, Section.BASIC, ("Name",), "Service name"),), ()),
+    _create_only(_scalar("name", types.STRING, Section.BASIC, ("Name",), "Service name")),
     _both(DETACH),
-    (
-        (
-            _mode(
-                "mode",
-                types.STRING,
-                "Service mode",
-                default="replicated",
-                choices=("replicated", "global", "replicated-job", "global-job"),
-            ),
-        ),
-        (
-            _container("image", types.STRING, "Image", "Service image tag", section=Section.BASIC, source=Source.IMAGE),
-            _container("args", types.COMMAND, "Args", "Service command args", section=Section.BASIC),
-        ),
+    _create_only(
+        _mode(
+            "mode",
+            types.STRING,
+            "Service mode",
+            default="replicated",
+            choices=("replicated", "global", "replicated-job", "global-job"),
+        )
+    ),
+    _update_only(
+        _container("image", types.STRING, "Image", "Service image tag", section=Section.BASIC, source=Source.IMAGE),
+        _container("args", types.COMMAND, "Args", "Service command args", section=Section.BASIC),
     ),
     _both(
         _mode("replicas", types.UINT, "Number of tasks"),
@@ -199,7 +205,7 @@ _DECLARED: tuple[_Declared, ...] = (
         "network",
         NETWORK,
         Section.NETWORKS,
-        NETWORKS,
+        NetworkPart(),
         ("Network attachments", "Add a network", "Remove a network"),
         update_since="1.29",
         source=Source.NETWORK,
@@ -220,7 +226,7 @@ _DECLARED: tuple[_Declared, ...] = (
         "publish",
         PORT,
         Section.PORTS,
-        PORTS,
+        PortPart(),
         (
             "Publish a port as a node port",
             "Add or update a published port",
@@ -238,19 +244,16 @@ _DECLARED: tuple[_Declared, ...] = (
         short="e",
         source=Source.ENVIRONMENT,
     ),
-    (
-        (
-            Flag(
-                "env-file",
-                types.LIST,
-                "Read in a file of environment variables",
-                Section.ENVIRONMENT,
-                container_parts.ENV,
-                repeatable=True,
-                source=Source.FILE,
-            ),
-        ),
-        (),
+    _create_only(
+        Flag(
+            "env-file",
+            types.LIST,
+            "Read in a file of environment variables",
+            Section.ENVIRONMENT,
+            container_parts.ENV,
+            repeatable=True,
+            source=Source.FILE,
+        )
     ),
     _listed(
         "mount",
@@ -298,7 +301,7 @@ _DECLARED: tuple[_Declared, ...] = (
         "placement-pref",
         types.PREFERENCE,
         Section.PLACEMENT,
-        task_parts.PREFERENCES,
+        task_parts.PreferencePart(),
         ("Add a placement preference", "Add a placement preference", "Remove a placement preference"),
         removal=types.PREFERENCE,
         since="1.28",
@@ -339,7 +342,7 @@ _DECLARED: tuple[_Declared, ...] = (
         "generic-resource",
         types.GENERIC,
         Section.RESOURCES,
-        task_parts.GENERIC_RESOURCES,
+        task_parts.GenericResourcePart(),
         ("User defined resources", "Add a Generic resource", "Remove a Generic resource"),
     ),
     _both(
@@ -397,7 +400,7 @@ _DECLARED: tuple[_Declared, ...] = (
         "host",
         types.HOST,
         Section.DNS,
-        container_parts.HOSTS,
+        container_parts.HostPart(),
         (
             "Set one or more custom host-to-IP mappings (host:ip)",
             "Add a custom host-to-IP mapping (host:ip)",
@@ -462,7 +465,7 @@ _DECLARED: tuple[_Declared, ...] = (
             types.CREDENTIAL,
             "Credential spec for managed service account (Windows only)",
             Section.SECURITY,
-            container_parts.CREDENTIALS,
+            container_parts.CredentialPart(),
             since="1.29",
         ),
         _container(
@@ -525,12 +528,9 @@ _DECLARED: tuple[_Declared, ...] = (
         ),
         since="1.25",
     ),
-    (
-        (),
-        (
-            _sending("force", help="Force update even if no changes require it", since="1.25"),
-            _sending("rollback", help="Rollback to previous specification", since="1.25"),
-        ),
+    _update_only(
+        _sending("force", help="Force update even if no changes require it", since="1.25"),
+        _sending("rollback", help="Rollback to previous specification", since="1.25"),
     ),
     _both(
         QUIET,

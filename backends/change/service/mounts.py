@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
+from backends.change.check_values import check_api_version
 from backends.change.cli import numbers
-from backends.change.cli.check_values import check_api_version
 from backends.change.cli.flag_error import BadValue, part_of_value, refuse
 from backends.change.cli.value_types import ValueType, read_record, write_record
 from backends.change.diagnostic import Diagnostic

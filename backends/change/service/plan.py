@@ -15,14 +15,14 @@ from backends.change.cli.flag_error import BadCommand, BadValue
 from backends.change.cli.flags import OptionSet
 from backends.change.cli.numbers import parse_uint
 from backends.change.cli.secrets import without_secret
-from backends.change.names import find_service
+from backends.change.effects import Action
+from backends.change.names import find_service, found
 from backends.change.plan_summary import Effect, PlanSummary, Undo
-from backends.change.predict.effects import Action
 from backends.change.predict.summary import may_stop, task_counts, task_summary
 from backends.change.service.changes import changed_values, changes, path_label, reordered_values, strongest_effect
 from backends.change.service.check import checked_service
 from backends.change.service.compile import new_spec
-from backends.change.service.edit import as_create, network_names, update_of
+from backends.change.service.edit import SENDING, as_create, network_names, update_of
 from backends.change.service.requests import ServiceCreate, ServiceRemove, ServiceRollback, ServiceScale, ServiceUpdate
 from backends.change.spec import as_object, replicas
 from backends.change.steps import Compiled
@@ -33,7 +33,6 @@ from backends.state.wording import image_change, listing, plural, short_image
 
 
 def create(request: ServiceCreate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """Describes what ``service create`` will do, for the user to confirm."""
     name = request.options.text("name")
     title = f"Create service {name}" if name else f"Create a service from {request.image}"
     try:
@@ -79,7 +78,6 @@ def _eligible_nodes(service: Service, snapshot: Snapshot) -> tuple[tuple[str, st
 
 
 def update(request: ServiceUpdate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """Describes what ``service update`` will do, for the user to confirm."""
     if request.options.flag("rollback"):
         return rollback(request, snapshot, compiled)
     service = find_service(snapshot, request.name)
@@ -170,27 +168,15 @@ def _restart_line(config: RolloutConfig | None, name: str, count: int, total: in
     tasks = f"{tasks} of {name}"
     at_once = config.parallelism if config is not None else 1
     how = "all at once" if at_once == 0 else "one at a time" if at_once == 1 else f"{at_once} at a time"
-    first = (
-        "starting the new one first"
-        if config is not None and config.order == "start-first"
-        else "stopping the old one first"
-    )
+    start_first = config is not None and config.order == "start-first"
+    first = "starting the new one first" if start_first else "stopping the old one first"
     return f"Restarts {tasks}, {how}, {first}." if count > 1 else f"Restarts {tasks}, {first}."
 
 
 #: Flags of ``service update`` that do not restart tasks.
-_NO_RESTART = (
-    "label-",
-    "update-",
-    "rollback-",
-    "detach",
-    "quiet",
-    "with-registry-auth",
-    "no-resolve-image",
-    "replicas",
-)
+_NO_RESTART = ("label-", "update-", "rollback-", "replicas", *SENDING)
 #: Command options, and flags that get their own line in the plan.
-_NOT_LISTED = frozenset({"image", "replicas", "force", "detach", "quiet", "with-registry-auth", "no-resolve-image"})
+_NOT_LISTED = frozenset({"image", "replicas", "force", *SENDING})
 
 
 def _preliminary_plan(request: ServiceUpdate, service: Service | None, snapshot: Snapshot, title: str) -> PlanSummary:
@@ -242,7 +228,6 @@ def _failure_facts(config: RolloutConfig | None) -> tuple[tuple[str, str], ...]:
 
 
 def scale(request: ServiceScale, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """Describes what ``service scale`` will do, for the user to confirm."""
     lines: list[str] = []
     facts: list[tuple[str, str]] = []
     for name, count in request.replicas:
@@ -272,7 +257,6 @@ def _scaled(name: str, previous: int | None, count: int, restarting: bool) -> st
 def rollback(
     request: ServiceUpdate | ServiceRollback, snapshot: Snapshot, compiled: Compiled | None = None
 ) -> PlanSummary:
-    """Describes what ``service rollback`` or ``service update --rollback`` will do, for the user to confirm."""
     name = request.name
     service = find_service(snapshot, name)
     image = ""
@@ -298,8 +282,7 @@ def rollback(
 
 
 def remove(request: ServiceRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """Describes what ``service rm`` will do, for the user to confirm."""
-    services = [s for s in (find_service(snapshot, name) for name in request.names) if s is not None]
+    services = found(find_service, request.names, snapshot)
     names = listing([service.name for service in services] or list(request.names))
     tasks = sum(task_count(service, snapshot) for service in services)
     lines = [f"Permanently removes {names} and stops {plural(tasks, 'task')}.{_freed(services)}"]

@@ -187,6 +187,3 @@ def _port_key(port: Spec) -> str:
 
 def _removal_key(port: Spec) -> tuple[int, str, str]:
     return port.get("TargetPort", 0), port.get("Protocol") or "tcp", port.get("PublishMode") or "ingress"
-
-
-PORTS = PortPart()

@@ -106,9 +106,6 @@ class NetworkPart:
         }
 
 
-NETWORKS = NetworkPart()
-
-
 @dataclass(frozen=True)
 class ReferencePart:
     """Handles ``--secret`` or ``--config``, depending on ``flag``."""

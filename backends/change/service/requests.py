@@ -13,31 +13,27 @@ from backends.change.service.flags import CREATE, UPDATE
 
 
 class ServiceCreate(FromImage):
-    """``docker service create IMAGE [COMMAND…]``."""
-
+    syntax = "service create IMAGE [COMMAND] [ARG...]"
     flags = CREATE
 
 
 class ServiceUpdate(SingleTargetRequest):
-    """``docker service update SERVICE``."""
-
+    syntax = "service update SERVICE"
     flags = UPDATE
 
 
 class ServiceRollback(SingleTargetRequest):
-    """``docker service rollback SERVICE``."""
-
+    syntax = "service rollback SERVICE"
     flags = FlagTable((DETACH, QUIET))
 
 
 class ServiceRemove(MultiTargetRequest):
-    """``docker service rm SERVICE…``."""
+    syntax = "service rm SERVICE [SERVICE...]"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ServiceScale(Request):
-    """``docker service scale SERVICE=REPLICAS…``."""
-
+    syntax = "service scale SERVICE=REPLICAS [SERVICE=REPLICAS...]"
     flags = FlagTable((DETACH,))
 
     replicas: tuple[tuple[str, int], ...]

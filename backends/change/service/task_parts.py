@@ -71,9 +71,6 @@ class ModePart:
         }
 
 
-MODE = ModePart()
-
-
 class LogPart:
     """Handles ``--log-driver`` and ``--log-opt``. ``--log-opt`` has no effect without ``--log-driver``."""
 
@@ -100,9 +97,6 @@ class LogPart:
         }
 
 
-LOG = LogPart()
-
-
 class PreferencePart:
     """Handles ``--placement-pref``, whose values keep their order."""
 
@@ -125,9 +119,6 @@ class PreferencePart:
 
 def _spread(descriptors: Sequence[str]) -> list[Spec]:
     return [{"Spread": {"SpreadDescriptor": descriptor}} for descriptor in descriptors]
-
-
-PREFERENCES = PreferencePart()
 
 
 class GenericResourcePart:
@@ -196,6 +187,3 @@ def _resources(texts: Sequence[str]) -> list[Spec]:
 
 def _bad_resource(message: str, suggestion: str = "KIND=NUMBER, such as gpu=2") -> BadCommand:
     return refuse(message, "generic-resource", suggestion)
-
-
-GENERIC_RESOURCES = GenericResourcePart()

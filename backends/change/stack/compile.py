@@ -21,7 +21,7 @@ from backends.change.cli import value_types as types
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.existing import network_differences
-from backends.change.line import render
+from backends.change.request import render
 from backends.change.service.check import taken_ports
 from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.compose_file import ComposeFile, blame_missing_variables, locate_cli_error, variable_warnings
@@ -106,15 +106,12 @@ def placeholder_id(call: CliRequest) -> str:
 
 def compose_paths(request: StackDeploy, env: CommandEnvironment) -> tuple[str, ...]:
     """Returns the absolute paths of a deploy's compose files; ``-`` is standard input."""
-    texts = [path for text in request.options.values("compose-file") for path in types.STRINGS.parse(text)]
+    texts = request.list_values("compose-file")
     return tuple(text if text == "-" else env.absolute(folders.expand(text, env.environ)) for text in texts)
 
 
 async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker stack deploy``: queues its API requests in ``recorder`` without sending them.
-
-    Unchanged services are skipped. Jobs are the exception: they run again even if they are unchanged.
-    """
+    """Unchanged services are skipped. Jobs are the exception: they run again even if they are unchanged."""
     cli, paths = docker_cli(env), compose_paths(request, env)
     if not cli:
         raise refuse(_NO_CLI[0], "", _NO_CLI[1])
@@ -358,10 +355,7 @@ def _of_stack(name: str) -> str:
 
 
 async def remove(request: StackRemove, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker stack rm``: queues its API requests in ``recorder`` without sending them.
-
-    They remove every service, secret, config and network that has the stack's label.
-    """
+    """They remove every service, secret, config and network that has the stack's label."""
     for name in request.names:
         count = 0
         for collection in ("services", "secrets", "configs", "networks"):

@@ -41,7 +41,7 @@ class LastDeploy:
         digests = self.values.get(name)
         if digests is None:
             return frozenset()
-        field_changes = (change for change in changes(before, after))
+        field_changes = changes(before, after)
         return frozenset(c.path for c in field_changes if digests.get(_key(c.path), "") != digest(self.salt, c.before))
 
 

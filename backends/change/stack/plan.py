@@ -5,14 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from backends.change.effects import Action
 from backends.change.plan_summary import DeployAction, PlanSummary, ServiceChange, Undo
-from backends.change.predict.effects import Action
 from backends.change.predict.summary import may_stop, task_counts, task_summary
 from backends.change.request import Request, RequestSequence
 from backends.change.service.changes import changed_values, changes, path_label, reordered_values
-from backends.change.service.check import checked_service
+from backends.change.service.check import checked_service, ignored_settings
 from backends.change.service.edit import network_names
-from backends.change.service.old_engines import ignored_settings
 from backends.change.service.plan import task_count
 from backends.change.service.requests import ServiceRemove, ServiceRollback
 from backends.change.spec import as_object
@@ -24,7 +23,6 @@ from backends.state.wording import listing, plural
 
 
 def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """Describes what ``stack deploy`` will do, for the user to confirm."""
     title = f"Deploy {request.name}"
     if compiled is None:
         file = listing(request.options.values("compose-file"))
@@ -107,11 +105,9 @@ def _changed(target: SpecChange, service: Service | None, compiled: Compiled, sn
     before, after = as_object(target.before), as_object(target.after)
     field_changes = changes(before, after)
     # Derived values get no row.
-    shown = {change.label(network_names(snapshot)): change.path in target.manual_changes for change in field_changes}
-    values = [
-        replace(v, manually_changed=shown.get(v.label, False))
-        for v in changed_values(field_changes, network_names(snapshot))
-    ]
+    networks = network_names(snapshot)
+    shown = {change.label(networks): change.path in target.manual_changes for change in field_changes}
+    values = [replace(v, manually_changed=shown.get(v.label, False)) for v in changed_values(field_changes, networks)]
     values += reordered_values(before, after)
     counts = task_counts(compiled.effects, target.name)
     summary = task_summary(counts) or (
@@ -145,27 +141,18 @@ def undo_deploy(request: StackDeploy, compiled: Compiled, snapshot: Snapshot) ->
 
 
 def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """Describes what ``stack rm`` will do, for the user to confirm."""
     names, services = listing(request.names), [s for s in snapshot.services.values() if s.stack in request.names]
     tasks = sum(task_count(service, snapshot) for service in services)
     lines = [f"Permanently removes {names} with {plural(len(services), 'service')}, and stops {plural(tasks, 'task')}."]
     kept_ids = {effect.id for effect in compiled.effects if effect.action is Action.KEEP} if compiled else set()
-    removed = [
-        (
-            f"{kind}s",
-            [item.name for item in objects.values() if item.stack in request.names and item.id not in kept_ids],
-        )
-        for kind, objects in (
-            ("service", snapshot.services),
-            ("network", snapshot.networks),
-            ("secret", snapshot.secrets),
-            ("config", snapshot.configs),
-        )
-    ]
-    facts = [(label, listing(sorted(object_names), 8)) for label, object_names in removed if object_names]
+    removed = {
+        label: [i.name for i in getattr(snapshot, label).values() if i.stack in request.names and i.id not in kept_ids]
+        for label in ("services", "networks", "secrets", "configs")
+    }
+    facts = [(label, listing(sorted(object_names), 8)) for label, object_names in removed.items() if object_names]
     volumes = sorted({m.source for service in services for m in service.mounts if m.type == "volume"} - {""})
     facts.append(
         ("keeps", f"volume {listing(volumes)}, on the nodes" if volumes else "objects created outside this stack")
     )
-    notes = ("To recreate the stack's secrets, you need their original values.",) if dict(removed)["secrets"] else ()
+    notes = ("To recreate the stack's secrets, you need their original values.",) if removed["secrets"] else ()
     return PlanSummary(f"Remove {names}", tuple(lines), cautions=notes, facts=tuple(facts))

@@ -5,17 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 from backends.change.cli import value_types as types
-from backends.change.cli.flags import QUIET, Flag, FlagTable, Section, Source
+from backends.change.cli.flags import QUIET, Flag, FlagTable, Section, Source, detach_flag
 from backends.change.request import MultiTargetRequest, SingleTargetRequest
 
 
-def _detach(help: str) -> Flag:
-    return Flag("detach", types.BOOL, help, Section.SENDING, short="d")
-
-
 class StackDeploy(SingleTargetRequest):
-    """``docker stack deploy -c FILE STACK``."""
-
+    syntax = "stack deploy STACK"
     flags = FlagTable(
         (
             Flag(
@@ -28,7 +23,7 @@ class StackDeploy(SingleTargetRequest):
                 source=Source.FILE,
                 suffixes=(".yaml", ".yml"),
             ),
-            _detach("Exit immediately instead of waiting for the stack services to converge"),
+            detach_flag("Exit immediately instead of waiting for the stack services to converge"),
             Flag("prune", types.BOOL, "Prune services that are no longer referenced", Section.BASIC),
             QUIET,
             Flag(
@@ -50,6 +45,5 @@ class StackDeploy(SingleTargetRequest):
 
 
 class StackRemove(MultiTargetRequest):
-    """``docker stack rm STACK…``."""
-
-    flags = FlagTable((_detach("Do not wait for stack removal"),))
+    syntax = "stack rm STACK [STACK...]"
+    flags = FlagTable((detach_flag("Do not wait for stack removal"),))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from backends.change.cli.flags import Source
-from backends.change.diagnostic import Diagnostic, error
+from backends.change.diagnostic import Diagnostic, choose_from, error
 from backends.change.names import check_name
 from backends.change.plan_summary import Undo
 from backends.change.stack import compile, plan
@@ -18,8 +18,7 @@ from backends.state.wording import listing
 def _check_exists(request: StackRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     for name in request.names if Kind.SERVICE in snapshot.listed else ():
         if name not in snapshot.stacks:
-            stack_names = listing(sorted(snapshot.stacks), 6)
-            yield error(f"Nothing found in stack: {name}", "STACK", stack_names and f"choose from {stack_names}")
+            yield error(f"Nothing found in stack: {name}", "STACK", choose_from(listing(sorted(snapshot.stacks), 6)))
 
 
 def _check_file(request: StackDeploy, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
@@ -31,10 +30,8 @@ def _check_file(request: StackDeploy, snapshot: Snapshot, context: CheckContext)
 VERBS = (
     Verb(
         StackDeploy,
-        "stack deploy",
         compile.deploy,
         plan.deploy,
-        "STACK",
         (Source.STACK,),
         check=_check_file,
         undo=plan.undo_deploy,
@@ -46,10 +43,8 @@ VERBS = (
     ),
     Verb(
         StackRemove,
-        "stack rm",
         compile.remove,
         plan.remove,
-        "STACK [STACK...]",
         (Source.STACK,),
         check=_check_exists,
         undo=lambda *_: Undo(note="none automatic: deploy the compose file again"),

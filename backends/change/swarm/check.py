@@ -14,16 +14,16 @@ from backends.model.routes import SubnetRoute
 from backends.state.wording import listing
 
 _TOKEN = re.compile(r"SWMTKN-1-[0-9a-z]{50}-[0-9a-z]{25}\Z")
-_HOUR = 3600 * 10**9
+_SECOND = 10**9
+_HOUR = 3600 * _SECOND
 
 
 def init(request: SwarmInit, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Checks ``swarm init``."""
     options = request.options
     yield from _membership(
         snapshot, "" if options.flag("force-new-cluster") else "run docker swarm leave --force first"
     )
-    port = SwarmInit.flags["data-path-port"].type.parse(options.text("data-path-port", "0"))
+    port = request.value("data-path-port")
     if port and not 1024 <= port <= 49151:
         yield error(f"invalid data path port: {port} is not in 1024-49151", "data-path-port", "use 1024 to 49151")
     yield from _pools(request, context.routes)
@@ -32,7 +32,7 @@ def init(request: SwarmInit, snapshot: Snapshot, context: CheckContext) -> Itera
             "This machine has several addresses: other nodes must be able to reach the advertised one.",
             "advertise-addr",
         )
-    yield from _settings(request)
+    yield from settings(request, snapshot, context)
 
 
 def _membership(snapshot: Snapshot, leave: str) -> Iterator[Diagnostic]:
@@ -48,11 +48,8 @@ def _membership(snapshot: Snapshot, leave: str) -> Iterator[Diagnostic]:
 
 
 def _pools(request: SwarmInit, routes: Sequence[SubnetRoute]) -> Iterator[Diagnostic]:
-    options = request.options
-    requested = [
-        p for text in options.values("default-addr-pool") for p in SwarmInit.flags["default-addr-pool"].type.parse(text)
-    ]
-    length = int(options.text("default-addr-pool-mask-length", "24"), 0)
+    requested = request.list_values("default-addr-pool")
+    length = request.value("default-addr-pool-mask-length", 24)
     for text in requested:
         pool = subnets.read(text)
         if pool is not None and (length < pool.prefixlen or length > 29):
@@ -72,26 +69,17 @@ def _pools(request: SwarmInit, routes: Sequence[SubnetRoute]) -> Iterator[Diagno
             break
 
 
-def _settings(request: SwarmInit | SwarmUpdate) -> Iterator[Diagnostic]:
-    options, table = request.options, SwarmUpdate.flags
-    if "cert-expiry" in options and table["cert-expiry"].type.parse(options.text("cert-expiry")) < _HOUR:
+def settings(request: SwarmInit | SwarmUpdate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
+    if request.value("cert-expiry", _HOUR) < _HOUR:
         yield error("minimum certificate expiry time is 1h0m0s", "cert-expiry", "use 1h or more")
-    if "dispatcher-heartbeat" in options:
-        beat = table["dispatcher-heartbeat"].type.parse(options.text("dispatcher-heartbeat"))
-        if beat < 0:
-            message = "heartbeat time period cannot be a negative duration"
-            yield error(message, "dispatcher-heartbeat", "such as 5s")
-        elif beat < 10**9:
-            yield warning("Heartbeats this frequent keep managers busy.", "dispatcher-heartbeat", "such as 5s")
-
-
-def update(request: SwarmUpdate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Yields errors and warnings for the flags of ``docker swarm update``."""
-    yield from _settings(request)
+    beat = request.value("dispatcher-heartbeat", _SECOND)
+    if beat < 0:
+        yield error("heartbeat time period cannot be a negative duration", "dispatcher-heartbeat", "such as 5s")
+    elif beat < _SECOND:
+        yield warning("Heartbeats this frequent keep managers busy.", "dispatcher-heartbeat", "such as 5s")
 
 
 def join(request: SwarmJoin, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Checks ``swarm join``."""
     yield from _membership(snapshot, "run docker swarm leave first")
     token = request.options.text("token")
     if not token:
@@ -101,7 +89,6 @@ def join(request: SwarmJoin, snapshot: Snapshot, context: CheckContext) -> Itera
 
 
 def leave(request: SwarmLeave, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Checks ``swarm leave``."""
     if snapshot.engine is not None and not snapshot.in_swarm:
         yield error("This node is not part of a swarm.", "")
     elif snapshot.is_manager and not request.options.flag("force"):

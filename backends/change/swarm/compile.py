@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import copy
-from typing import Any
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
-from backends.change.cli.flags import FlagTable, OptionSet
+from backends.change.cli.flags import OptionSet
+from backends.change.request import Request
 from backends.change.spec import Spec, assign, ensure_dict, nested
 from backends.change.steps import ApiCall, Lookup, Recorder, WriteResult
 from backends.change.swarm.requests import (
+    AVAILABILITIES,
     SwarmCa,
     SwarmInit,
     SwarmJoin,
@@ -21,26 +22,30 @@ from backends.change.swarm.requests import (
     SwarmUpdate,
 )
 
-_AVAILABILITIES = ("active", "pause", "drain")
-
-
-def _value(table: FlagTable, options: OptionSet, flag: str, default: Any) -> Any:
-    return table[flag].type.parse(options.text(flag)) if flag in options else default
-
 
 def _availability(options: OptionSet) -> str:
     if "availability" not in options:
         return ""
     text = options.text("availability")
-    if text.lower() not in _AVAILABILITIES:
+    if text.lower() not in AVAILABILITIES:
         message = f'invalid availability "{text}", only active, pause and drain are supported'
         raise refuse(message, "availability", "use active, pause or drain")
     return text.lower()
 
 
+#: Flags that set one field of the swarm's spec: (flag, object, field, whether a zero value is sent).
+_SETTINGS = (
+    ("task-history-limit", "Orchestration", "TaskHistoryRetentionLimit", True),
+    ("dispatcher-heartbeat", "Dispatcher", "HeartbeatPeriod", False),
+    ("max-snapshots", "Raft", "KeepOldSnapshots", True),
+    ("snapshot-interval", "Raft", "SnapshotInterval", False),
+    ("autolock", "EncryptionConfig", "AutoLockManagers", True),
+    ("cert-expiry", "CAConfig", "NodeCertExpiry", False),
+)
+
+
 async def init(request: SwarmInit, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Adds the API requests for ``docker swarm init`` to ``recorder``, to be sent later."""
-    options, table = request.options, SwarmInit.flags
+    options = request.options
     spec: Spec = {
         "Labels": None,
         "Orchestration": {},
@@ -50,42 +55,32 @@ async def init(request: SwarmInit, recorder: Recorder, env: CommandEnvironment) 
         "TaskDefaults": {},
         "EncryptionConfig": {"AutoLockManagers": False},
     }
-    _merge(spec, options, table, env)
+    _merge(spec, request, env)
     body: Spec = {
-        "ListenAddr": _value(table, options, "listen-addr", "0.0.0.0:2377"),
+        "ListenAddr": request.value("listen-addr", "0.0.0.0:2377"),
         "AdvertiseAddr": options.text("advertise-addr"),
         "DataPathAddr": options.text("data-path-addr"),
-        "DataPathPort": _value(table, options, "data-path-port", 0),
+        "DataPathPort": request.value("data-path-port", 0),
         "ForceNewCluster": options.flag("force-new-cluster"),
         "Spec": spec,
         "AutoLockManagers": options.flag("autolock"),
         "Availability": _availability(options),
-        "DefaultAddrPool": [
-            pool for text in options.values("default-addr-pool") for pool in table["default-addr-pool"].type.parse(text)
-        ],
-        "SubnetSize": _value(table, options, "default-addr-pool-mask-length", 24),
+        "DefaultAddrPool": request.list_values("default-addr-pool"),
+        "SubnetSize": request.value("default-addr-pool-mask-length", 24),
     }
     recorder.write("POST", "/swarm/init", body)
 
 
-def _merge(spec: Spec, options: OptionSet, table: FlagTable, env: CommandEnvironment, ca_cert: str = "") -> None:
+def _merge(spec: Spec, request: Request, env: CommandEnvironment, ca_cert: str = "") -> None:
     """Applies the flags to a swarm's spec. ``ca_cert``, if given, replaces the certificate of each external CA."""
-    if "task-history-limit" in options:
-        ensure_dict(spec, "Orchestration")["TaskHistoryRetentionLimit"] = _value(
-            table, options, "task-history-limit", 5
-        )
-    if "dispatcher-heartbeat" in options:
-        assign(ensure_dict(spec, "Dispatcher"), "HeartbeatPeriod", _value(table, options, "dispatcher-heartbeat", 0))
-    if "max-snapshots" in options:
-        ensure_dict(spec, "Raft")["KeepOldSnapshots"] = _value(table, options, "max-snapshots", 0)
-    if "snapshot-interval" in options:
-        assign(ensure_dict(spec, "Raft"), "SnapshotInterval", _value(table, options, "snapshot-interval", 0))
-    if "autolock" in options:
-        ensure_dict(spec, "EncryptionConfig")["AutoLockManagers"] = options.flag("autolock")
-    if "cert-expiry" in options:
-        assign(ensure_dict(spec, "CAConfig"), "NodeCertExpiry", _value(table, options, "cert-expiry", 0))
-    if "external-ca" in options:
-        endpoints = [table["external-ca"].type.parse(text) for text in options.values("external-ca")]
+    for flag, section, key, sends_zero in _SETTINGS:
+        if flag in request.options:
+            parent, value = ensure_dict(spec, section), request.value(flag)
+            if sends_zero:
+                parent[key] = value
+            else:
+                assign(parent, key, value)
+    if endpoints := request.options.parsed(request.flags).get("external-ca"):
         ensure_dict(spec, "CAConfig")["ExternalCAs"] = [_endpoint(e, env, ca_cert) for e in endpoints]
 
 
@@ -97,10 +92,9 @@ def _endpoint(endpoint: Spec, env: CommandEnvironment, ca_cert: str) -> Spec:
 
 
 async def join(request: SwarmJoin, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker swarm join``: queues its API request in ``recorder`` without sending it."""
     options = request.options
     body: Spec = {
-        "ListenAddr": _value(SwarmJoin.flags, options, "listen-addr", "0.0.0.0:2377"),
+        "ListenAddr": request.value("listen-addr", "0.0.0.0:2377"),
         "AdvertiseAddr": options.text("advertise-addr"),
         "DataPathAddr": options.text("data-path-addr"),
         "RemoteAddrs": [request.remote],
@@ -111,17 +105,15 @@ async def join(request: SwarmJoin, recorder: Recorder, env: CommandEnvironment) 
 
 
 async def leave(request: SwarmLeave, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Adds the API request for ``docker swarm leave`` to ``recorder``, to be sent later."""
     recorder.write("POST", "/swarm/leave" + ("?force=1" if request.options.flag("force") else ""))
 
 
 async def update(request: SwarmUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker swarm update``: queues its API request in ``recorder`` without sending it."""
     if not request.options.items:
         raise refuse("docker swarm update changes nothing without a flag.", "", "such as --task-history-limit 3")
     swarm = await recorder.get("/swarm")
     spec = copy.deepcopy(swarm.get("Spec") or {})
-    _merge(spec, request.options, SwarmUpdate.flags, env, nested(swarm, "TLSInfo", "TrustRoot") or "")
+    _merge(spec, request, env, nested(swarm, "TLSInfo", "TrustRoot") or "")
     _update(swarm, spec, recorder)
 
 
@@ -131,10 +123,7 @@ def _update(swarm: Spec, spec: Spec, recorder: Recorder, rotate: str = "") -> No
 
 
 async def join_token(request: SwarmJoinToken, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker swarm join-token``: queues its API request in ``recorder`` without sending it.
-
-    Without ``--rotate``, the command changes nothing, so nothing is queued.
-    """
+    """Without ``--rotate``, the command changes nothing, so nothing is queued."""
     swarm = await recorder.get("/swarm")
     if not request.options.flag("rotate"):
         return
@@ -143,10 +132,7 @@ async def join_token(request: SwarmJoinToken, recorder: Recorder, env: CommandEn
 
 
 async def unlock(request: SwarmUnlock, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Plans ``docker swarm unlock``: queues its API request in ``recorder`` without sending it.
-
-    The unlock key is read from standard input.
-    """
+    """The unlock key is read from standard input."""
     info = await recorder.get("/info")
     state = nested(info, "Swarm", "LocalNodeState")
     if state in ("inactive", None, ""):
@@ -166,8 +152,7 @@ async def unlock_key(request: SwarmUnlockKey, recorder: Recorder, env: CommandEn
     if not nested(swarm, "Spec", "EncryptionConfig", "AutoLockManagers"):
         message = "cannot rotate because autolock is not turned on"
         raise refuse(message, "rotate", "turn it on with docker swarm update --autolock")
-    spec = copy.deepcopy(swarm.get("Spec") or {})
-    _update(swarm, spec, recorder, "rotateManagerUnlockKey")
+    _update(swarm, copy.deepcopy(swarm.get("Spec") or {}), recorder, "rotateManagerUnlockKey")
 
 
 async def ca(request: SwarmCa, recorder: Recorder, env: CommandEnvironment) -> None:
@@ -192,7 +177,7 @@ async def ca(request: SwarmCa, recorder: Recorder, env: CommandEnvironment) -> N
         message = "the --ca-cert flag requires that a --ca-key flag and/or --external-ca flag be provided as well"
         raise refuse(message, "ca-cert", "add --ca-key or --external-ca")
     spec = copy.deepcopy(swarm.get("Spec") or {})
-    _merge(spec, options, SwarmCa.flags, env, cert)
+    _merge(spec, request, env, cert)
     config = ensure_dict(spec, "CAConfig")
     assign(config, "SigningCACert", cert)
     assign(config, "SigningCAKey", key)

@@ -6,10 +6,10 @@ Leaving is safe if the swarm keeps its quorum.
 from __future__ import annotations
 
 from backends.change.cli.flags import OptionSet
-from backends.change.node.drain import drain
 from backends.change.node.plan import leader_warning, quorum_refusal
-from backends.change.node.quorum import leaving
 from backends.change.plan_summary import PlanRefusal, PlanSummary, Undo
+from backends.change.predict.drain import drain
+from backends.change.predict.quorum import leaving
 from backends.change.request import Request
 from backends.change.steps import Compiled
 from backends.change.swarm.requests import (
@@ -26,7 +26,6 @@ from backends.state.wording import listing, plural
 
 
 def leave(request: SwarmLeave, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """Describes what ``swarm leave`` will do, for the user to confirm."""
     node = snapshot.nodes.get(snapshot.node_id)
     lines = ["Tasks on this node stop; its overlay networks are removed."]
     effects = drain([node], snapshot) if node is not None else None
@@ -56,6 +55,7 @@ def leave(request: SwarmLeave, snapshot: Snapshot, compiled: Compiled | None = N
     )
 
 
+_AUTOLOCK = "A manager that restarts asks for the unlock key: without it the swarm is lost."
 #: Rotations: (message, fact row in the plan).
 _TOKEN = (
     "Creates a new token; the old token stops working at once.",
@@ -72,35 +72,25 @@ _AUTHORITY = (
 
 
 def join(request: SwarmJoin, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """Describes what ``swarm join`` will do, for the user to confirm."""
     return PlanSummary(f"Join the swarm at {request.remote}", ("The token determines the role: worker or manager.",))
 
 
 def join_token(request: SwarmJoinToken, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """Describes what ``swarm join-token`` will do, for the user to confirm."""
     if request.options.flag("rotate"):
         return _rotation_summary(f"the {request.role} token", _TOKEN, snapshot)
-    return _show_summary(f"the {request.role} join token")
+    return PlanSummary(f"Show the {request.role} join token", ())
 
 
 def unlock_key(request: SwarmUnlockKey, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """Describes what ``swarm unlock-key`` will do, for the user to confirm."""
-    return (
-        _rotation_summary("the unlock key", _KEY, snapshot)
-        if request.options.flag("rotate")
-        else _show_summary("the unlock key")
-    )
+    if request.options.flag("rotate"):
+        return _rotation_summary("the unlock key", _KEY, snapshot)
+    return PlanSummary("Show the unlock key", ())
 
 
 def ca(request: SwarmCa, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """Describes what ``swarm ca`` will do, for the user to confirm."""
     if request.options.flag("rotate"):
         return _rotation_summary("the certificate authority", _AUTHORITY, snapshot)
-    return _show_summary("the root certificate")
-
-
-def _show_summary(what: str) -> PlanSummary:
-    return PlanSummary(f"Show {what}", ())
+    return PlanSummary("Show the root certificate", ())
 
 
 def _rotation_summary(title: str, texts: tuple[str, tuple[str, str]], snapshot: Snapshot) -> PlanSummary:
@@ -118,14 +108,13 @@ def _rotation_summary(title: str, texts: tuple[str, tuple[str, str]], snapshot: 
 
 
 def update(request: SwarmUpdate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """Describes what ``swarm update`` will do, for the user to confirm."""
     options = request.options
     was = snapshot.swarm is not None and snapshot.swarm.autolock
     if "autolock" not in options or options.flag("autolock") is was:
         return PlanSummary("Update the swarm", ("Changes settings of the managers; no task restarts.",))
     if options.flag("autolock"):
         facts = (("key", "shown by :tokens and by docker swarm unlock-key: do not store it on a manager"),)
-        return PlanSummary("Turn autolock on", _autolock(True), facts=facts)
+        return PlanSummary("Turn autolock on", (_AUTOLOCK,), facts=facts)
     return PlanSummary("Turn autolock off", ("Managers no longer need the unlock key after a restart.",))
 
 
@@ -144,15 +133,13 @@ def undo_init(request: SwarmInit, compiled: Compiled, snapshot: Snapshot) -> Und
 
 
 def init(request: SwarmInit, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """Describes what ``swarm init`` will do, for the user to confirm."""
     if forces_new_cluster(request):
         return _force_new_cluster(snapshot)
     lines = ("This node becomes the first manager.", "An odd number of managers, 3 or more, tolerates a failure.")
-    return PlanSummary("Initialize a swarm", (*lines, *_autolock(request.options.flag("autolock"))))
+    return PlanSummary("Initialize a swarm", (*lines, _AUTOLOCK) if request.options.flag("autolock") else lines)
 
 
 def _force_new_cluster(snapshot: Snapshot) -> PlanSummary:
-    """Describes what ``swarm init --force-new-cluster`` will do, for the user to confirm."""
     others = sorted(n.name for n in snapshot.nodes.values() if n.manager is not None and n.id != snapshot.node_id)
     lines = [
         "This node becomes the only manager of the swarm.",
@@ -169,10 +156,6 @@ def _force_new_cluster(snapshot: Snapshot) -> PlanSummary:
         ("managers", "3 managers are needed to tolerate one failure"),
     )
     return PlanSummary("Force a new cluster", tuple(lines), cautions=tuple(cautions), facts=facts)
-
-
-def _autolock(on: bool) -> tuple[str, ...]:
-    return ("A manager that restarts asks for the unlock key: without it the swarm is lost.",) if on else ()
 
 
 def undo_rotation(request: Request, compiled: Compiled, snapshot: Snapshot) -> Undo:

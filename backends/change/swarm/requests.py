@@ -8,7 +8,7 @@ from typing import Any, Self
 
 from backends.change.cli import value_types as types
 from backends.change.cli.flag_error import BadValue, part_of_value, refuse
-from backends.change.cli.flags import QUIET, Flag, FlagTable, OptionSet, Section, Source
+from backends.change.cli.flags import QUIET, Flag, FlagTable, OptionSet, Section, Source, detach_flag, force_flag
 from backends.change.cli.value_types import ValueType, read_record, write_record
 from backends.change.request import Request
 from backends.change.spec import Spec
@@ -64,7 +64,7 @@ EXTERNAL_CA = ValueType("external-ca", parse_external_ca, show_external_ca, "pro
 
 _ONLY = replace(QUIET, help="Only display token")
 
-_AVAILABILITY = ("active", "pause", "drain")
+AVAILABILITIES = ("active", "pause", "drain")
 
 _ADDRESSES = (
     _address(
@@ -89,7 +89,7 @@ _ADDRESSES = (
     ),
 )
 
-_AVAILABLE = _basic("availability", types.STRING, "Availability of the node", default="active", choices=_AVAILABILITY)
+_AVAILABLE = _basic("availability", types.STRING, "Availability of the node", default="active", choices=AVAILABILITIES)
 
 _AUTHORITY = (
     _setting("cert-expiry", types.DURATION, "Validity period for node certificates", default="2160h"),
@@ -110,8 +110,7 @@ _SETTINGS = (
 
 
 class SwarmInit(Request):
-    """``docker swarm init``."""
-
+    syntax = "swarm init"
     flags = FlagTable(
         (
             *_ADDRESSES,
@@ -152,8 +151,7 @@ class SwarmInit(Request):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SwarmJoin(Request):
-    """``docker swarm join HOST:PORT``."""
-
+    syntax = "swarm join HOST:PORT"
     flags = FlagTable(
         (_basic("token", types.STRING, "Token for entry into the swarm", secret=True), *_ADDRESSES, _AVAILABLE)
     )
@@ -163,27 +161,18 @@ class SwarmJoin(Request):
 
 
 class SwarmLeave(Request):
-    """``docker swarm leave``."""
-
-    flags = FlagTable(
-        (
-            Flag(
-                "force", types.BOOL, "Force this node to leave the swarm, ignoring warnings", Section.SENDING, short="f"
-            ),
-        )
-    )
+    syntax = "swarm leave"
+    flags = FlagTable((force_flag("Force this node to leave the swarm, ignoring warnings"),))
 
 
 class SwarmUpdate(Request):
-    """``docker swarm update``."""
-
+    syntax = "swarm update"
     flags = FlagTable((_basic("autolock", types.BOOL, "Change manager autolocking setting"), *_SETTINGS))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SwarmJoinToken(Request):
-    """``docker swarm join-token worker|manager``."""
-
+    syntax = "swarm join-token (worker|manager)"
     flags = FlagTable((_basic("rotate", types.BOOL, "Rotate join token"), _ONLY))
 
     argument_fields = ("role",)
@@ -197,18 +186,18 @@ class SwarmJoinToken(Request):
 
 
 class SwarmUnlock(Request):
-    """``docker swarm unlock``; the key comes from standard input, never from the command line."""
+    """The key comes from standard input, never from the command line."""
+
+    syntax = "swarm unlock"
 
 
 class SwarmUnlockKey(Request):
-    """``docker swarm unlock-key``."""
-
+    syntax = "swarm unlock-key"
     flags = FlagTable((_basic("rotate", types.BOOL, "Rotate unlock key"), _ONLY))
 
 
 class SwarmCa(Request):
-    """``docker swarm ca``."""
-
+    syntax = "swarm ca"
     flags = FlagTable(
         (
             _basic(
@@ -229,13 +218,7 @@ class SwarmCa(Request):
                 source=Source.FILE,
             ),
             *_AUTHORITY,
-            Flag(
-                "detach",
-                types.BOOL,
-                "Exit immediately instead of waiting for the root rotation to converge",
-                Section.SENDING,
-                short="d",
-            ),
+            detach_flag("Exit immediately instead of waiting for the root rotation to converge"),
             QUIET,
         )
     )

@@ -10,7 +10,7 @@ from typing import Any
 from backends.change.cli import value_types as types
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import refuse
-from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section, Source
+from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section, Source, force_flag
 from backends.change.cli.numbers import FALSE, TRUE
 from backends.change.diagnostic import Diagnostic, error, warning
 from backends.change.image.plan import on_node
@@ -34,8 +34,7 @@ _ANONYMOUS = "com.docker.volume.anonymous"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class VolumeCreate(Request):
-    """``docker volume create [VOLUME]``."""
-
+    syntax = "volume create [VOLUME]"
     flags = FlagTable(
         (
             Flag("driver", types.STRING, "Specify volume driver name", Section.BASIC, short="d", default="local"),
@@ -58,25 +57,12 @@ class VolumeCreate(Request):
 
 
 class VolumeRemove(MultiTargetRequest):
-    """``docker volume rm VOLUME…``."""
-
-    flags = FlagTable(
-        (
-            Flag(
-                "force",
-                types.BOOL,
-                "Force the removal of one or more volumes",
-                Section.SENDING,
-                short="f",
-                since="1.25",
-            ),
-        )
-    )
+    syntax = "volume rm VOLUME [VOLUME...]"
+    flags = FlagTable((force_flag("Force the removal of one or more volumes", since="1.25"),))
 
 
 class VolumePrune(Prune):
-    """``docker volume prune``."""
-
+    syntax = "volume prune"
     flags = FlagTable(
         (Flag("all", types.BOOL, "Remove named volumes too", Section.BASIC, short="a", since="1.42"), *PRUNE.values())
     )
@@ -212,10 +198,8 @@ _COMMON: Mapping[str, Any] = MappingProxyType({"needs": _NEEDS, "needs_target_no
 VERBS = (
     Verb(
         VolumeCreate,
-        "volume create",
         _create,
         _plan_create,
-        "[VOLUME]",
         check=_check_create,
         undo=lambda request, *_: Undo(VolumeRemove(names=request.arguments)) if request.name else Undo(),
         done="created",
@@ -223,10 +207,8 @@ VERBS = (
     ),
     Verb(
         VolumeRemove,
-        "volume rm",
         removes("volumes"),
         _plan_remove,
-        "VOLUME [VOLUME...]",
         (Source.VOLUME,),
         check=_check_remove,
         undo=_undo_remove,
@@ -236,7 +218,6 @@ VERBS = (
     ),
     Verb(
         VolumePrune,
-        "volume prune",
         prunes("volumes", lambda request: {"all": "true"} if request.options.flag("all") else {}),
         _plan_prune,
         undo=lambda *_: Undo(note="none: the data is deleted"),

@@ -6,10 +6,10 @@ import asyncio
 import copy
 from typing import Any
 
-from backends.change.line import parse_line, render
+from backends.change.line import parse_line
 from backends.change.names import find_node
 from backends.change.plan import Plan, plan
-from backends.change.request import Request
+from backends.change.request import Request, render
 from backends.model import Snapshot
 from tests.unit.change.support import StandIn, command_environment, recordings
 from tests.unit.change.world import world

@@ -5,13 +5,11 @@ from __future__ import annotations
 import asyncio
 import codecs
 import re
-from dataclasses import replace
 
 import pytest
 
 from backends.change.cli.flag_error import FlagError
-from backends.change.cli.positions import locate_in_line
-from backends.change.line import parse_line, parse_words
+from backends.change.line import locate_in_line, parse_line, parse_words
 from backends.change.plan import compile_request
 from backends.change.request import Request
 from backends.change.verbs import verb_named
@@ -119,7 +117,8 @@ def test_error_span_for_argv_refers_to_the_quoted_line() -> None:
 
 def test_too_many_arguments_for_an_optional_argument() -> None:
     # GIVEN a command with one argument that may be left out, as ``docker volume create [VOLUME]``
-    verb = replace(verb_named("network", "create"), name="volume create", arguments="[VOLUME]")
+    verb = verb_named("volume", "create")
+    assert verb is not None
     # WHEN it gets none, one and two THEN only two are refused, in the CLI's words
     assert [verb.count_error(count) for count in (0, 1)] == [None, None]
     error = verb.count_error(2)

@@ -143,6 +143,11 @@ def _findings(
             "default-addr-pool-mask-length",
             "invalid default-addr-pool-mask-length 8",
         ),
+        (
+            "swarm init --force-new-cluster --default-addr-pool 10.30.0.0/16 --default-addr-pool-mask-length 010",
+            "default-addr-pool-mask-length",
+            "invalid default-addr-pool-mask-length 8",  # octal, as in Go
+        ),
         ("swarm join --token SWMTKN-1-x mgr:2377", "token", "invalid join token"),
         ("swarm join mgr:2377", "token", "A join token is required"),
         ("swarm leave", "force", "participating as a manager"),

@@ -11,8 +11,9 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from backends.change.line import parse_line, render
+from backends.change.line import parse_line
 from backends.change.plan import Plan, plan
+from backends.change.request import render
 from backends.change.run.outcome import OutcomeState
 from backends.change.run.send import send
 from backends.change.spec import nested

@@ -6,9 +6,10 @@ import pytest
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.container.reconstruct import as_run, unreproduced_fields
+from backends.change.container.requests import ContainerRun
 from backends.change.container.run_compile import new_container
-from backends.change.container.run_requests import ContainerRun
-from backends.change.line import parse_line, render
+from backends.change.line import parse_line
+from backends.change.request import render
 from backends.change.spec import Spec
 
 

@@ -6,12 +6,13 @@ from dataclasses import replace
 
 import pytest
 
-from backends.change.line import parse_line, render
+from backends.change.line import parse_line
 from backends.change.plan import ConfirmationLevel
+from backends.change.request import render
 from backends.change.run.outcome import OutcomeState
 from backends.change.run.send import send
 from backends.change.spec import nested
-from backends.errors import ApiError, NotFound
+from backends.errors import ApiError, Disconnected, NotFound
 from tests.unit.change.planned import planned, request_of, undo_line
 from tests.unit.change.scripted import NoWait, Scripted, compiled_line
 from tests.unit.change.support import command_environment
@@ -96,3 +97,16 @@ async def test_new_containers_get_proxies_from_the_docker_config() -> None:
     result = await compiled_line("run -e http_proxy=none web", Scripted(), env)
     # THEN the container has both, as the docker CLI does it
     assert nested(result.writes[0].body, "Env") == ["http_proxy=none", "HTTP_PROXY=http://p:3128"]
+
+
+async def test_pull_by_digest_is_found_after_its_response_was_lost() -> None:
+    # GIVEN an engine that pulls an image by digest, but whose response is lost
+    digest = f"sha256:{'a' * 64}"
+    engine = Scripted(Disconnected("The connection was lost."), {"Id": "c0ffee"}, None, images=False)
+    compiled = await compiled_line(f"run pma@{digest}", engine)
+    engine.reads[f"/images/docker.io/library/pma@{digest}/json"] = {"Id": digest}
+    # WHEN a container is run from it
+    outcome = await send(compiled, engine, clock=NoWait())
+    # THEN the image is found by its digest, and the container is started
+    assert outcome.state is OutcomeState.DONE
+    assert engine.sent[-1][1] == "/containers/c0ffee/start"

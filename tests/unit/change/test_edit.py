@@ -10,9 +10,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from backends.change.line import parse_line, parse_words, render, rendered_words
+from backends.change.line import parse_line, parse_words
 from backends.change.plan import compile_request
 from backends.change.plan_summary import Effect
+from backends.change.request import render, rendered_words
 from backends.change.service.changes import changed_values, changes, strongest_effect
 from backends.change.service.edit import as_create, unreproduced_fields, update_of
 from backends.change.service.requests import ServiceCreate, ServiceUpdate

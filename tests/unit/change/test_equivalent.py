@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from backends.change.equivalent import read_equivalent
-from backends.change.line import render
+from backends.change.request import render
 from backends.engine.client import SdkEngine
 from backends.errors import ApiError
 from tests.unit.headless.test_cp import connected

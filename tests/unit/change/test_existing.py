@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from backends.change.existing import network_differences, volume_differences
+from backends.change.kept_volumes import with_kept_volumes
 from backends.change.predict.inspector import Inspector
-from backends.change.predict.volume_options import with_kept_volumes
 from backends.change.steps import ApiCall, Compiled, SpecChange
 from backends.errors import Unreachable
 from backends.model import STACK_LABEL

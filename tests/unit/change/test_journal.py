@@ -14,10 +14,11 @@ from typing import Any
 import pytest
 
 from backends.api import Json
-from backends.change.line import parse_line, redacted_line
+from backends.change.line import parse_line
 from backends.change.plan import Plan, plan
-from backends.change.request import Request
-from backends.change.run.changer import Changer, Prepared
+from backends.change.request import Request, redacted_line
+from backends.change.run.bound import Prepared
+from backends.change.run.changer import Changer
 from backends.change.run.journal import ChangeStatus, Journal, JournalEntry, new_entry
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.send import send

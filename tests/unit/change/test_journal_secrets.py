@@ -6,10 +6,11 @@ import json
 from dataclasses import asdict
 
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.line import parse_line, redacted_line
+from backends.change.line import parse_line
 from backends.change.plan import preview
-from backends.change.request import Request
-from backends.change.run.changer import Changer, Prepared
+from backends.change.request import Request, redacted_line
+from backends.change.run.bound import Prepared
+from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.change.service.changes import changed_values, changes
 from backends.cluster import EngineCluster

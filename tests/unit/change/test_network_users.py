@@ -305,10 +305,9 @@ async def test_survey_queries_every_connected_node() -> None:
 
 def test_undo_recreates_a_removed_network() -> None:
     # GIVEN a network with every setting
-    from backends.change.line import render
     from backends.change.network.plan import undo_remove
-    from backends.change.network.reconstruct import recreate_request
-    from backends.change.network.requests import NetworkRemove
+    from backends.change.network.requests import NetworkRemove, recreate_request
+    from backends.change.request import render
     from backends.change.steps import Compiled
     from backends.model import Ipam, IpamConfig
 

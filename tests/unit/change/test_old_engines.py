@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 from msgspec.structs import replace as changed
 
+from backends.change.service.check import _RELEASES
 from backends.change.service.defaults import SINCE
-from backends.change.service.old_engines import _RELEASES
 from tests.unit.change.test_checks import _findings
 from tests.unit.change.world import world
 

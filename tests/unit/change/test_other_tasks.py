@@ -7,9 +7,9 @@ from dataclasses import replace
 import pytest
 from msgspec.structs import replace as changed
 
+from backends.change.effects import Action, PredictedEffect, RiskLevel, danger_of
 from backends.change.predict import tasks
 from backends.change.predict.capacity import contended, with_capacity
-from backends.change.predict.effects import Action, PredictedEffect, RiskLevel, danger_of
 from backends.change.predict.other_tasks import affected, unsettled
 from backends.change.predict.summary import warnings
 from backends.model import Mode, Resources, RolloutConfig, Service, ServiceNetwork, UpdateStatus

@@ -10,9 +10,9 @@ import pytest
 from msgspec.structs import replace as changed
 
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.line import render
+from backends.change.effects import RiskLevel
 from backends.change.plan import ConfirmationLevel, plan, preview
-from backends.change.predict.effects import RiskLevel
+from backends.change.request import render
 from backends.model import UpdateStatus
 from tests.unit.change.planned import planned, request_of
 from tests.unit.change.support import StandIn, command_environment

@@ -10,13 +10,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace as changed
 
+from backends.change.effects import Action, RiskLevel, danger_of
 from backends.change.plan import ConfirmationLevel, preview
 from backends.change.predict import containers, tasks
 from backends.change.predict.capacity import with_capacity
-from backends.change.predict.effects import Action, RiskLevel, danger_of
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.summary import lost_volumes, warnings
-from backends.change.predict.writes import predicted
+from backends.change.prediction import predicted
 from backends.change.steps import ApiCall, Compiled
 from backends.errors import NotFound, Unreachable
 from backends.model import Mode, MountSpec, Resources, RolloutConfig, UpdateStatus, Volume

@@ -7,10 +7,10 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from backends.change.node.drain import drain
-from backends.change.node.quorum import ManagerCounts, demoting, leaving, promoting
+from backends.change.effects import Action, RiskLevel
 from backends.change.plan import ConfirmationLevel
-from backends.change.predict.effects import Action, RiskLevel
+from backends.change.predict.drain import drain
+from backends.change.predict.quorum import ManagerCounts, demoting, leaving, promoting
 from backends.change.predict.tasks import node_changed
 from backends.model import Attachment, Container, Mode, RestartPolicy
 from tests.unit.change.planned import planned, undo_line

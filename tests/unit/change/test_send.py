@@ -13,7 +13,7 @@ from backends.change.run.engine_errors import explain_error
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import OverwriteCheck
 from backends.change.run.send import recheck, send
-from backends.change.service.merge import merge
+from backends.change.service.changes import merge
 from backends.change.spec import as_object
 from backends.engine.responses import status_error
 from backends.errors import ApiError, BackendError, Disconnected, NotFound, ReadOnly, TimedOut

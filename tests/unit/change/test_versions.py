@@ -11,9 +11,9 @@ import pytest
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.data.verbs import ConfigCreate, SecretCreate
 from backends.change.data.versions import next_name, references, rotation_update
-from backends.change.line import parse_line, render
+from backends.change.line import parse_line
 from backends.change.plan import compile_request
-from backends.change.request import Request
+from backends.change.request import Request, render
 from backends.change.steps import Compiled, awaited_id
 from tests.unit.change.support import StandIn
 

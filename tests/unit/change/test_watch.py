@@ -11,10 +11,18 @@ import msgspec
 import pytest
 
 from backends.change.line import parse_line
-from backends.change.node.watch import NodeWatch, evaluate_node
 from backends.change.request import Request
 from backends.change.run.outcome import Outcome, OutcomeState
-from backends.change.run.watch import ChangeWatcher, Goal, is_watched, progress_text, watch_all, watches
+from backends.change.run.watch import (
+    ChangeWatcher,
+    Goal,
+    NodeWatch,
+    evaluate_node,
+    is_watched,
+    progress_text,
+    watch_all,
+    watches,
+)
 from backends.change.service.convergence import Convergence, ConvergenceState, Watch, evaluate_convergence
 from backends.change.steps import ApiCall, Compiled, SpecChange
 from backends.model import Changes, Key, Kind, Link, LinkState, ManagerStatus, Mode, Snapshot, UpdateStatus

@@ -5,25 +5,26 @@ Two commands that send the same calls therefore get the same prediction.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from backends.change.cli.image_reference import with_tag
+from backends.change.effects import Action, PredictedEffect, changed_fields
 from backends.change.image.removal import ImageStore, can_be_pulled
 from backends.change.names import find, find_image, find_network, find_node, find_service
 from backends.change.predict import containers, other_tasks, swarm, tasks, volumes
 from backends.change.predict.capacity import contended, with_capacity
-from backends.change.predict.effects import Action, PredictedEffect, changed_fields
 from backends.change.predict.existing_data import with_missed_data
-from backends.change.predict.in_use import unless_in_use
 from backends.change.predict.inspector import Inspector
 from backends.change.service.check import checked_service
 from backends.change.service.defaults import normalized
 from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.requests import StackRemove
-from backends.change.steps import ApiCall, Compiled, filters, query, segment
-from backends.model import Kind, Network, Node, Service
+from backends.change.steps import ApiCall, Compiled, filters, pulled_reference, query, segment
+from backends.model import Key, Kind, Network, Node, Service
 from backends.model.container import TASK_LABEL
+from backends.state.relations import relations
+from backends.state.wording import listing
 
 #: The API calls whose effects can be predicted, by their first and last path segments; ``remove`` is a DELETE.
 _WRITE_ACTIONS = {
@@ -126,13 +127,8 @@ class _Predictor:
             case "build":
                 effects = [PredictedEffect(Action.REMOVE, "build cache", node=self._node, recoverable=True)]
             case _:
-                effects = [
-                    PredictedEffect(
-                        Action.UNKNOWN,
-                        collection,
-                        note=f"dnet-tui cannot preview the Docker API call {step.method} {step.path}",
-                    )
-                ]
+                note = f"dnet-tui cannot preview the Docker API call {step.method} {step.path}"
+                effects = [PredictedEffect(Action.UNKNOWN, collection, note=note)]
         return await self._with_volumes(effects, self._starting(effects))
 
     async def _with_volumes(self, effects: list[PredictedEffect], starting: list[Service]) -> list[PredictedEffect]:
@@ -285,9 +281,7 @@ class _Predictor:
         snapshot, node = self._snapshot, self._node
         unlisted = (Kind.IMAGE, snapshot.node_id) not in snapshot.listed_on
         if act == "create":
-            repository, tag = params.get("fromImage", ""), params.get("tag", "")
-            name = f"{repository}{'@' if ':' in tag else ':'}{tag}" if tag else repository
-            name = name.removeprefix("docker.io/").removeprefix("library/")
+            name = pulled_reference(params).removeprefix("docker.io/").removeprefix("library/")
             holder = find_image(snapshot, name)
             yield PredictedEffect(Action.PULL, "image", name, node=node, certain=holder is None and not unlisted)
             if holder is not None or unlisted:  # if the registry has another image under this tag
@@ -355,3 +349,23 @@ class _Predictor:
                 labels = [{"Labels": spec.get("Labels")} for spec in (self._before.get(name, {}), body)]
                 effect = replace(effect, action=Action.CHANGE, fields=changed_fields(labels[0], labels[1]))
             yield effect
+
+
+async def unless_in_use(effect: PredictedEffect, stacks: Collection[str], inspector: Inspector) -> PredictedEffect:
+    """Changes a prediction from "removed" to "kept" if the network, secret or config is still in use.
+
+    Services in ``stacks`` do not count, because they are being removed too.
+    """
+    if effect.action is not Action.REMOVE or effect.kind not in (Kind.NETWORK, Kind.SECRET, Kind.CONFIG):
+        return effect
+    snapshot = inspector.snapshot
+    services = relations(snapshot).users(Key(Kind(effect.kind), effect.id)).services
+    users = [f"service {service.name}" for service in services if service.stack not in stacks]
+    if effect.kind == Kind.NETWORK:
+        # The swarm keeps a task for each container on an attachable network, so no other node has to be queried.
+        for task in await inspector.objects(f"/tasks{query(filters=filters(runtime=['attachment']))}"):
+            if any(nested(each, "Network", "ID") == effect.id for each in task.get("NetworksAttachments") or ()):
+                id = str(nested(task, "Spec", "NetworkAttachmentSpec", "ContainerID") or "")
+                name = snapshot.containers[id].name if id in snapshot.containers else id[:12]
+                users.append(f"container {name} on {snapshot.node_name(str(task.get('NodeID')))}")
+    return replace(effect, action=Action.KEEP, note=listing(sorted(users), 4)) if users else effect

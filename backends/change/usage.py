@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 from backends.change.cli.environment import requires_newer_api
 from backends.change.cli.flags import Flag
-from backends.change.cli.positions import typed_command
 from backends.change.cli.words import words_from_argv
+from backends.change.line import typed_command
 from backends.change.verbs import AnyVerb
 
 #: API version that every engine in use supports (20.10).
@@ -25,7 +25,7 @@ def help_target(words: Sequence[str]) -> AnyVerb | None:
     for word in rest:
         if word.text == "--help":
             return verb
-        if word.text == "--" or (not verb.interspersed and not word.text.startswith("-")):
+        if word.text == "--" or (not verb.request.interspersed and not word.text.startswith("-")):
             return None
     return None
 

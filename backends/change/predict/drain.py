@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from operator import attrgetter
@@ -173,7 +174,7 @@ def drain(nodes: Sequence[Node], snapshot: Snapshot) -> Drain:
     services = {task.service_id for id in ids for task in index.tasks_on(id)} & snapshot.services.keys()
     leaving = {s: [task for id in ids for task in displaced(snapshot.services[s], id, snapshot)] for s in services}
     without = _without(ids, snapshot)
-    load = _load(without)
+    load = Counter(task.node_id for task in without.tasks.values() if not task.is_over)
     moved = [
         _displaced_tasks(snapshot.services[id], tasks, ids, index, without, load)
         for id, tasks in leaving.items()
@@ -197,28 +198,14 @@ def _full_networks(moving: Sequence[DisplacedTasks], index: Relations) -> tuple[
 
     Each moved task briefly needs two addresses: its replacement gets one before the old one is released.
     """
-    needed: dict[str, int] = {}
+    needed = Counter[str]()
     for moved in moving:
         for network in index.networks_of(moved.service):
             if network.is_swarm and network.driver == "overlay":
-                needed[network.id] = needed.get(network.id, 0) + len(moved.tasks)
+                needed[network.id] += len(moved.tasks)
     networks = index.snapshot.networks
-    short = []
-    for id, count in needed.items():
-        free = index.addresses(networks[id]).free if id in networks else None
-        if free is not None and free < count:
-            short.append(networks[id].name)
-    return tuple(sorted(short))
-
-
-def _load(snapshot: Snapshot) -> dict[str, int]:
-    """Returns the task count of each node, keyed by node name."""
-    counts = {node.name: 0 for node in snapshot.nodes.values()}
-    for task in snapshot.tasks.values():
-        node = snapshot.nodes.get(task.node_id)
-        if node is not None and not task.is_over:
-            counts[node.name] += 1
-    return counts
+    free = {id: index.addresses(networks[id]).free for id in needed if id in networks}
+    return tuple(sorted(networks[id].name for id, count in free.items() if count is not None and count < needed[id]))
 
 
 def _free(node: Node, snapshot: Snapshot) -> int:
@@ -237,7 +224,7 @@ def _without(ids: set[str], snapshot: Snapshot) -> Snapshot:
 
 
 def _displaced_tasks(
-    service: Service, tasks: Sequence[Task], ids: set[str], index: Relations, without: Snapshot, load: dict[str, int]
+    service: Service, tasks: Sequence[Task], ids: set[str], index: Relations, without: Snapshot, load: Counter[str]
 ) -> DisplacedTasks:
     data = local_data(service, index.snapshot, {task.node_id for task in tasks})
     volumes, binds = (tuple(m.source or m.target for m in data if m.type == kind) for kind in ("volume", "bind"))
@@ -245,7 +232,7 @@ def _displaced_tasks(
     if not moves_away(service):
         return DisplacedTasks(service, tuple(tasks), (), True, volumes=volumes, binds=binds, ports=ports)
     eligible = placement(service, without)
-    destinations = tuple(sorted((node.name for node in eligible.fitting), key=lambda name: (load.get(name, 0), name)))
+    destinations = tuple(node.name for node in sorted(eligible.fitting, key=lambda node: (load[node.id], node.name)))
     live = [t for t in index.tasks_of(service.id) if t.state == "running" and t.desired_state == "running"]
     rest = sum(1 for task in live if task.node_id not in ids)
     starts = [t.since - t.created for t in live if t.since is not None and t.created is not None]
