@@ -194,7 +194,7 @@ class LinkListener(Protocol):
 
 
 class LinkProvider(Protocol):
-    """Creates one type of link to the swarm's other nodes. Register it with ``SwarmCluster.add_provider``."""
+    """Creates one type of link to the swarm's other nodes. Pass it to ``open_swarm``."""
 
     def link(self, node: Node, cluster: LinkListener) -> NodeLink | None:
         """Returns an unopened link to ``node``, or ``None`` to leave the node to the next provider."""

@@ -17,18 +17,14 @@ from backends.api import (
     ExecSession,
     Interest,
     Json,
+    LinkProvider,
     LogBatch,
     LogOptions,
     NodeLink,
     RequestStats,
     TcpPipe,
 )
-from backends.model import (
-    Changes,
-    Key,
-    NetworkCheckFault,
-    Snapshot,
-)
+from backends.model import Changes, Key, NetworkCheckFault, Node, Snapshot
 
 if TYPE_CHECKING:
     from backends.access.questions import Question
@@ -98,6 +94,34 @@ class Nodes(Protocol):
 
     async def connect(self, node_id: str, host: str, port: int) -> TcpPipe:
         """Opens a TCP connection that originates on the node's host. Raises ``BackendError``."""
+
+
+class Logins(LinkProvider, Protocol):
+    """The last ``LinkProvider``. It offers a link to any host, by logging in with the user's settings and answers."""
+
+    sudo: bool
+    """Whether ``sudo -n`` may be used on hosts whose own settings do not say."""
+    on_change: Callable[[], None]
+    """Called when ``waiting`` changes, or the status of a link from ``host_link``."""
+
+    @property
+    def waiting(self) -> tuple[tuple[Question, int], ...]:
+        """See ``Nodes.waiting``."""
+
+    def map(self, mappings: Mapping[str, NodeMapping]) -> None:
+        """See ``Nodes.map``."""
+
+    async def test(self, node: Node, mapping: NodeMapping) -> NodeAccessStatus:
+        """See ``Nodes.test``. The login is attempted even if it was rejected earlier."""
+
+    def host_link(self, text: str) -> NodeLink:
+        """Returns an unopened link to a host outside the swarm. See ``HostConnector.target``."""
+
+    def remember(self, hostname: str, text: str) -> None:
+        """Uses the destination ``text`` for the node ``hostname``, unless that node has settings of its own."""
+
+    def known_hosts(self) -> tuple[str, ...]:
+        """See ``HostConnector.known_hosts``."""
 
 
 class Cluster(Protocol):
@@ -246,7 +270,7 @@ class JoinTarget(Protocol):
     def engine(self) -> Engine: ...
 
     async def open(self, *, again: bool = False) -> Machine:
-        """Logs in over SSH and connects to the machine's engine. Raises ``BackendError``.
+        """Logs in and connects to the machine's engine. Raises ``BackendError``.
 
         Waits for the user to answer any login prompts. With ``again``, a login that was refused earlier is retried.
         """
@@ -274,7 +298,7 @@ class HostConnector(Protocol):
         """Returns a ``Machine`` for running shell commands on a swarm node, or a message saying why there is none."""
 
     def remember(self, hostname: str, text: str) -> None:
-        """Remembers how to reach the node ``hostname`` over SSH. ``text`` is a destination such as ``user@host``."""
+        """Remembers how to reach the node ``hostname``. ``text`` is a destination such as ``user@host``."""
 
     def known_hosts(self) -> tuple[str, ...]:
         """Returns the hosts in ssh_config, for use as suggestions."""

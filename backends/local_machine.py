@@ -31,24 +31,25 @@ _MAX_OUTPUT = 256 * 1024
 _CONNECT_TIMEOUT = 3.0
 
 
-def _python() -> str:
-    """Returns the path of the running Python interpreter, for starting scripts on the local host.
-
-    Returns an empty string if dnet-tui runs in a container, because the path is not valid on the host.
-    """
-    return "" if own_container.inside() else sys.executable
-
-
 async def _start(command: str, *, stdin: int, stderr: int) -> subprocess.Process:
     args = own_container.host_command(command) if own_container.inside() else ["sh", "-c", command]
-    # Node helper programs fall back to our Python if this machine has none.
-    environ = {**os.environ, "DNET_TUI_PYTHON": _python()}
+    # Node helper programs fall back to our Python if this machine has none. In a container, its path is not valid
+    # on the host.
+    environ = {**os.environ, "DNET_TUI_PYTHON": "" if own_container.inside() else sys.executable}
     try:
         return await asyncio.create_subprocess_exec(
             *args, stdin=stdin, stdout=subprocess.PIPE, stderr=stderr, env=environ, start_new_session=True
         )
     except OSError as error:
         raise Unreachable(f"sh cannot be started here: {error.strerror}.", original=str(error)) from error
+
+
+async def _kill(process: subprocess.Process) -> None:
+    """Kills a process and its process group, unless it has exited, and waits for it."""
+    if process.returncode is None:
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+    await process.wait()
 
 
 async def run_local(command: str, limit: float) -> Completed:
@@ -63,10 +64,7 @@ async def run_local(command: str, limit: float) -> Completed:
     except TimeoutError as error:
         raise TimedOut(f"Local command timed out after {limit:g} s: {command}.") from error
     finally:
-        if process.returncode is None:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGKILL)
-            await process.wait()
+        await _kill(process)
     return Completed(status if status >= 0 else -1, out, err, lost_out + lost_err)
 
 
@@ -88,20 +86,9 @@ async def connect_local(host: str, port: int) -> TcpPipe:
         raise Unreachable(f"{host}:{port} is unreachable: {error.strerror or 'no response'}.") from error
 
 
-class LocalMachine:
-    """Runs shell commands on the local host. Implements the ``Machine`` protocol."""
-
-    sudo = False
-
-    def __init__(self, name: str = "this machine") -> None:
-        self.name, self.python = name, _python()
-
-    async def run(self, command: str, *, limit: float = 30.0) -> Completed:
-        return await run_local(command, limit)
-
-    async def start(self, command: str) -> LocalSession:
-        process = await _start(command, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL)
-        return LocalSession(process, command)
+async def start_local(command: str) -> LocalSession:
+    """Starts ``command`` with ``sh``, without a terminal. Its stderr is discarded."""
+    return LocalSession(await _start(command, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL), command)
 
 
 class LocalSession:
@@ -135,11 +122,7 @@ class LocalSession:
         return await self._process.wait()
 
     async def close(self) -> None:
-        """Kills the command and its process group."""
-        if self._process.returncode is None:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(self._process.pid, signal.SIGKILL)
-        await self._process.wait()
+        await _kill(self._process)
 
 
 def why_not_local(
@@ -199,15 +182,10 @@ class LocalShell:
     """A shell that runs on this machine in a pseudo-terminal. Implements the ``ExecSession`` protocol."""
 
     def __init__(self, master: int, process: subprocess.Process, command: tuple[str, ...]) -> None:
-        self._master, self._process, self._command = master, process, command
+        self._master, self._process, self.command = master, process, command
         self._readable, self._writable = asyncio.Event(), asyncio.Event()
         self._closed = False
         asyncio.get_running_loop().add_reader(master, self._readable.set)
-
-    @property
-    def command(self) -> tuple[str, ...]:
-        """The command being run; empty for the login shell."""
-        return self._command
 
     async def read(self) -> bytes:
         while not self._closed:
@@ -267,14 +245,10 @@ class LocalShell:
             async with asyncio.timeout(_GRACE):
                 await self._process.wait()
         except TimeoutError:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(self._process.pid, signal.SIGKILL)
-            await self._process.wait()
+            await _kill(self._process)
 
 
-async def open_local_shell(
-    command: str, *, size: tuple[int, int] = (80, 24), term: str = "xterm-256color"
-) -> LocalShell:
+async def open_local_shell(command: str, *, size: tuple[int, int] = (80, 24)) -> LocalShell:
     """Starts the current user's login shell on a terminal of ``size`` (columns, rows), running ``command`` if given.
 
     Raises ``Unreachable`` if the shell cannot be started.
@@ -291,7 +265,7 @@ async def open_local_shell(
             stdout=slave,
             stderr=slave,
             cwd=_home(),
-            env={**os.environ, "TERM": term},
+            env={**os.environ, "TERM": "xterm-256color"},
             start_new_session=True,
             preexec_fn=_take_terminal,
         )

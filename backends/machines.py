@@ -1,4 +1,7 @@
-"""Provides the SSH links to a swarm's nodes. They all share one connection pool."""
+"""Provides the SSH links to a swarm's nodes, and to machines that are about to join. They share one connection pool.
+
+``backends.ssh`` is imported on first use, since many sessions never need it.
+"""
 
 from __future__ import annotations
 
@@ -6,17 +9,22 @@ import contextlib
 import logging
 import resource
 from collections.abc import Callable, Mapping
+from functools import cached_property
+from typing import TYPE_CHECKING
 
-from backends.access.questions import Questions
-from backends.access.status import NodeAccessStatus
-from backends.access.target import NodeMapping, SshTarget
-from backends.api import LinkListener, LinkProvider
-from backends.contexts import EndpointSpec
-from backends.errors import BackendError
-from backends.model import Node
-from backends.ssh.pool import SshPool
-from backends.ssh.resolve import Resolution, TargetResolver
-from backends.transport.ssh import SshNodeLink, link_of
+from backends.errors import BackendError, Unreachable
+from backends.transport.base import transport_for
+
+if TYPE_CHECKING:
+    from backends.access.questions import Question, Questions
+    from backends.access.status import NodeAccessStatus
+    from backends.access.target import NodeMapping, SshTarget
+    from backends.api import LinkListener, NodeLink
+    from backends.contexts import EndpointSpec
+    from backends.model import Node
+    from backends.ssh.pool import SshPool
+    from backends.ssh.resolve import Resolution, TargetResolver
+    from backends.transport.ssh import Resolve, SshNodeLink
 
 _log = logging.getLogger(__name__)
 
@@ -24,33 +32,52 @@ _log = logging.getLogger(__name__)
 _MAX_OPEN_FILES = 65_536
 
 
-class Machines(LinkProvider):
-    """Provides the SSH links to the swarm's nodes.
+class Machines:
+    """Implements ``Logins`` with SSH.
 
-    If a node cannot be reached directly, the host that dnet-tui first connected to is used as a jump host.
+    If a host cannot be reached directly, the host that dnet-tui first connected to is used as a jump host.
     """
 
     def __init__(
         self,
         *,
         questions: Questions | None = None,
-        mappings: Mapping[str, NodeMapping] | None = None,
+        mappings: Callable[[], Mapping[str, NodeMapping]] = dict,
         sudo: bool = False,
     ) -> None:
-        _raise_file_limit()
-        self.pool = SshPool(questions)
+        self._questions, self._mappings, self.sudo = questions, mappings, sudo
         self.on_change: Callable[[], None] = lambda: None
-        """Called when the pending prompts change, or the status of a machine that is joining."""
-        self.pool.answers.on_change(lambda: self.on_change())
-        self.resolver = TargetResolver(mappings=mappings)
-        self.primary: SshNodeLink | None = None
-        self.sudo = sudo
-        """Whether ``sudo -n docker`` may be tried on nodes whose own SSH settings do not set ``sudo``."""
+        self._pool: SshPool | None = None
+        self._primary: SshNodeLink | None = None
 
-    def primary_link(self, spec: EndpointSpec) -> SshNodeLink:
-        """Creates the link to the ``ssh://`` endpoint that dnet-tui connects to at startup."""
-        self.primary = link_of(spec, self.pool, self.resolver, sudo=self.sudo)
-        return self.primary
+    @property
+    def pool(self) -> SshPool:
+        if self._pool is None:
+            from backends.ssh.pool import SshPool
+
+            _raise_file_limit()
+            self._pool = SshPool(self._questions)
+            self._pool.answers.on_change = lambda: self.on_change()
+        return self._pool
+
+    @cached_property
+    def resolver(self) -> TargetResolver:
+        from backends.ssh.resolve import TargetResolver
+
+        return TargetResolver(mappings=self._mappings())
+
+    @property
+    def waiting(self) -> tuple[tuple[Question, int], ...]:
+        return self._pool.answers.waiting if self._pool is not None else ()
+
+    def primary_link(self, spec: EndpointSpec) -> NodeLink:
+        """Creates the link to the endpoint that dnet-tui connects to at startup, whatever its scheme."""
+        if spec.scheme != "ssh":
+            return transport_for(spec)
+        from backends.transport.ssh import link_of
+
+        self._primary = link_of(spec, self.pool, self.resolver, sudo=self.sudo)
+        return self._primary
 
     def link(self, node: Node, cluster: LinkListener) -> SshNodeLink:
         async def resolve() -> Resolution:
@@ -60,40 +87,49 @@ class Machines(LinkProvider):
             twin = any(other.hostname == current.hostname and other.id != node.id for other in nodes.values())
             return await self._resolve(self.resolver, current, twin)
 
-        link = SshNodeLink(
-            resolve,
-            self.pool,
-            endpoint=f"ssh://{node.name}",
-            sudo=self.sudo,
-            on_reconnect=lambda: cluster.feed_retry(node.id),
-            on_retry=lambda: self.resolver.forget(),
+        return self._link(
+            node.name, resolve, on_change=cluster.on_access_change, on_reconnect=lambda: cluster.feed_retry(node.id)
         )
-        link.on_change = cluster.on_access_change
-        return link
+
+    def host_link(self, text: str) -> SshNodeLink:
+        from backends.access.names import parse_hop
+
+        try:
+            hop = parse_hop(text)
+        except ValueError as error:
+            hint = "user@host, user@host:port, or a Host from ~/.ssh/config"
+            raise Unreachable(f"{text!r} is not a valid SSH destination.", hint=hint) from error
+        return self._link(text, lambda: self.resolver.host(hop, self._jump_host()), on_change=lambda: self.on_change())
+
+    def map(self, mappings: Mapping[str, NodeMapping]) -> None:
+        self.resolver.mappings = mappings
+
+    def remember(self, hostname: str, text: str) -> None:
+        self.resolver.remember(hostname, text)
+
+    def known_hosts(self) -> tuple[str, ...]:
+        from backends.ssh.blocks import configured_hosts
+
+        return configured_hosts()
 
     def wake(self) -> None:
-        self.pool.wake()
+        if self._pool is not None:
+            self._pool.wake()
 
     async def aclose(self) -> None:
-        await self.pool.close()
+        if self._pool is not None:
+            await self._pool.close()
 
     async def test(self, node: Node, mapping: NodeMapping) -> NodeAccessStatus:
-        """Tries to connect to a node with the SSH settings in ``mapping``, without affecting open connections.
-
-        The login is attempted even if the server rejected it earlier, because the user asked for this test.
-        """
-        resolver = TargetResolver(mappings={node.id: mapping})
-        resolution: Resolution | None = None
+        from backends.ssh.resolve import TargetResolver
 
         async def resolve() -> Resolution:
-            nonlocal resolution
-            if resolution is None:
-                resolution = await self._resolve(resolver, node)
-                for target in resolution.targets:
-                    self.pool.allow(target)
+            resolution = await self._resolve(TargetResolver(mappings={node.id: mapping}), node)
+            for target in resolution.targets:
+                self.pool.allow(target)
             return resolution
 
-        link = SshNodeLink(resolve, self.pool, endpoint=f"ssh://{node.name}", sudo=self.sudo)
+        link = self._link(node.name, resolve)
         try:
             await link.open()
         except BackendError as error:
@@ -102,19 +138,25 @@ class Machines(LinkProvider):
             await link.close()
         return link.access_status
 
+    def _link(self, name: str, resolve: Resolve, **callbacks: Callable[[], None]) -> SshNodeLink:
+        from backends.transport.ssh import SshNodeLink
+
+        callbacks["on_retry"] = lambda: self.resolver.forget()
+        return SshNodeLink(resolve, self.pool, endpoint=f"ssh://{name}", sudo=self.sudo, **callbacks)
+
     async def _resolve(self, resolver: TargetResolver, node: Node, twin: bool = False) -> Resolution:
         return await resolver.node(
             node.hostname,
             node.address,
             node_id=node.id,
             manager_address=node.manager.address.rpartition(":")[0] if node.manager else "",
-            via=self.primary_target(),
+            via=self._jump_host(),
             duplicate_name=twin,
         )
 
-    def primary_target(self) -> SshTarget | None:
+    def _jump_host(self) -> SshTarget | None:
         """Returns the SSH target of the engine that dnet-tui connects to first; ``None`` if it does not use SSH."""
-        link = self.primary.link if self.primary is not None else None
+        link = self._primary.link if self._primary is not None else None
         return link.target if link is not None else None
 
 

@@ -1,7 +1,7 @@
 """A ``Cluster`` that connects to one Docker engine, and on demand to the swarm's other nodes.
 
 Each node is reached through a ``NodeLink``, which the first willing ``LinkProvider`` creates. The last provider is
-SSH (``backends.machines``), which is imported on first use.
+``Logins``, which serves every node; ``open_swarm`` chooses its implementation.
 """
 
 from __future__ import annotations
@@ -16,17 +16,16 @@ from backends.api import Capability, Engine, ExecRequest, ExecSession, Interest,
 from backends.cluster import FIRST_INTEREST, EngineCluster
 from backends.contexts import EndpointSpec
 from backends.errors import BackendError, Unreachable
+from backends.machines import Machines
 from backends.model import Changes, Key, Kind, LinkState, Node
-from backends.transport.base import transport_for
 
 if TYPE_CHECKING:
     from backends.access.questions import Question, Questions
     from backends.access.status import NodeAccessStatus
     from backends.access.target import NodeMapping
     from backends.api import Completed, TcpPipe
-    from backends.cluster_api import HostConnector
-    from backends.joining.over_ssh import SshHostConnector
-    from backends.machines import Machines
+    from backends.cluster_api import HostConnector, Logins
+    from backends.joining.connector import LinkConnector
 
 _log = logging.getLogger(__name__)
 
@@ -50,7 +49,7 @@ class SwarmCluster(EngineCluster):
         self,
         engine: Engine,
         *,
-        machines: Callable[[], Machines],
+        logins: Logins,
         engine_for: Callable[[NodeLink], Engine],
         interest: Interest = FIRST_INTEREST,
         connect_nodes: bool = True,
@@ -58,48 +57,19 @@ class SwarmCluster(EngineCluster):
     ) -> None:
         """Creates a cluster around ``engine``. With ``connect_nodes=False``, no other node is contacted.
 
-        ``machines`` is a factory so that the SSH code is imported only when needed.
+        The ``providers`` are asked for each other node's link in this order, and ``logins`` last.
         """
         super().__init__(engine, interest=interest)
-        self._machines_of, self._engine_for, self._connect_nodes = machines, engine_for, connect_nodes
-        self._machines_instance: Machines | None = None
-        self._connector: SshHostConnector | None = None
-        self._providers = list(providers)
+        self._logins, self._engine_for, self._connect_nodes = logins, engine_for, connect_nodes
+        self._providers: tuple[LinkProvider, ...] = (*providers, logins)
+        logins.on_change = self.on_access_change
+        self._connector: LinkConnector | None = None
         self._links: dict[str, NodeLink] = {}
         """The links to the other nodes that have been contacted, by node ID."""
         self._connect_all = self._syncing = False
         self._leaving: set[asyncio.Task[None]] = set()
         self._notify_timer: asyncio.TimerHandle | None = None
         self.subscribe(self._changed)
-
-    @property
-    def _machines(self) -> Machines:
-        if self._machines_instance is None:
-            self._machines_instance = self._machines_of()
-            self._machines_instance.on_change = self.on_access_change
-        return self._machines_instance
-
-    def init_ssh(self) -> None:
-        """Sets up SSH support now rather than on first use.
-
-        This is needed if dnet-tui is started with an ``ssh://`` endpoint, because connecting to it may show login
-        prompts.
-        """
-        _ = self._machines
-
-    async def add_provider(self, provider: LinkProvider) -> None:
-        """Registers a type of link, which takes precedence over the earlier ones and over SSH.
-
-        Nodes that were already contacted switch to it if it offers a link for them. The cluster closes the provider.
-        """
-        self._providers.insert(0, provider)
-        for node_id in tuple(self._links):
-            node = self.snapshot.nodes.get(node_id)
-            if node is not None and (link := provider.link(node, self)) is not None:
-                self._links[node_id] = link
-                await self.remove(node_id)
-                if self._links.get(node_id) is link:  # unless the node has left meanwhile
-                    self.add(node_id, self._engine_for(link))
 
     # -- interface for the screen -----------------------------------------------------------------------
 
@@ -122,16 +92,13 @@ class SwarmCluster(EngineCluster):
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
-        return self._machines_instance.pool.answers.waiting if self._machines_instance is not None else ()
+        return self._logins.waiting
 
     def map(self, mappings: Mapping[str, NodeMapping]) -> None:
-        self._machines.resolver.mappings = mappings
+        self._logins.map(mappings)
 
     async def test(self, node_id: str, mapping: NodeMapping) -> NodeAccessStatus:
-        node = self.snapshot.nodes.get(node_id)
-        if node is None:
-            raise Unreachable("This node is no longer in the swarm.")
-        return await self._machines.test(node, mapping)
+        return await self._logins.test(self._node(node_id), mapping)
 
     def access_status(self, node_id: str) -> NodeAccessStatus | None:
         link = self._links.get(node_id)
@@ -156,7 +123,7 @@ class SwarmCluster(EngineCluster):
 
     def retry(self) -> None:
         """Retries lost connections immediately, except those whose login was refused."""
-        for provider in self._providers_in_use():
+        for provider in self._providers:
             provider.wake()
         super().retry()
 
@@ -187,8 +154,7 @@ class SwarmCluster(EngineCluster):
         return await self.shell(node_id, ExecRequest(command=(command,), tty=False))
 
     def _may_use_sudo(self, node_id: str) -> bool:
-        link = self._links.get(node_id)
-        return link.sudo if link is not None else self._machines.sudo
+        return self._links.get(node_id, self._logins).sudo
 
     def _name_of(self, address: str) -> str:
         from backends.traffic.names import resolve
@@ -211,12 +177,9 @@ class SwarmCluster(EngineCluster):
             async with asyncio.timeout(3):
                 if self._connector is not None:
                     await self._connector.aclose()
-                await asyncio.gather(*(provider.aclose() for provider in self._providers_in_use()))
+                await asyncio.gather(*(provider.aclose() for provider in self._providers))
         except TimeoutError:
             _log.warning("connections to nodes did not close in time")
-
-    def _providers_in_use(self) -> list[LinkProvider]:
-        return self._providers if self._machines_instance is None else [*self._providers, self._machines_instance]
 
     def on_access_change(self) -> None:
         """Schedules a notification that the state of a link has changed.
@@ -231,12 +194,12 @@ class SwarmCluster(EngineCluster):
         self._store.notify(Changes(links=True))
 
     def host_connector(self) -> HostConnector:
-        from backends.joining.over_ssh import SshHostConnector
+        from backends.joining.connector import LinkConnector
 
         if not self._connect_nodes:
             raise Unreachable("Other hosts cannot be reached: SSH is off.")
         if self._connector is None:
-            self._connector = SshHostConnector(self, self._machines, self._engine_for)
+            self._connector = LinkConnector(self, self._logins, self._engine_for)
         return self._connector
 
     # -- nodes joining and leaving ----------------------------------------------------------------------
@@ -272,12 +235,17 @@ class SwarmCluster(EngineCluster):
 
     def _connect(self, node: Node) -> None:
         offers = (provider.link(node, self) for provider in self._providers)
-        link = self._links[node.id] = next(filter(None, offers), None) or self._machines.link(node, self)
+        link = self._links[node.id] = next(filter(None, offers))
         if len(self._links) == _MANY_NODES:
             _relax_gc()
         self.add(node.id, self._engine_for(link))
 
     # -- connecting a single node on demand -------------------------------------------------------------
+
+    def _node(self, node_id: str) -> Node:
+        if node_id not in self.snapshot.nodes:
+            raise Unreachable("This node is no longer in the swarm.")
+        return self.snapshot.nodes[node_id]
 
     def _node_of(self, key: Key) -> str:
         snapshot = self.snapshot
@@ -318,9 +286,7 @@ class SwarmCluster(EngineCluster):
         if node_id == self.snapshot.node_id:  # empty on a plain engine
             link, engine = self.engine.link, self.snapshot.engine
         else:
-            node = self.snapshot.nodes.get(node_id)
-            if node is None:
-                raise Unreachable("This node is no longer in the swarm.")
+            node = self._node(node_id)
             if node_id not in self._links:
                 self._connect(node)
             link = self._links[node_id]
@@ -365,25 +331,13 @@ def open_swarm(
     ``first``, if given, creates the API client for that endpoint. ``engine_for`` creates all remaining clients.
     The ``providers`` are asked for each other node's link, in this order, before SSH is used.
     """
-    instances: list[Machines] = []
-
-    def machines() -> Machines:
-        if not instances:
-            from backends.machines import Machines
-
-            instances.append(Machines(questions=questions, mappings=mappings(), sudo=sudo))
-        return instances[0]
-
-    link = machines().primary_link(spec) if spec.scheme == "ssh" else transport_for(spec)
-    engine = (first or engine_for)(link)
-    cluster = SwarmCluster(
+    logins = Machines(questions=questions, mappings=mappings, sudo=sudo)
+    engine = (first or engine_for)(logins.primary_link(spec))
+    return SwarmCluster(
         engine,
-        machines=machines,
+        logins=logins,
         engine_for=engine_for,
         interest=interest,
         connect_nodes=connect_nodes,
         providers=providers,
     )
-    if instances:
-        cluster.init_ssh()
-    return cluster

@@ -83,16 +83,13 @@ class Answers:
         self._cache: dict[tuple[QuestionKind, str], str] = {}
         self._declined: set[tuple[QuestionKind, str]] = set()
         self._open: dict[tuple[QuestionKind, str], _OpenQuestion] = {}
-        self._listeners: list[Callable[[], None]] = []
+        self.on_change: Callable[[], None] = lambda: None
+        """Called whenever ``waiting`` changes."""
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
         """The unanswered login prompts in order, each with the number of logins that wait for its answer."""
         return tuple((entry.question, entry.waiters) for entry in self._open.values())
-
-    def on_change(self, listener: Callable[[], None]) -> None:
-        """Calls ``listener`` whenever the list of open prompts (``waiting``) changes."""
-        self._listeners.append(listener)
 
     def cached(self, key: tuple[QuestionKind, str]) -> str | None:
         return self._cache.get(key)
@@ -136,7 +133,7 @@ class Answers:
         if entry is None:
             entry = self._open[question.key] = _OpenQuestion(question, asyncio.create_task(self._ask(question)))
         entry.waiters += 1
-        self._notify()
+        self.on_change()
         try:
             return await asyncio.shield(entry.task)
         finally:
@@ -145,7 +142,7 @@ class Answers:
                 entry.task.cancel()
                 if self._open.get(question.key) is entry:
                     del self._open[question.key]  # remove it now, so that the next caller prompts again
-            self._notify()
+            self.on_change()
 
     async def _ask(self, question: Question) -> str | None:
         try:
@@ -159,15 +156,11 @@ class Answers:
             entry = self._open.get(question.key)
             if entry is not None and entry.task is asyncio.current_task():
                 del self._open[question.key]
-            self._notify()
-
-    def _notify(self) -> None:
-        for listener in tuple(self._listeners):
-            listener()
+            self.on_change()
 
 
+@dataclass(slots=True)
 class _OpenQuestion:
-    __slots__ = ("question", "task", "waiters")
-
-    def __init__(self, question: Question, task: asyncio.Task[str | None]) -> None:
-        self.question, self.task, self.waiters = question, task, 0
+    question: Question
+    task: asyncio.Task[str | None]
+    waiters: int = 0

@@ -54,9 +54,6 @@ class LinkReport(Struct, frozen=True):
     """``SHA256:…`` of the trusted host key."""
     steps: tuple[LoginStep, ...] = ()
     problem: BackendError | None = None
-    attempt: int = 0
-    """Number of attempts since the connection was last up."""
-    next_try: float | None = None
 
 
 class NodeAccessStatus(Struct, frozen=True):

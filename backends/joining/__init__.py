@@ -1,1 +1,1 @@
-"""Joins machines to the swarm over SSH: checks them, joins them and watches them until they are ready."""
+"""Joins machines to the swarm: checks them, joins them and watches them until they are ready."""

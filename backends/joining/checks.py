@@ -12,7 +12,7 @@ from backends.joining.ports import PortResults, Probe, Reachability
 from backends.model import EngineInfo, Snapshot
 from backends.quoting import command_line
 from backends.state.wording import listing, plural
-from backends.swarm_ports import GOSSIP_PORT, MANAGER_PORT, data_path_port, manager_port
+from backends.swarm_ports import GOSSIP_PORT, MANAGER_PORT, accept_command, data_path_port, manager_port
 
 #: Clock skew in seconds that causes a warning, and the skew at which a new node certificate may not be valid yet
 #: (swarmkit backdates certificates by an hour).
@@ -116,12 +116,8 @@ def _format_error(error: BackendError) -> str:
 def _ssh(preflight: PreflightResults) -> Check:
     if preflight.problem is not None:
         short = {"HostKeyChanged": "key", "HostKeyUnknown": "key", "HostKeyRevoked": "key", "AuthRefused": "login"}
-        return Check(
-            "ssh",
-            CheckState.STOP,
-            short.get(type(preflight.problem).__name__, "none"),
-            _format_error(preflight.problem),
-        )
+        kind = type(preflight.problem).__name__
+        return Check("ssh", CheckState.STOP, short.get(kind, "none"), _format_error(preflight.problem))
     if preflight.rtt is None:
         return Check("ssh", CheckState.WAIT)
     return Check("ssh", CheckState.OK, f"{max(1, round(preflight.rtt * 1000))} ms")
@@ -140,15 +136,10 @@ def _engine(info: EngineInfo, snapshot: Snapshot) -> Check:
     versions = [node.engine_version for node in snapshot.nodes.values() if node.engine_version]
     usual = max(set(versions), key=versions.count) if versions else info.version
     if info.version != usual:
-        also = listing([n.name for n in snapshot.nodes.values() if n.engine_version == info.version], 3)
-        tail = (
-            f"; {also} {'is' if ',' not in also and ' and ' not in also else 'are'} also on that version"
-            if also
-            else ""
-        )
-        message = (
-            f"{info.version}; the swarm runs {usual} on {plural(versions.count(usual), 'node')}. It can join{tail}."
-        )
+        also = [node.name for node in snapshot.nodes.values() if node.engine_version == info.version]
+        tail = f"; {listing(also, 3)} {'is' if len(also) == 1 else 'are'} also on that version" if also else ""
+        nodes = plural(versions.count(usual), "node")
+        message = f"{info.version}; the swarm runs {usual} on {nodes}. It can join{tail}."
         return Check("engine", CheckState.WARN, short, message)
     return Check("engine", CheckState.OK, short)
 
@@ -161,27 +152,23 @@ def _membership(info: EngineInfo, snapshot: Snapshot) -> Check:
         own is not None and member.cluster_id and member.cluster_id == own.cluster_id
     ):
         return Check("swarm", CheckState.STOP, "this", "It is already a node of this swarm.")
+    leave = "docker swarm leave --force"
     if member.state == "pending":
-        message = "It is already trying to join a swarm; abort that first."
-        return Check("swarm", CheckState.STOP, "pending", message, "docker swarm leave --force")
-    if member.state == "locked":
-        return Check(
-            "swarm", CheckState.STOP, "locked", "It is a locked manager of a swarm.", "docker swarm leave --force"
-        )
-    if member.state == "error" and not member.node_id:
-        message = f"It failed to join a swarm, or cannot work as a swarm node: {member.error or 'no reason given'}."
-        return Check("swarm", CheckState.STOP, "error", message, "docker swarm leave --force")
-    managers = listing([address for _, address in member.remote_managers], 2)
-    message = f"It is in another swarm{f', managed by {managers}' if managers else ''}: {member.error or member.state}."
-    if member.control_available:
-        message += " It is a manager there: leaving may break that swarm's quorum or destroy the swarm."
-    return Check(
-        "swarm",
-        CheckState.STOP,
-        "other",
-        message,
-        f"docker swarm leave{' --force' if member.control_available else ''}",
-    )
+        short, message = "pending", "It is already trying to join a swarm; abort that first."
+    elif member.state == "locked":
+        short, message = "locked", "It is a locked manager of a swarm."
+    elif member.state == "error" and not member.node_id:
+        reason = member.error or "no reason given"
+        short, message = "error", f"It failed to join a swarm, or cannot work as a swarm node: {reason}."
+    else:
+        managers = listing([address for _, address in member.remote_managers], 2)
+        managed = f", managed by {managers}" if managers else ""
+        short, message = "other", f"It is in another swarm{managed}: {member.error or member.state}."
+        if member.control_available:
+            message += " It is a manager there: leaving may break that swarm's quorum or destroy the swarm."
+        else:
+            leave = "docker swarm leave"
+    return Check("swarm", CheckState.STOP, short, message, leave)
 
 
 def _name(info: EngineInfo, snapshot: Snapshot) -> Check:
@@ -241,13 +228,8 @@ def _modules(facts: Facts) -> Check:
     }
     effects = listing([effect_of[name] for name in facts.missing if name in effect_of], 3)
     names = listing(facts.missing, 3)
-    return Check(
-        "modules",
-        CheckState.WARN,
-        names,
-        f"Its kernel lacks {names}: {effects}.",
-        command_line("modprobe -a" if len(facts.missing) > 1 else "modprobe", *facts.missing),
-    )
+    fix = command_line("modprobe -a" if len(facts.missing) > 1 else "modprobe", *facts.missing)
+    return Check("modules", CheckState.WARN, names, f"Its kernel lacks {names}: {effects}.", fix)
 
 
 def _port(ports: PortResults, port: int, protocol: str, role: str) -> Check:
@@ -263,18 +245,12 @@ def _port(ports: PortResults, port: int, protocol: str, role: str) -> Check:
     if managers and role == "worker":
         # Only managers are connected to on this port; it matters once the worker is promoted.
         probes = [p for p in probes if not p.inbound] or probes
-    inbound_failures = [p for p in probes if p.inbound and p.result is Reachability.NO]
-    outbound_failures = [p for p in probes if not p.inbound and p.result is Reachability.NO]
-    if inbound_failures or outbound_failures:
-        arrow = "⇄" if inbound_failures and outbound_failures else "→" if inbound_failures else "←"
-        fix = _allow_command(inbound_failures[0].port, protocol) if inbound_failures else ""
-        return Check(
-            id,
-            CheckState.FAIL,
-            arrow,
-            " ".join(_describe_failures(protocol, probes, inbound_failures, outbound_failures)),
-            fix,
-        )
+    inbound = [p for p in probes if p.inbound and p.result is Reachability.NO]
+    outbound = [p for p in probes if not p.inbound and p.result is Reachability.NO]
+    if inbound or outbound:
+        arrow = "⇄" if inbound and outbound else "→" if inbound else "←"
+        fix = accept_command(f"{inbound[0].port} {protocol}") if inbound else ""
+        return Check(id, CheckState.FAIL, arrow, " ".join(_describe_failures(protocol, probes, inbound, outbound)), fix)
     if not probes:
         return Check(id, CheckState.UNKNOWN, "", "Not tested: no swarm node could run the test.")
     unknown = [p for p in probes if p.result is Reachability.UNKNOWN]
@@ -296,35 +272,22 @@ def _untested(probes: Sequence[Probe]) -> str:
 
 
 def _describe_failures(
-    protocol: str, probes: Sequence[Probe], inbound_failures: Sequence[Probe], outbound_failures: Sequence[Probe]
+    protocol: str, probes: Sequence[Probe], inbound: Sequence[Probe], outbound: Sequence[Probe]
 ) -> Iterator[str]:
+    """Yields sentences about the failed ones among ``probes``, which are given by direction."""
     verb = "No packets arrive" if protocol == "udp" else "No connection"
-    if inbound_failures:
+    if inbound:
         tested = sum(1 for p in probes if p.inbound and p.result is not Reachability.UNKNOWN)
-        sources = (
-            f"any of {plural(tested, 'node')}"
-            if len(inbound_failures) == tested and tested > 1
-            else listing([p.node for p in inbound_failures], 3)
-        )
-        yield f"{verb} from {sources} to the new node ({inbound_failures[0].note})."
-    if outbound_failures:
-        yield (
-            f"{verb} from the new node to {listing([p.node for p in outbound_failures], 3)} "
-            f"({outbound_failures[0].note})."
-        )
-    if (
-        inbound_failures
-        and not outbound_failures
-        and any(p.result is Reachability.YES for p in probes if not p.inbound)
-    ):
+        everyone = len(inbound) == tested and tested > 1
+        sources = f"any of {plural(tested, 'node')}" if everyone else listing([p.node for p in inbound], 3)
+        yield f"{verb} from {sources} to the new node ({inbound[0].note})."
+    if outbound:
+        yield f"{verb} from the new node to {listing([p.node for p in outbound], 3)} ({outbound[0].note})."
+    if not outbound and any(p.result is Reachability.YES for p in probes if not p.inbound):
         yield "The other direction works: check the firewall on or in front of the new node."
-    elif outbound_failures and not inbound_failures:
-        where = outbound_failures[0].node if len(outbound_failures) == 1 else "the nodes"
+    elif not inbound:
+        where = outbound[0].node if len(outbound) == 1 else "the nodes"
         yield f"Check the firewall on {where}, or the outbound rules on the new node."
-
-
-def _allow_command(port: int, protocol: str) -> str:
-    return command_line("iptables -I INPUT -p", protocol, "--dport", port, "-j", "ACCEPT")
 
 
 def _managers(snapshot: Snapshot, other_managers: int) -> Iterator[Check]:

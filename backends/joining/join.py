@@ -17,7 +17,7 @@ from backends.cluster_api import Cluster, JoinTarget
 from backends.errors import BackendError
 from backends.joining.preflight import join_address
 from backends.joining.sender import RemoteChangeSender
-from backends.model import Changes, Node
+from backends.model import Kind, Network, Node
 from backends.quoting import over_ssh
 from backends.state.feed.clock import Clock, SystemClock
 
@@ -101,37 +101,30 @@ class JoinOperation:
         try:
             token = await _token(self.cluster.engine, role)
         except BackendError as error:
-            self._refused(str(error), error.hint, error.original)
+            self._enter(JoinPhase.REFUSED, str(error), error.hint, error.original)
             return self.progress
         self._update(done="token")
         if not remote:
-            self._refused("The advertise address of this manager is unknown.", "docker swarm init --advertise-addr")
+            message = "The advertise address of this manager is unknown."
+            self._enter(JoinPhase.REFUSED, message, "docker swarm init --advertise-addr")
             return self.progress
         request = join_request(remote, token, self.advertise)
         where = self.target.login
         self._update(remote=remote, command=over_ssh([where], redacted_line(request)))
         outcome = await self.sender.send(request, self.target.engine, where)
-        await self._handle_outcome(outcome)
-        return self.progress
-
-    async def _handle_outcome(self, outcome: Outcome) -> None:
         engine_error = outcome.error.original if outcome.error is not None else ""
         if outcome.state is OutcomeState.DONE:
             self._update(done="join")
             await self.follow()
         elif outcome.state is OutcomeState.UNKNOWN:
-            self._update(
-                done="join",
-                phase=JoinPhase.PENDING,
-                message=outcome.message,
-                hint=outcome.hint,
-                engine_error=engine_error,
-            )
+            self._enter(JoinPhase.PENDING, outcome.message, outcome.hint, engine_error, done="join")
         else:
-            self._refused(outcome.message, outcome.hint, engine_error)
+            self._enter(JoinPhase.REFUSED, outcome.message, outcome.hint, engine_error)
+        return self.progress
 
-    def _refused(self, message: str, hint: str = "", engine_error: str = "") -> None:
-        self._update(phase=JoinPhase.REFUSED, message=message, hint=hint, engine_error=engine_error)
+    def _enter(self, phase: JoinPhase, message: str, hint: str = "", engine_error: str = "", done: str = "") -> None:
+        """Moves on to ``phase``, and replaces all that was said about the previous one."""
+        self._update(done=done, phase=phase, message=message, hint=hint, engine_error=engine_error)
 
     async def follow(self) -> None:
         """Waits until a node that has joined is ready and has its networks. Updates ``progress`` along the way.
@@ -149,12 +142,7 @@ class JoinOperation:
         if await self._networks():
             self._update(done="networks")
         took = self.clock.time() - self.progress.started_at
-        self._update(
-            phase=JoinPhase.JOINED,
-            message=f"{node.name} is ready as a {node.role}, in {took:.1f} s.",
-            hint="",
-            engine_error="",
-        )
+        self._enter(JoinPhase.JOINED, f"{node.name} is ready as a {node.role}, in {took:.1f} s.")
 
     async def poll(self) -> bool:
         """Polls the engine's swarm state; returns whether the machine has joined."""
@@ -171,7 +159,7 @@ class JoinOperation:
                 )
             elif member.state == "error":
                 message = f"{self.target.login} has not joined, and its engine has stopped trying."
-                self._update(phase=JoinPhase.GAVE_UP, message=message, hint="", engine_error=member.error)
+                self._enter(JoinPhase.GAVE_UP, message, engine_error=member.error)
             elif self.progress.phase is JoinPhase.RUNNING:
                 self._update(
                     phase=JoinPhase.PENDING, message=member.error or "It is not in the swarm yet, but still trying."
@@ -183,11 +171,7 @@ class JoinOperation:
     async def _ready(self, node_id: str) -> Node | None:
         """Waits until the managers report the node as ready; returns ``None`` on timeout."""
         changed = asyncio.Event()
-
-        def listen(_: Changes) -> None:
-            changed.set()
-
-        unsubscribe = self.cluster.subscribe(listen)
+        unsubscribe = self.cluster.subscribe(lambda _: changed.set())
         try:
             async with asyncio.timeout(_READY_TIMEOUT):
                 while True:
@@ -202,21 +186,14 @@ class JoinOperation:
             unsubscribe()
 
     async def _networks(self) -> bool:
-        """Waits for ``ingress`` and ``docker_gwbridge`` to appear on the new node; returns ``False`` on timeout or
-        error.
-        """
+        """Waits for ``ingress`` and ``docker_gwbridge`` to appear on the new node; returns whether they did."""
         deadline = self.clock.monotonic() + _NETWORKS_TIMEOUT
         while True:
             try:
-                networks = await self.target.engine.call("GET", "/networks")
+                networks = await self.target.engine.list(Kind.NETWORK)
             except BackendError:
                 return False
-            names = (
-                {str(entry.get("Name")) for entry in networks if isinstance(entry, dict)}
-                if isinstance(networks, list)
-                else set()
-            )
-            if {"ingress", "docker_gwbridge"} <= names:
+            if {"ingress", "docker_gwbridge"} <= {one.name for one in networks if isinstance(one, Network)}:
                 return True
             if self.clock.monotonic() > deadline:
                 return False
@@ -227,12 +204,7 @@ class JoinOperation:
         leave = SwarmLeave(options=OptionSet((("force", ("true",)),)))
         outcome = await self.sender.send(leave, self.target.engine, self.target.login)
         if outcome.state is OutcomeState.DONE:
-            self._update(
-                phase=JoinPhase.ENDED,
-                message="The join was aborted; the engine is standalone.",
-                hint="",
-                engine_error="",
-            )
+            self._enter(JoinPhase.ENDED, "The join was aborted; the engine is standalone.")
         else:
             self._update(message=outcome.message, hint=outcome.hint)
         return outcome

@@ -7,8 +7,9 @@ dnet-tui exits.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from dataclasses import dataclass, replace
+from typing import Any
 
 from backends.cluster_api import Cluster, HostConnector, JoinTarget
 from backends.errors import BackendError
@@ -132,7 +133,7 @@ class JoinQueue:
         """Sets whether a queued machine will join as ``worker`` or ``manager``. Ignored once its join has started."""
         row = self._rows.get(id)
         if row is not None and row.progress is None:
-            self._put(replace(row, role=role))
+            self._update(id, role=role)
 
     async def remove(self, id: int) -> None:
         """Removes a machine from the queue of machines to add to the swarm.
@@ -158,7 +159,7 @@ class JoinQueue:
         row = self._rows.get(id)
         if row is None or row.status in ("joining", "pending", "gave up"):
             return
-        self._put(replace(row, checking=True, progress=None, preflight=PreflightResults(), since=self._clock.time()))
+        self._update(id, checking=True, progress=None, preflight=_NO_RESULTS, since=self._clock.time())
         self._start_task(id, self._run_preflight(id, again))
 
     def join(self, id: int) -> None:
@@ -170,7 +171,7 @@ class JoinQueue:
         if row is None or row.status in ("joining", "joined", "pending", "gave up"):
             return
         if row.checking:
-            self._put(replace(row, join_when_ready=not row.join_when_ready))
+            self._update(id, join_when_ready=not row.join_when_ready)
             return
         self._start_task(id, self._join(id))
 
@@ -196,28 +197,28 @@ class JoinQueue:
             row, checks=evaluate(row.preflight, row.role, self._cluster.snapshot, other_managers=max(0, other_managers))
         )
 
-    def _put(self, row: JoinCandidate) -> None:
-        if row.id in self._rows:
-            self._rows[row.id] = row
+    def _update(self, id: int, **changes: Any) -> None:
+        """Changes a row, unless it has been removed."""
+        if id in self._rows:
+            self._rows[id] = replace(self._rows[id], **changes)
             self.on_change()
 
-    def _start_task(self, id: int, work: object) -> None:
+    def _start_task(self, id: int, work: Coroutine[object, object, None]) -> None:
         previous = self._tasks.get(id)
         if previous is not None:
             previous.cancel()
-        self._tasks[id] = asyncio.ensure_future(work)  # type: ignore[call-overload]
+        self._tasks[id] = asyncio.create_task(work)
 
     async def _run_preflight(self, id: int, again: bool) -> None:
         def on_update(results: PreflightResults) -> None:
-            if id in self._rows:
-                self._put(replace(self._rows[id], preflight=results))
+            self._update(id, preflight=results)
 
         preflight = await run_preflight(self._targets[id], self._cluster, self._connector, on_update, again=again)
         row = self.row(id)
         if row is None:
             return
         ready = replace(self._with_checks(row, 0), checking=False)
-        self._put(replace(self._rows[id], preflight=preflight, checking=False, join_when_ready=False))
+        self._update(id, preflight=preflight, checking=False, join_when_ready=False)
         if row.join_when_ready and ready.status == "ready":
             await self._join(id)
 
@@ -230,27 +231,23 @@ class JoinQueue:
             self._connector.remember(row.preflight.engine.name, row.text)
 
         def on_progress(progress: JoinProgress) -> None:
-            if id in self._rows:
-                self._put(replace(self._rows[id], progress=progress))
+            self._update(id, progress=progress)
 
         uplink = row.preflight.facts.uplink if row.preflight.facts is not None else ""
         joining = JoinOperation(self._targets[id], self._cluster, self._sender, on_progress, uplink, self._clock)
         self._joins[id] = joining
         try:
-            progress = await joining.run(row.role)
+            await joining.run(row.role)
         except (BackendError, OSError) as error:
             on_progress(JoinProgress(row.role, JoinPhase.REFUSED, message=str(error), hint=getattr(error, "hint", "")))
             return
         # An engine that gave up tries again after a restart.
         unresolved = (JoinPhase.PENDING, JoinPhase.GAVE_UP)
-        while progress.phase in unresolved:
-            await joining.poll()
-            progress = joining.progress
-            if progress.phase in unresolved:
-                await self._clock.sleep(POLL_INTERVAL)
-            elif progress.phase is JoinPhase.RUNNING:
+        while joining.progress.phase in unresolved:
+            if await joining.poll():
                 await joining.follow()
-                progress = joining.progress
+            elif joining.progress.phase in unresolved:
+                await self._clock.sleep(POLL_INTERVAL)
 
     async def _abort(self, joining: JoinOperation) -> None:
         try:

@@ -9,6 +9,8 @@ from dataclasses import dataclass, replace
 
 from backends.access.names import is_address
 from backends.cluster_api import Machine
+from backends.on_node.procfs import socket_rows
+from backends.on_node.tables import parse_endpoint
 
 #: Seconds that a machine may take to report its facts.
 _TIMEOUT = 15.0
@@ -35,6 +37,7 @@ class Facts:
     udp: frozenset[int] | None = None
 
 
+#: The socket tables come last, because long output is cut off. Of the TCP sockets, only listeners (0A) are sent.
 _SCRIPT = """
 cd /
 say() { printf '%s=%s\\n' "$1" "$2"; }
@@ -43,10 +46,10 @@ for m in MODULES; do
   if [ -d /sys/module/$m ] || grep -qs "/$m.ko" "/lib/modules/$(uname -r)/modules.builtin" ||
      PATH=$PATH:/sbin:/usr/sbin modprobe -nq $m 2>/dev/null; then :; else say missing $m; fi
 done
-say tcp "$(awk '$4=="0A"{sub(/.*:/,"",$2); printf "%s ",$2}' /proc/net/tcp /proc/net/tcp6 2>/dev/null)"
-say udp "$(awk '$2~/:/{sub(/.*:/,"",$2); printf "%s ",$2}' /proc/net/udp /proc/net/udp6 2>/dev/null)"
 export PATH=$PATH:/sbin:/usr/sbin
 [ -n "TO" ] && say uplink "$(ip -o route get TO 2>/dev/null | sed -n 's/.* src \\([^ ]*\\).*/\\1/p' | head -n1)"
+grep -hs ' 0A ' /proc/net/tcp /proc/net/tcp6 | sed 's/^/tcp=/'
+cat /proc/net/udp /proc/net/udp6 2>/dev/null | sed 's/^/udp=/'
 """
 
 
@@ -56,7 +59,8 @@ async def fetch_facts(machine: Machine, *, towards: str = "") -> Facts:
     If ``towards`` is an IP address, the result includes the source address that the machine uses to reach it. Raises
     ``BackendError``.
     """
-    script = _SCRIPT.replace("MODULES", " ".join(MODULES)).replace("TO", towards if _is_shell_safe(towards) else "")
+    shell_safe = is_address(towards) and "%" not in towards
+    script = _SCRIPT.replace("MODULES", " ".join(MODULES)).replace("TO", towards if shell_safe else "")
     done = await machine.run(f"sh -c {shlex.quote(script)}", limit=_TIMEOUT)
     facts = read_facts(done.stdout.decode("utf-8", "replace"))
     before, started_at = asyncio.get_running_loop().time(), time.time()
@@ -73,29 +77,17 @@ def read_facts(text: str) -> Facts:
     """Parses a machine's system information from the ``name=value`` lines printed by the script ``_SCRIPT``."""
     lines = [line.partition("=")[::2] for line in text.splitlines() if "=" in line]
     values = dict(lines)
-    tcp = _ports(values.get("tcp"))
+
+    def ports(protocol: str) -> frozenset[int]:
+        table = "".join(f"{value}\n" for name, value in lines if name == protocol)
+        return frozenset(parse_endpoint(local)[1] for local, *_ in socket_rows(table))
+
+    tcp = ports("tcp") or None
     return Facts(
         bash=values.get("bash", ""),
         missing=tuple(value for name, value in lines if name == "missing"),
         uplink=values.get("uplink", ""),
         tcp=tcp,
         # Either list may be empty, but if one can be read, so can the other.
-        udp=_ports(values.get("udp")) or (frozenset() if tcp is not None else None),
+        udp=ports("udp") or (frozenset() if tcp is not None else None),
     )
-
-
-def _ports(text: str | None) -> frozenset[int] | None:
-    """Parses a list of hexadecimal port numbers taken from ``/proc/net``.
-
-    Returns ``None`` if ``text`` is malformed. Also returns ``None`` if it is empty, which means that ``/proc/net``
-    could not be read.
-    """
-    try:
-        return frozenset(int(word, 16) for word in (text or "").split()) or None
-    except ValueError:
-        return None
-
-
-def _is_shell_safe(text: str) -> bool:
-    """Returns whether ``text`` is an IP address that needs no shell quoting."""
-    return is_address(text) and "%" not in text

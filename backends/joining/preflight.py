@@ -44,9 +44,10 @@ async def run_preflight(
         machine = await target.open(again=again)
     except BackendError as error:
         machine = await target.machine()
-        update(**({"problem": error} if machine is None else {"engine_problem": error}))
         if machine is None:
+            update(problem=error)
             return results
+        update(engine_problem=error)
     loop = asyncio.get_running_loop()
     try:
         started = loop.time()
@@ -55,21 +56,20 @@ async def run_preflight(
         if results.engine_problem is None:
             update(engine=await target.engine.info())
     except BackendError as error:
-        update(**({"problem": error} if results.rtt is None else {"engine_problem": error}))
         if results.rtt is None:
+            update(problem=error)
             return results
+        update(engine_problem=error)
     snapshot = cluster.snapshot
-    towards = manager_host(snapshot)
-    facts, manager_facts = await asyncio.gather(
-        _facts(machine, towards), _facts_of(connector.machine(snapshot.node_id))
-    )
+    manager = connector.machine(snapshot.node_id)
+    facts, manager_facts = await asyncio.gather(_facts(machine, manager_host(snapshot)), _facts(manager))
     ahead = None
     if facts is not None and facts.ahead is not None and manager_facts is not None and manager_facts.ahead is not None:
         ahead = facts.ahead - manager_facts.ahead
     update(facts=facts or Facts(), ahead=ahead)
     if results.engine is None:
         return results
-    address = (facts.uplink if facts is not None else "") or reachable_address(_host(target.login))
+    address = (facts.uplink if facts is not None else "") or reachable_address(target.login.rpartition("@")[2])
     candidate = PortEnd(target.login, address, machine, facts)
     ends = await asyncio.gather(*(_end(node, connector, manager_facts, snapshot) for node in nodes_to_try(snapshot)))
     update(ports=await check_ports(candidate, ends, data_port=data_path_port(snapshot)))
@@ -113,20 +113,12 @@ async def _end(node: Node, connector: HostConnector, manager_facts: Facts | None
     manager = manager_port(node) if node.manager is not None else 0
     if isinstance(machine, str):
         return PortEnd(node.name, address_of(node), None, manager_port=manager, reason=machine)
-    facts = manager_facts if node.id == snapshot.node_id else await _facts(machine, "")
+    facts = manager_facts if node.id == snapshot.node_id else await _facts(machine)
     return PortEnd(node.name, address_of(node), machine, facts, manager)
 
 
-async def _facts(machine: Machine, towards: str) -> Facts | None:
+async def _facts(machine: Machine | str, towards: str = "") -> Facts | None:
     try:
-        return await fetch_facts(machine, towards=towards)
+        return None if isinstance(machine, str) else await fetch_facts(machine, towards=towards)
     except BackendError:
         return None
-
-
-async def _facts_of(machine: Machine | str) -> Facts | None:
-    return None if isinstance(machine, str) else await _facts(machine, "")
-
-
-def _host(login: str) -> str:
-    return login.rpartition("@")[2]

@@ -6,22 +6,21 @@ import asyncio
 import contextlib
 import socket
 from collections.abc import AsyncIterator, Callable, Sequence
-from typing import TYPE_CHECKING
+
+import asyncssh
+from asyncssh import SSHClientConnection, encryption, kex, mac
 
 from backends.access.names import is_address
 from backends.access.questions import Answers
 from backends.access.status import LoginStep
 from backends.access.target import SshTarget
-from backends.errors import BackendError
+from backends.errors import BackendError, HostKeyRefused
 from backends.ssh import dial, problems
 from backends.ssh.dial import Proxy
 from backends.ssh.hostkeys import KnownHosts, Trust
 from backends.ssh.keys import KeyRing
 from backends.ssh.login import Login
 from backends.ssh.offers import InputRequired
-
-if TYPE_CHECKING:
-    from asyncssh import SSHClientConnection
 
 #: Timeouts in seconds for the TCP connection, the server's greeting and the login.
 CONNECT_TIMEOUT, GREETING_TIMEOUT, LOGIN_TIMEOUT = 5.0, 8.0, 30.0
@@ -63,7 +62,7 @@ class Attempt:
         self._started = 0.0
         self._dialled = self._done = False
         self.proxy: Proxy | None = None
-        self.login = Login(target, answers, keyring, self._pause, self._on_login_start)
+        self.login = Login(target, answers, keyring, self._pause, lambda: self._set_timeout(LOGIN_TIMEOUT))
         self.addresses: tuple[str, ...] = ()
         self.steps: list[LoginStep] = []
 
@@ -115,8 +114,6 @@ class Attempt:
                 await self.proxy.finish()
 
     def _explain_error(self, error: Exception, trust: Trust | None) -> BackendError:
-        import asyncssh
-
         server_key = self.login.untrusted_key
         if isinstance(error, asyncssh.HostKeyNotVerifiable) and trust is not None:
             if server_key is not None:
@@ -149,16 +146,10 @@ class Attempt:
         sock: socket.socket | None,
         tunnel: SSHClientConnection | None,
     ) -> SSHClientConnection:
-        import asyncssh
-
         target = self._target
         indirect = sock is None or self.proxy is not None or not dial.has_user_timeout()
         interval, count = _KEEPALIVE_INDIRECT if indirect else _KEEPALIVE
-        options: dict[str, object] = {**algorithms}
-        if tunnel is not None:
-            options["tunnel"] = tunnel
-        else:
-            options["sock"] = sock
+        options: dict[str, object] = {**algorithms, **({"sock": sock} if tunnel is None else {"tunnel": tunnel})}
         connection: SSHClientConnection = await asyncssh.connect(
             target.host,
             target.port,
@@ -193,9 +184,6 @@ class Attempt:
             with contextlib.suppress(RuntimeError):  # the timeout has just expired
                 self._timeout.reschedule(asyncio.get_running_loop().time() + seconds)
 
-    def _on_login_start(self) -> None:
-        self._set_timeout(LOGIN_TIMEOUT)
-
     @contextlib.asynccontextmanager
     async def _pause(self) -> AsyncIterator[None]:
         if self._timeout is not None:
@@ -225,8 +213,6 @@ class Attempt:
         self.steps.append(LoginStep(name, ok, asyncio.get_running_loop().time() - self._started, text))
 
     def _failed_step(self, error: BackendError) -> str:
-        from backends.errors import HostKeyRefused
-
         if isinstance(error, HostKeyRefused):
             return "host key"
         return "login" if self.login.phase == "login" else "connect"
@@ -238,7 +224,6 @@ def _algorithms(target: SshTarget, trust: Trust) -> dict[str, list[str]]:
     Raises ``Unreachable`` if a configured list has no supported algorithm: falling back to the defaults would use
     algorithms that the user excluded.
     """
-    from asyncssh import encryption, kex, mac
 
     def usable(option: str, configured: Sequence[str], available: Sequence[bytes]) -> list[str]:
         # asyncssh rejects a list that contains unknown names.

@@ -51,7 +51,7 @@ class HostBlocks:
         """
         if not self._reliable or host.lower() in self._hostnames:
             return None
-        return tuple(_matches_host(patterns, host) for patterns in self._pattern_lists)
+        return tuple(matches_patterns(patterns, host) for patterns in self._pattern_lists)
 
     def hosts(self) -> tuple[str, ...]:
         """Returns the host names on the SSH config's ``Host`` lines, in order.
@@ -91,6 +91,10 @@ class HostBlocks:
             self._read(Path(path), base, depth + 1)
 
 
+def configured_hosts() -> tuple[str, ...]:
+    return HostBlocks(Path(folders.home()), None).hosts()
+
+
 def _lines(text: str) -> Iterator[tuple[str, Sequence[str]]]:
     for line in text.splitlines():
         match = _LINE.match(line)
@@ -102,7 +106,7 @@ def _lines(text: str) -> Iterator[tuple[str, Sequence[str]]]:
             yield "match", ("unreadable",)
 
 
-def _matches_host(patterns: Sequence[str], host: str) -> bool:
+def matches_patterns(patterns: Sequence[str], host: str) -> bool:
     """Returns whether ``host`` matches ssh_config host patterns, like OpenSSH's ``match_hostname``.
 
     If a negated pattern such as ``!db*`` matches, the result is false whatever the other patterns say.
@@ -117,7 +121,7 @@ def _matches_host(patterns: Sequence[str], host: str) -> bool:
     return matched
 
 
-@functools.lru_cache(maxsize=1024)
+@functools.lru_cache(maxsize=4096)
 def _pattern(text: str) -> re.Pattern[str]:
     parts = {"*": ".*", "?": "."}
     return re.compile("".join(parts.get(character, re.escape(character)) for character in text), re.DOTALL)

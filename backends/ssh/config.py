@@ -31,16 +31,8 @@ _TIMEOUT = 10.0
 _MAX_CONCURRENT = 4
 _APPLYING = re.compile(r"debug1: (?P<file>.+) line \d+: Applying options for (?P<host>.+)")
 _HASH = re.compile(r"[0-9a-f]{40}")
-#: Options that may be given several times, or hold several values.
-_LISTS = frozenset(
-    {
-        "identityfile",
-        "certificatefile",
-        "userknownhostsfile",
-        "globalknownhostsfile",
-        "revokedhostkeys",
-    }
-)
+#: Options that may be given several times.
+_LISTS = ("identityfile", "certificatefile", "revokedhostkeys")
 
 
 class BrokenConfig(Unreachable):
@@ -79,7 +71,8 @@ class SshConfig:
 
         ``file`` is a config file to use, as with ``ssh -F``.
         """
-        self._home = home or Path(folders.home())
+        self.home = home or Path(folders.home())
+        """Directory that ``~`` expands to."""
         self._file = file
         self._program = program
         self._which = functools.cache(shutil.which)
@@ -88,11 +81,6 @@ class SshConfig:
         self._by_signature: dict[tuple[tuple[bool, ...], str, int], SshSettings] = {}
         """Cached settings, shared by all hosts that match the same ``Host`` blocks."""
         self._gate = asyncio.Semaphore(_MAX_CONCURRENT)
-
-    @property
-    def home(self) -> Path:
-        """Directory that ``~`` expands to."""
-        return self._home
 
     def forget(self) -> None:
         """Clears the cached SSH configuration, so that edits to the config files take effect."""
@@ -118,7 +106,7 @@ class SshConfig:
 
     async def _from_ssh(self, program: str, host: str, user: str, port: int) -> SshSettings:
         if self._blocks is None:
-            self._blocks = HostBlocks(_ssh_home(self._home), self._file)
+            self._blocks = HostBlocks(_ssh_home(self.home), self._file)
         blocks = self._blocks.signature(host)
         if blocks is None:
             return await self._run_ssh(program, host, user, port)
@@ -179,7 +167,7 @@ class SshConfig:
 
     def abbreviate(self, path: str) -> str:
         """Replaces the home directory in a path with ``~``."""
-        home = f"{self._home}{os.sep}"
+        home = f"{self.home}{os.sep}"
         return f"~{os.sep}{path.removeprefix(home)}" if path.startswith(home) else path
 
     def _config_error(self, reason: str) -> BrokenConfig:
@@ -193,7 +181,7 @@ class SshConfig:
 
     async def _read(self, host: str, user: str, port: int) -> SshSettings:
         await library.load()
-        file = self._file or self._home / ".ssh" / "config"
+        file = self._file or self.home / ".ssh" / "config"
         try:
             values, matched = read_config(file, local_user(), host, user, port)
         except (OSError, ValueError) as error:

@@ -133,25 +133,19 @@ def seconds_since_received(connection: socket.socket) -> float:
     Keepalives are answered every 3 s, so a long silence means a dead connection. The kernel can take twice as long to
     notice.
     """
-    if not hasattr(socket, "TCP_INFO"):
-        return 0.0
-    try:
-        tcp_info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _LAST_RECEIVED.size)
-        data, ack = _LAST_RECEIVED.unpack(tcp_info)
-        return float(min(data, ack)) / 1000.0
-    except (OSError, struct.error):
-        return 0.0
+    return min(_tcp_info(connection, _LAST_RECEIVED)) / 1000.0
 
 
 def bytes_received(connection: socket.socket) -> int:
     """Returns the bytes received on a connection; 0 if the OS does not report it."""
-    if not hasattr(socket, "TCP_INFO"):
-        return 0
-    try:
-        tcp_info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _RECEIVED.size)
-        return int(_RECEIVED.unpack(tcp_info)[0])
-    except (OSError, struct.error):
-        return 0
+    return _tcp_info(connection, _RECEIVED)[0]
+
+
+def _tcp_info(connection: socket.socket, fields: struct.Struct) -> tuple[int, ...]:
+    if hasattr(socket, "TCP_INFO"):
+        with contextlib.suppress(OSError, struct.error):
+            return fields.unpack(connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, fields.size))
+    return (0,)
 
 
 _MAX_STDERR_BYTES = 2048

@@ -9,7 +9,6 @@ import base64
 import binascii
 import codecs
 import contextlib
-import functools
 import hashlib
 import hmac
 import itertools
@@ -24,6 +23,7 @@ from backends import own_container
 from backends.access.target import SshTarget
 from backends.errors import HostKeyChanged, HostKeyRefused, HostKeyRevoked, HostKeyUnknown, Unreachable
 from backends.quoting import command_line
+from backends.ssh.blocks import matches_patterns
 
 if TYPE_CHECKING:
     from asyncssh import SSHKey
@@ -181,11 +181,7 @@ class KnownHosts:
                 **details,
             )
         if trust.unread:
-            return HostKeyRefused(
-                _cannot_verify_message(target, trust.unread),
-                hint=_UNREADABLE_HINT,
-                **details,
-            )
+            return HostKeyRefused(_cannot_verify_message(target, trust.unread), hint=_UNREADABLE_HINT, **details)
         compare = "Check the fingerprint on that machine: ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub"
         return HostKeyUnknown(
             f"The host key of {target.key_name} is unknown: {details['fingerprint']}.",
@@ -203,7 +199,9 @@ class KnownHosts:
                 unread[f"{path}: {(error.strerror or str(error)).lower()}"] = None
                 continue
             for entry in entries:
-                if matches(entry.names, name) or (entry.marker == "revoked" and is_malformed_hash(entry.names)):
+                # There is no way to tell which host a malformed hash is for, so its revocation applies to all.
+                malformed = entry.marker == "revoked" and entry.names.startswith("|") and not _split_hash(entry.names)
+                if malformed or matches(entry.names, name):
                     yield entry
 
     def _known_as(self, target: SshTarget, server_key: SSHKey) -> tuple[str, ...]:
@@ -367,36 +365,11 @@ def matches(names: str, host: str) -> bool:
     """Returns whether the first field of a known_hosts line matches ``host`` (``name`` or ``[name]:port``)."""
     host = host.lower()
     if names.startswith("|"):
-        return _hash_matches(names, host)
+        hashed = _split_hash(names)
+        return hashed is not None and _hash_test(*hashed)(host.encode())
     if not _WILD.search(names):
         return host in names.lower().split(",")
-    matched = False
-    for pattern in names.split(","):
-        negated = pattern.startswith("!")
-        if _pattern(pattern[1:] if negated else pattern).fullmatch(host):
-            if negated:
-                return False
-            matched = True
-    return matched
-
-
-@functools.lru_cache(maxsize=4096)
-def _pattern(text: str) -> re.Pattern[str]:
-    parts = {"*": ".*", "?": "."}
-    return re.compile("".join(parts.get(character, re.escape(character)) for character in text.lower()))
-
-
-def is_malformed_hash(names: str) -> bool:
-    """Returns whether the host field of a known_hosts line looks hashed (``|1|salt|digest``) but is malformed.
-
-    There is no way to tell which host such a line is for.
-    """
-    return names.startswith("|") and _split_hash(names) is None
-
-
-def _hash_matches(names: str, host: str) -> bool:
-    hashed = _split_hash(names)
-    return hashed is not None and _hash_test(*hashed)(host.encode())
+    return matches_patterns(names.lower().split(","), host)
 
 
 def _hash_test(salt: bytes, digest: bytes) -> Callable[[bytes], bool]:

@@ -9,11 +9,11 @@ from __future__ import annotations
 import asyncio
 import base64
 import binascii
-import functools
+import contextlib
 import os
 import stat
 import struct
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
@@ -22,7 +22,7 @@ from backends.access.questions import Answers, Question, QuestionKind
 from backends.access.target import SshTarget
 
 if TYPE_CHECKING:
-    from asyncssh import SSHCertificate, SSHKey, SSHKeyPair
+    from asyncssh import SSHCertificate, SSHKey
 
 _MAGIC = b"openssh-key-v1\0"
 #: Maximum size of a key file; a private key is a few kilobytes.
@@ -167,33 +167,22 @@ def _certificates(path: str, data: bytes) -> tuple[SSHCertificate, ...]:
     """
     import asyncssh
 
-    try:
+    with contextlib.suppress(ValueError):
         return (asyncssh.import_certificate(data),)
-    except ValueError:
-        pass
-    try:
+    with contextlib.suppress(OSError, ValueError):
         return (asyncssh.read_certificate(f"{path}-cert.pub"),)
-    except (OSError, ValueError):
-        return ()
+    return ()
 
 
 def _public(path: str, data: bytes) -> SSHKey | None:
     import asyncssh
 
-    try:
-        return asyncssh.import_public_key(data)
-    except ValueError:
-        pass
-    line = public_line(data)
-    if line:
-        try:
-            return asyncssh.import_public_key(line)
-        except ValueError:
-            pass
-    try:
+    for text in (data, public_line(data).encode()):
+        with contextlib.suppress(ValueError):
+            return asyncssh.import_public_key(text)
+    with contextlib.suppress(OSError, ValueError):
         return asyncssh.read_public_key(f"{path}.pub")
-    except (OSError, ValueError):
-        return None
+    return None
 
 
 def public_line(data: bytes) -> str:
@@ -240,40 +229,3 @@ def _with_certificates(identity: Identity, extra: Sequence[SSHCertificate]) -> I
     own = [c for c in identity.certificates if not identity.public or c.key.public_data == identity.public.public_data]
     certificates = {c.public_data: c for c in (*extra, *own)}
     return replace(identity, certificates=tuple(certificates.values()))
-
-
-Sign = Callable[[bytes, bytes], Awaitable[bytes]]
-"""Callback that takes the data and a signature algorithm, and returns the signature."""
-
-
-def offer(public: SSHKey, certificate: SSHCertificate | None, sign: Sign) -> SSHKeyPair:
-    """Returns an asyncssh key pair for logging in with ``public``, without loading its private key.
-
-    ``sign`` is called only if the server accepts the key. So the user is not asked for a rejected key's passphrase.
-    """
-    return _pair_class()(public, certificate, sign)
-
-
-@functools.cache
-def _pair_class() -> Callable[[SSHKey, SSHCertificate | None, Sign], SSHKeyPair]:
-    import asyncssh
-
-    class DeferredKeyPair(asyncssh.SSHKeyPair):
-        """Key pair that signs through an async callback, so the private key is needed only at signing time.
-
-        asyncssh awaits ``sign_async`` if a key pair defines it.
-        """
-
-        _key_type = "local"
-
-        def __init__(self, public: SSHKey, certificate: SSHCertificate | None, sign: Sign) -> None:
-            algorithms = public.sig_algorithms
-            super().__init__(
-                public.algorithm, public.algorithm, algorithms, algorithms, public.public_data, None, certificate
-            )
-            self._sign = sign
-
-        async def sign_async(self, data: bytes) -> bytes:
-            return await self._sign(data, self.sig_algorithm)
-
-    return DeferredKeyPair

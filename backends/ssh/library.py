@@ -13,8 +13,8 @@ from typing import Any
 async def load() -> None:
     """Imports asyncssh on a thread, so that the UI stays responsive.
 
-    After that, ``import asyncssh`` inside a function is instant. Never import it at module level, except under
-    ``TYPE_CHECKING``.
+    After that, ``import asyncssh`` inside a function is instant. Only ``attempt``, ``login`` and ``offers`` import it
+    at module level, so they must not be imported earlier themselves.
     """
     if not _import_future().done():
         await asyncio.shield(asyncio.wrap_future(_import_future()))

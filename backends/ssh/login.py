@@ -12,17 +12,17 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import AbstractAsyncContextManager
-from typing import TYPE_CHECKING
+from dataclasses import replace
+from typing import Any
+
+from asyncssh import SSHClient, SSHClientConnection, SSHKey, SSHKeyPair
 
 from backends.access.questions import Answers, Question, QuestionKind
 from backends.access.target import SshTarget
 from backends.ssh.keys import KeyRing
 from backends.ssh.offers import InputRequired, KeyOffers, LoginRecord
-
-if TYPE_CHECKING:
-    from asyncssh import SSHClientConnection, SSHKey, SSHKeyPair
 
 #: Seconds to wait for the answer to a server prompt while the connection is open (LoginGraceTime is 120).
 PROMPT_TIMEOUT = 90.0
@@ -33,11 +33,8 @@ _CODE = re.compile(r"one.?time|otp|oath|token|code|verif", re.IGNORECASE)
 Pause = Callable[[], AbstractAsyncContextManager[None]]
 
 
-class Login:
-    """Handles the callbacks that asyncssh makes during one SSH login, such as requests for keys or passwords.
-
-    It implements the interface of ``asyncssh.SSHClient`` without inheriting from it.
-    """
+class Login(SSHClient):
+    """Handles the callbacks that asyncssh makes during one SSH login, such as requests for keys or passwords."""
 
     def __init__(
         self, target: SshTarget, answers: Answers, keyring: KeyRing, pause: Pause, on_start: Callable[[], None]
@@ -82,9 +79,6 @@ class Login:
         if self.on_lost is not None:
             self.on_lost(exc)
 
-    def debug_msg_received(self, msg: str, lang: str, always_display: bool) -> None:
-        """Ignores debug messages."""
-
     def validate_host_public_key(self, host: str, addr: str, port: int, key: SSHKey) -> bool:
         """Called by asyncssh for a host key that is not in known_hosts. Records the key and rejects it.
 
@@ -98,12 +92,6 @@ class Login:
     def validate_host_ca_key(self, host: str, addr: str, port: int, key: SSHKey) -> bool:
         """Rejects a host certificate signed by an untrusted CA."""
         return False
-
-    def auth_banner_received(self, msg: str, lang: str) -> None:
-        """Ignores the banner, which is meant for interactive logins."""
-
-    def begin_auth(self, username: str) -> None:
-        """Does nothing: this asyncssh callback is not needed."""
 
     def auth_completed(self) -> None:
         self.phase = "open"
@@ -133,16 +121,10 @@ class Login:
         self._password_sent = password is not None
         return password
 
-    def password_change_requested(self, prompt: str, lang: str) -> object:
+    def password_change_requested(self, prompt: str, lang: str) -> Any:
         """Declines to change the password."""
         self.record.withheld.append("The server requires a password change: log in once with ssh.")
         return NotImplemented
-
-    def password_changed(self) -> None:
-        """Does nothing. asyncssh calls this after an SSH password change, but dnet-tui never changes passwords."""
-
-    def password_change_failed(self) -> None:
-        """Does nothing. asyncssh never calls this, because dnet-tui never tries to change a password."""
 
     def kbdint_auth_requested(self) -> str | None:
         """Returns ``""`` to try keyboard-interactive, ``None`` to skip it."""
@@ -154,7 +136,7 @@ class Login:
         return ""
 
     async def kbdint_challenge_received(
-        self, name: str, instructions: str, lang: str, prompts: list[tuple[str, bool]]
+        self, name: str, instructions: str, lang: str, prompts: Sequence[tuple[str, bool]]
     ) -> list[str] | None:
         """Returns the answers to the SSH server's keyboard-interactive prompts, or ``None`` to give up.
 
@@ -190,15 +172,12 @@ class Login:
 
     # -- user input -------------------------------------------------------------------------------------
 
+    def _question(self, kind: QuestionKind, what: str, prompt: str) -> Question:
+        target, problem = self._target, " ".join(self.record.withheld)
+        return Question(kind=kind, what=what, wanted_by=str(target), via=target.via, prompt=prompt, problem=problem)
+
     async def _password(self, prompt: str) -> str | None:
-        question = Question(
-            kind=QuestionKind.PASSWORD,
-            what=str(self._target),
-            wanted_by=str(self._target),
-            via=self._target.via,
-            prompt=prompt,
-            problem=" ".join(self.record.withheld),
-        )
+        question = self._question(QuestionKind.PASSWORD, str(self._target), prompt)
         if self._password_tried:
             return None
         if self._target.batch or self._answers.declined(question.key):
@@ -213,16 +192,8 @@ class Login:
         return password
 
     async def _prompt(self, prompt: str, echo: bool, instruction: str) -> str | None:
-        question = Question(
-            kind=QuestionKind.PROMPT,
-            what=f"{self._target} {prompt}",
-            wanted_by=str(self._target),
-            via=self._target.via,
-            prompt=prompt,
-            instruction=instruction,
-            echo=echo,
-            problem=" ".join(self.record.withheld),
-        )
+        question = self._question(QuestionKind.PROMPT, f"{self._target} {prompt}", prompt)
+        question = replace(question, instruction=instruction, echo=echo)
         if self._target.batch or self._answers.declined(question.key):
             self.record.withheld.append(f"The prompt from {self._target} was not answered.")
             return None

@@ -9,13 +9,12 @@ import asyncio
 import copy
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+
+import asyncssh
+from asyncssh import SSHAgentClient, SSHCertificate, SSHKey, SSHKeyPair
 
 from backends.access.target import SshTarget
-from backends.ssh.keys import Identity, KeyRing, offer
-
-if TYPE_CHECKING:
-    from asyncssh import SSHAgentClient, SSHKeyPair
+from backends.ssh.keys import Identity, KeyRing
 
 #: Seconds in which an agent must list its keys.
 _AGENT_TIMEOUT = 5.0
@@ -49,6 +48,26 @@ class LoginRecord:
     """Paths of keys whose passphrase was not given."""
 
 
+class _DeferredKeyPair(SSHKeyPair):
+    """Offers ``public`` without its private key. ``sign`` takes the data and a signature algorithm.
+
+    asyncssh awaits ``sign_async`` only if the server accepts the key. So the user is not asked for a rejected key's
+    passphrase.
+    """
+
+    _key_type = "local"
+
+    def __init__(
+        self, public: SSHKey, certificate: SSHCertificate | None, sign: Callable[[bytes, bytes], Awaitable[bytes]]
+    ) -> None:
+        names = public.sig_algorithms
+        super().__init__(public.algorithm, public.algorithm, names, names, public.public_data, None, certificate)
+        self._sign = sign
+
+    async def sign_async(self, data: bytes) -> bytes:
+        return await self._sign(data, self.sig_algorithm)
+
+
 class KeyOffers:
     def __init__(self, target: SshTarget, keyring: KeyRing, record: LoginRecord) -> None:
         self._target, self._keyring, self._record = target, keyring, record
@@ -80,8 +99,6 @@ class KeyOffers:
         """
         if not self._target.agent:
             return []
-        import asyncssh
-
         try:
             async with asyncio.timeout(_AGENT_TIMEOUT):
                 self._agent = await asyncssh.connect_agent(self._target.agent)
@@ -156,8 +173,8 @@ class KeyOffers:
         if public is None:
             return []
         self._record.tried.append(f"key {identity.path}")
-        pairs = [offer(public, certificate, sign_certified) for certificate in identity.certificates]
-        return [*pairs, offer(public, None, sign)]
+        pairs = [_DeferredKeyPair(public, certificate, sign_certified) for certificate in identity.certificates]
+        return [*pairs, _DeferredKeyPair(public, None, sign)]
 
     def _passphrase_required(self, identity: Identity) -> InputRequired:
         return InputRequired(f"the passphrase of {identity.path}", lambda: self._keyring.unlock(identity, self._target))

@@ -15,18 +15,17 @@ from backends.access.status import LinkPhase, LinkReport, LoginStep
 from backends.access.target import SshTarget, hop_target
 from backends.errors import BackendError, Disconnected, HostKeyUnknown, Unreachable
 from backends.ssh import dial, library, problems
-from backends.ssh.attempt import Attempt
 from backends.ssh.hostkeys import KnownHosts
 from backends.ssh.keys import KeyRing
-from backends.ssh.login import Login
-from backends.ssh.offers import InputRequired
 from backends.ssh.refusals import HostKeyPrompter, Refusals
 from backends.ssh.sessions import Sessions
 
 if TYPE_CHECKING:
     from asyncssh import SSHClientConnection
 
+    from backends.ssh.attempt import Attempt
     from backends.ssh.dial import Proxy
+    from backends.ssh.login import Login
 
 
 #: Seconds between reconnect attempts; the last value repeats. Since an attempt takes at most 2.5 s, a restored link
@@ -80,10 +79,7 @@ class SshLink:
                 return self._connection
             refusal = self._pool.refusals.get(self.target)
             if refusal is None:
-                if self._opening is None:
-                    self._opening = asyncio.create_task(self._open(), name=f"ssh {self.target}")
-                    self._opening.add_done_callback(self._on_open_done)
-                opening = self._opening
+                opening = self._start_opening()
                 try:
                     return await asyncio.shield(opening)
                 except asyncio.CancelledError:
@@ -153,8 +149,17 @@ class SshLink:
 
     # -- internals --------------------------------------------------------------------------------------
 
-    async def _open(self, quick: bool = False) -> SSHClientConnection:
+    def _start_opening(self, quick: bool = False) -> asyncio.Task[SSHClientConnection]:
+        """Returns the connection attempt that is running, after starting one if necessary."""
+        if self._opening is None:
+            self._opening = asyncio.create_task(self._open(quick), name=f"ssh {self.target}")
+            self._opening.add_done_callback(self._on_open_done)
+        return self._opening
+
+    async def _open(self, quick: bool) -> SSHClientConnection:
         await library.load()
+        from backends.ssh.offers import InputRequired
+
         async with contextlib.AsyncExitStack() as stack:
             tunnel = None
             if self.target.jump:
@@ -169,14 +174,16 @@ class SshLink:
             while True:
                 attempt = self._attempt(quick)
                 try:
-                    self._update_report(phase=LinkPhase.OPENING, attempt=self.report.attempt + 1, next_try=None)
+                    self._update_report(phase=LinkPhase.OPENING)
                     connection = await attempt.connect(tunnel)
                     break
                 except InputRequired as required:
                     self._update_report(phase=LinkPhase.ASKING)
                     await required.wait()
                 except BackendError as error:
-                    self._record_server_info(attempt)
+                    self.addresses = attempt.addresses or self.addresses
+                    if attempt.login.server:
+                        self._update_report(server=attempt.login.server)
                     self._on_failed(error, tuple(attempt.steps))
                     raise
             if connection.is_closed():
@@ -187,6 +194,8 @@ class SshLink:
         return connection
 
     def _attempt(self, quick: bool) -> Attempt:
+        from backends.ssh.attempt import Attempt
+
         attempt = Attempt(
             self.target,
             answers=self._pool.answers,
@@ -220,14 +229,7 @@ class SshLink:
             fingerprint=key.get_fingerprint() if key is not None else "",
             steps=tuple(attempt.steps),
             problem=None,
-            attempt=0,
-            next_try=None,
         )
-
-    def _record_server_info(self, attempt: Attempt) -> None:
-        self.addresses = attempt.addresses or self.addresses
-        if attempt.login.server:
-            self._update_report(server=attempt.login.server)
 
     def _on_failed(self, error: BackendError, steps: tuple[LoginStep, ...], *, of_hop: bool = False) -> None:
         refused = self._pool.refusals.record(self.target, error, of_hop=of_hop)
@@ -251,7 +253,7 @@ class SshLink:
             self._update_report(phase=LinkPhase.REFUSED)
         if not trusted:
             raise unknown.with_traceback(None)
-        self._pool.refusals.drop(self.target)
+        self._pool.refusals.pop(self.target, None)
 
     def _on_lost(self, login: Login, error: Exception | None) -> None:
         """Called by asyncssh when a connection ends. Ignores connections that were never established."""
@@ -268,23 +270,16 @@ class SshLink:
         """Retries connecting until it succeeds, the login or host key is rejected, or nobody needs the connection."""
         tries = 0
         await self._release_tunnel()
-        while self.holders and self._connection is None and not self._closed and not self._is_refused():
+        while self.holders and self._connection is None and not self._closed and self.target not in self._pool.refusals:
             pause = BACKOFF[min(tries, len(BACKOFF) - 1)]
-            self._update_report(next_try=time.time() + pause)
             self._wake.clear()
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(pause):
                     await self._wake.wait()
             tries += 1
-            if self._opening is None and self._connection is None:
-                self._opening = asyncio.create_task(self._open(quick=True), name=f"ssh {self.target}")
-                self._opening.add_done_callback(self._on_open_done)
-            if self._opening is not None:
+            if self._connection is None:
                 with contextlib.suppress(BackendError):
-                    await asyncio.shield(self._opening)
-
-    def _is_refused(self) -> bool:
-        return self._pool.refusals.get(self.target) is not None
+                    await asyncio.shield(self._start_opening(quick=True))
 
     async def _release_tunnel(self) -> None:
         """Cleans up after a closed connection: releases its jump host, or terminates its ``ProxyCommand``."""
@@ -332,20 +327,7 @@ class SshPool:
         self.host_key_prompter = HostKeyPrompter(self.answers, self.known_hosts)
         self.refusals = Refusals()
         self._links: dict[SshTarget, SshLink] = {}
-        self._listeners: list[Callable[[], None]] = []
         self._check_timer: asyncio.TimerHandle | None = None
-
-    @property
-    def reports(self) -> tuple[LinkReport, ...]:
-        """State of each connection, including connections to jump hosts."""
-        return tuple(link.report for link in self._links.values())
-
-    def on_change(self, listener: Callable[[], None]) -> None:
-        """Registers ``listener`` to be called whenever an SSH connection in the pool changes state.
-
-        The listener gets no arguments; it can read the new states from ``reports``.
-        """
-        self._listeners.append(listener)
 
     @contextlib.asynccontextmanager
     async def lease(self, target: SshTarget) -> AsyncIterator[SshLink]:
@@ -356,7 +338,6 @@ class SshPool:
         link = self._links.get(target)
         if link is None:
             link = self._links[target] = SshLink(target, self)
-            link.on_change(self._notify)
         link.holders += 1
         try:
             yield link
@@ -365,18 +346,16 @@ class SshPool:
             if link.holders == 0 and self._links.get(target) is link:
                 del self._links[target]
                 await link.close()
-                self._notify()
 
-    def allow(self, target: SshTarget | None = None) -> None:
+    def allow(self, target: SshTarget) -> None:
         """Allows new SSH connection attempts after a rejected login or host key. Called when the user retries.
 
-        Applies to ``target`` and its jump hosts, or to all hosts if ``target`` is ``None``. Prompts that the user
-        declined may be shown again.
+        Applies to ``target`` and its jump hosts. Prompts that the user declined may be shown again.
         """
         self.answers.allow()
         self.refusals.allow(target)
         for link_target, link in tuple(self._links.items()):
-            if self.refusals.get(link_target) is None:
+            if link_target not in self.refusals:
                 link.allow_retry()
 
     def wake(self) -> None:
@@ -406,7 +385,3 @@ class SshPool:
         links, self._links = tuple(self._links.values()), {}
         self.lookups.close()
         await asyncio.gather(*(link.close() for link in links), return_exceptions=True)
-
-    def _notify(self) -> None:
-        for listener in tuple(self._listeners):
-            listener()

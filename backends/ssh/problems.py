@@ -5,13 +5,16 @@ from __future__ import annotations
 import errno
 import socket
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from backends import own_container, quoting
 from backends.access.names import format_address
 from backends.access.target import SshTarget
 from backends.errors import AuthRefused, BackendError, Disconnected, HostKeyRefused, TimedOut, Unreachable, last_address
 from backends.quoting import command_line
-from backends.ssh.login import Login
+
+if TYPE_CHECKING:
+    from backends.ssh.login import Login
 
 #: Messages of servers that end a connection because of failed logins (OpenSSH's auth.c; it has no code of its own).
 _TOO_MANY = "too many authentication failures"
@@ -52,50 +55,40 @@ def explain(
     if isinstance(error, asyncssh.PermissionDenied) or _TOO_MANY in original.lower():
         return _auth_error(target, login, original)
     if isinstance(error, asyncssh.HostKeyNotVerifiable):
+        reason = original.removesuffix(f" for host {target.host}").removesuffix(".")
         return HostKeyRefused(
-            f"The host certificate of {target.key_name} cannot be trusted: {_reason(original, target)}.",
+            f"The host certificate of {target.key_name} cannot be trusted: {reason}.",
             hint="Check @cert-authority in known_hosts, and that the certificate names this host and has not expired.",
             original=original,
         )
     if isinstance(error, TimeoutError) and not isinstance(error, asyncssh.Error):
-        return _timed_out(target, original, login, limit)
+        message, hint = _timed_out(target, original, login, limit)
+        return TimedOut(message, hint=hint, original="" if original == "name" else original)
     if isinstance(error, socket.gaierror):
-        return Unreachable(
-            f"The name {target.host} cannot be resolved.",
-            hint="Set the node's address in its SSH settings, or a HostName in ~/.ssh/config.",
-            original=original,
-        )
-    if isinstance(error, asyncssh.KeyExchangeFailed):
-        return Unreachable(
-            f"{where} and dnet-tui have no algorithm in common: {original}.",
-            hint="An old server may need Ciphers, MACs, KexAlgorithms or HostKeyAlgorithms in ~/.ssh/config.",
-            original=original,
-        )
-    if isinstance(error, asyncssh.ChannelOpenError):
-        return _jump_refused(target, error, original)
-    if isinstance(error, ConnectionRefusedError):
-        return Unreachable(
-            f"{where} refuses connections.",
-            hint="Is sshd running there, and on this port? A port can be set in the SSH settings.",
-            original=original,
-        )
-    if isinstance(error, (asyncssh.ConnectionLost, ConnectionError)):
-        return _closed_by_peer(target, original, login, proxy_stderr)
-    if isinstance(error, OSError):
-        if error.errno in (errno.EHOSTUNREACH, errno.ENETUNREACH):
-            return Unreachable(
-                f"There is no route to {where}.",
-                hint="Are the machine and the network path to it up?",
-                original=original,
-            )
-        return Unreachable(f"{where} cannot be reached: {error.strerror or original}.", original=original)
-    if isinstance(error, asyncssh.Error):
-        return Unreachable(
-            f"No SSH connection to {where}: {error.reason or original}.",
-            hint="Is sshd listening on that port? Check its log.",
-            original=original,
-        )
-    return Unreachable(f"The connection to {where} failed: {original}.", original=original)
+        message = f"The name {target.host} cannot be resolved."
+        hint = "Set the node's address in its SSH settings, or a HostName in ~/.ssh/config."
+    elif isinstance(error, asyncssh.KeyExchangeFailed):
+        message = f"{where} and dnet-tui have no algorithm in common: {original}."
+        hint = "An old server may need Ciphers, MACs, KexAlgorithms or HostKeyAlgorithms in ~/.ssh/config."
+    elif isinstance(error, asyncssh.ChannelOpenError):
+        message = f"{target.via} cannot forward to {target.host} port {target.port}: {error.reason or original}."
+        hint = "Its sshd may not allow forwarding (AllowTcpForwarding), or it cannot reach that machine."
+    elif isinstance(error, ConnectionRefusedError):
+        message = f"{where} refuses connections."
+        hint = "Is sshd running there, and on this port? A port can be set in the SSH settings."
+    elif isinstance(error, (asyncssh.ConnectionLost, ConnectionError)):
+        message, hint = _closed_by_peer(target, login, proxy_stderr)
+        original = proxy_stderr or original
+    elif isinstance(error, OSError) and error.errno in (errno.EHOSTUNREACH, errno.ENETUNREACH):
+        message, hint = f"There is no route to {where}.", "Are the machine and the network path to it up?"
+    elif isinstance(error, OSError):
+        message, hint = f"{where} cannot be reached: {error.strerror or original}.", ""
+    elif isinstance(error, asyncssh.Error):
+        message = f"No SSH connection to {where}: {error.reason or original}."
+        hint = "Is sshd listening on that port? Check its log."
+    else:
+        message, hint = f"The connection to {where} failed: {original}.", ""
+    return Unreachable(message, hint=hint, original=original)
 
 
 def lost(target: SshTarget, error: BaseException | None) -> Disconnected:
@@ -157,61 +150,30 @@ def _ssh_args(target: SshTarget) -> list[str]:
     return [*port, format_address(target.host, 22, target.user)]
 
 
-def _timed_out(target: SshTarget, original: str, login: Login | None, limit: float) -> TimedOut:
+def _timed_out(target: SshTarget, original: str, login: Login | None, limit: float) -> tuple[str, str]:
+    """Returns a message and a hint."""
     where, seconds = describe_address(target), f"{limit:g} s"
     if original == "name":
-        return TimedOut(
-            f"The name {target.host} was not resolved within {seconds}.", hint="Is the DNS resolver responding?"
-        )
+        return f"The name {target.host} was not resolved within {seconds}.", "Is the DNS resolver responding?"
     if login is None:
-        return TimedOut(
-            f"No response from {where} within {seconds}.",
-            hint="The machine is down or unreachable, or a firewall drops the packets.",
-            original=original,
-        )
+        hint = "The machine is down or unreachable, or a firewall drops the packets."
+        return f"No response from {where} within {seconds}.", hint
     if login.phase == "greeting":
-        return TimedOut(
-            f"{where} accepts connections but never responds.",
-            hint="Its sshd is hung or overloaded, or something else listens on that port.",
-            original=original,
-        )
-    return TimedOut(
-        f"The login at {where} did not finish within {seconds}.",
-        hint="Check its sshd log for the delay.",
-        original=original,
-    )
+        hint = "Its sshd is hung or overloaded, or something else listens on that port."
+        return f"{where} accepts connections but never responds.", hint
+    return f"The login at {where} did not finish within {seconds}.", "Check its sshd log for the delay."
 
 
-def _jump_refused(target: SshTarget, error: object, original: str) -> Unreachable:
-    reason = str(getattr(error, "reason", "") or original)
-    return Unreachable(
-        f"{target.via} cannot forward to {target.host} port {target.port}: {reason}.",
-        hint="Its sshd may not allow forwarding (AllowTcpForwarding), or it cannot reach that machine.",
-        original=original,
-    )
-
-
-def _closed_by_peer(target: SshTarget, original: str, login: Login | None, proxy_stderr: str) -> Unreachable:
+def _closed_by_peer(target: SshTarget, login: Login | None, proxy_stderr: str) -> tuple[str, str]:
+    """Returns a message and a hint."""
     where = describe_address(target)
     if target.proxy_command:
-        return Unreachable(
-            f"The proxy command for {target.host} exited{f': {proxy_stderr}' if proxy_stderr else ''}.",
-            hint="See ProxyCommand in ~/.ssh/config, and run it by hand.",
-            original=proxy_stderr or original,
-        )
+        hint = "See ProxyCommand in ~/.ssh/config, and run it by hand."
+        return f"The proxy command for {target.host} exited{f': {proxy_stderr}' if proxy_stderr else ''}.", hint
     if login is not None and login.phase == "login":
-        return Unreachable(
-            f"{where} closed the connection during login.", hint="Check its sshd log.", original=original
-        )
-    return Unreachable(
+        return f"{where} closed the connection during login.", "Check its sshd log."
+    return (
         f"{where} accepts connections and closes them immediately.",
-        hint=(
-            "Its sshd may be at its limit (MaxStartups), or may have banned this address for failed logins: wait, "
-            "and check its log."
-        ),
-        original=original,
+        "Its sshd may be at its limit (MaxStartups), or may have banned this address for failed logins: wait, "
+        "and check its log.",
     )
-
-
-def _reason(original: str, target: SshTarget) -> str:
-    return original.removesuffix(f" for host {target.host}").removesuffix(".")

@@ -27,51 +27,31 @@ class Refusal:
         return isinstance(self.error, HostKeyUnknown) and not self.of_hop
 
 
-class Refusals:
-    """Remembers which SSH hosts had a login or host key rejected, so that they are not retried automatically."""
-
-    def __init__(self) -> None:
-        self._by_target: dict[SshTarget, Refusal] = {}
-
-    def get(self, target: SshTarget) -> Refusal | None:
-        """Returns the earlier SSH failure that blocks new connections to ``target``; ``None`` if there is none.
-
-        The failure is either a login that the server rejected, or a host key that dnet-tui rejected.
-        """
-        return self._by_target.get(target)
+class Refusals(dict[SshTarget, Refusal]):
+    """The SSH hosts whose login or host key was rejected, so that they are not retried automatically."""
 
     def record(self, target: SshTarget, error: BackendError, *, of_hop: bool) -> bool:
         """Remembers ``error`` if it is a rejected login or host key. Returns whether it was remembered."""
         if not isinstance(error, (AuthRefused, HostKeyRefused)):
             return False
-        self._by_target[target] = Refusal(error, of_hop)
+        self[target] = Refusal(error, of_hop)
         return True
-
-    def drop(self, target: SshTarget) -> None:
-        """Forgets that a login or host key was rejected for ``target``, so that connecting can be tried again."""
-        self._by_target.pop(target, None)
 
     def allow_through(self, hop: SshTarget) -> None:
         """Permits new connections to the hosts that were blocked because their jump host ``hop`` rejected a login.
 
         Called after a login to ``hop`` has succeeded.
         """
-        for target, refusal in tuple(self._by_target.items()):
+        for target, refusal in tuple(self.items()):
             if refusal.of_hop and target.jump and hop_target(target) == hop:
-                del self._by_target[target]
+                del self[target]
 
-    def allow(self, target: SshTarget | None) -> None:
-        """Forgets failed logins and rejected host keys, so that connecting is tried again.
-
-        Applies to ``target`` and its jump hosts, or to all hosts if ``target`` is ``None``.
-        """
-        if target is None:
-            self._by_target.clear()
-            return
+    def allow(self, target: SshTarget) -> None:
+        """Forgets the refusals of ``target`` and its jump hosts, so that connecting is tried again."""
         addresses = {(target.host, target.port), *((hop.host, hop.port) for hop in target.jump)}
-        for refused in tuple(self._by_target):
+        for refused in tuple(self):
             if (refused.host, refused.port) in addresses:
-                del self._by_target[refused]
+                del self[refused]
 
 
 class HostKeyPrompter:

@@ -28,12 +28,9 @@ _VARIABLE = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*)\}")
 
 @dataclass(frozen=True, slots=True)
 class Resolution:
-    """The SSH destinations to try for a node, best first. There are none if the node is this machine."""
+    """The SSH destinations to try for a node, best first."""
 
     targets: tuple[SshTarget, ...]
-    mapping_name: str = ""
-    """Host name, ID or pattern under which the user's SSH settings for this node are stored; empty if there are none.
-    """
     socket: str = ""
     """Path of the remote engine's socket, if the user's SSH settings for this node specify one."""
     sudo: bool | None = None
@@ -65,6 +62,12 @@ class TargetResolver:
         """Clears the cached SSH config."""
         self._config.forget()
 
+    def remember(self, hostname: str, text: str) -> None:
+        """Maps the node ``hostname`` to ``[user@]host[:port]``, unless it has settings already."""
+        hop = names.parse_hop(text)
+        if hostname and mapping_of(self.mappings, hostname)[1] is None:
+            self.mappings = {**self.mappings, hostname: NodeMapping(host=hop.host, user=hop.user, port=hop.port)}
+
     async def node(
         self,
         hostname: str,
@@ -72,7 +75,6 @@ class TargetResolver:
         *,
         node_id: str = "",
         manager_address: str = "",
-        is_local: bool = False,
         via: SshTarget | None = None,
         duplicate_name: bool = False,
     ) -> Resolution:
@@ -80,8 +82,6 @@ class TargetResolver:
 
         ``via`` is a jump host to use as a last resort.
         """
-        if is_local:
-            return Resolution(())
         name, mapping = mapping_of(self.mappings, hostname, node_id)
         overrides = mapping or NodeMapping()
         skipped: list[str] = []
@@ -98,13 +98,17 @@ class TargetResolver:
                 skipped.append(str(error))
 
         if overrides.host:
-            targets.append(await self._from_mapping(name, overrides))
+            if not names.is_host(overrides.host):
+                raise Unreachable(
+                    f"The SSH settings of {name} specify {overrides.host!r}, which is not a valid host name or address."
+                )
+            targets.append(await self._target(overrides.host, overrides, MAPPED, MAPPED))
         else:
             usable = names.reachable_address(address) or names.reachable_address(manager_address)
             if (address or manager_address) and not usable:
                 skipped.append(f"Its address {address or manager_address} is not reachable from other machines.")
             if names.is_host(hostname):
-                await add(self._from_hostname(hostname, overrides, name, "the node's host name"))
+                await add(self._target(hostname, overrides, MAPPED if name else "", "the node's host name"))
             elif hostname:
                 skipped.append(f"Its name {hostname!r} is not a valid host name.")
             if usable:
@@ -123,17 +127,17 @@ class TargetResolver:
         if via is not None and overrides.jump != "":
             direct = [target for target in targets if not target.jump and not target.proxy_command]
             # A jump host, too, may be reachable for the managers only.
-            jumped = [target for target in targets if target.jump and not _leads_through(via, target)]
-            targets += [through(via, candidates[-1]) for candidates in (direct, jumped) if candidates]
-        return Resolution(tuple(targets), name, overrides.socket, overrides.sudo, tuple(skipped))
+            jumped = [t for t in targets if t.jump and all((h.host, h.port) != (via.host, via.port) for h in t.jump)]
+            targets += [_through(via, candidates[-1]) for candidates in (direct, jumped) if candidates]
+        return Resolution(tuple(targets), overrides.socket, overrides.sudo, tuple(skipped))
 
-    async def host(self, text: str, origin: str = "") -> SshTarget:
-        """Returns the SSH host and login settings for ``[user@]host[:port]``. Raises ``Unreachable`` if malformed."""
-        try:
-            hop = names.parse_hop(text)
-        except ValueError as error:
-            raise Unreachable(f"{text!r} is not [user@]host[:port].", original=str(error)) from error
-        return await self.login(hop.host, hop.user, hop.port, origin)
+    async def host(self, address: names.LoginAddress, via: SshTarget | None) -> Resolution:
+        """Returns the SSH destinations to try for a host that the user typed. See ``node``."""
+        target = await self.login(address.host, address.user, address.port, "the host you entered")
+        if via is None or target.jump or target.proxy_command or target.host != address.host:
+            return Resolution((target,))
+        # The swarm is reached over SSH, so machines on its network may only be reachable through a jump host.
+        return Resolution((target, _through(via, target)))
 
     async def login(self, host: str, user: str = "", port: int = 0, origin: str = "") -> SshTarget:
         """Returns the settings for an SSH login to ``host``. Raises ``Unreachable`` for an invalid host or user.
@@ -143,20 +147,8 @@ class TargetResolver:
         """
         if not names.is_host(host):
             raise Unreachable(f"{host!r} is not a valid host name or address.")
-        requested = NodeMapping(host=host, user=user, port=port)
-        return await self._target(
-            host, requested, origin or "the address you entered", origin or "the address you entered"
-        )
-
-    async def _from_mapping(self, name: str, mapping: NodeMapping) -> SshTarget:
-        if not names.is_host(mapping.host):
-            raise Unreachable(
-                f"The SSH settings of {name} specify {mapping.host!r}, which is not a valid host name or address."
-            )
-        return await self._target(mapping.host, mapping, MAPPED, MAPPED)
-
-    async def _from_hostname(self, hostname: str, mapping: NodeMapping, name: str, source: str) -> SshTarget:
-        return await self._target(hostname, mapping, MAPPED if name else "", source)
+        origin = origin or "the address you entered"
+        return await self._target(host, NodeMapping(host=host, user=user, port=port), origin, origin)
 
     async def _from_address(self, address: str, named: SshTarget | None, mapping: NodeMapping, name: str) -> SshTarget:
         """Returns the SSH destination for connecting to a node by its IP address.
@@ -183,14 +175,8 @@ class TargetResolver:
 
         def choose(field: str, override: str, configured: str) -> str:
             value, source = (override, mapped_by) if override else (configured, settings.origin)
-            facts.append(
-                SettingSource(
-                    field,
-                    value,
-                    source,
-                    f"{settings.origin}: {configured}" if override and override != configured else "",
-                )
-            )
+            overridden = f"{settings.origin}: {configured}" if override and override != configured else ""
+            facts.append(SettingSource(field, value, source, overridden))
             return value
 
         real = settings.get("hostname", host)
@@ -201,18 +187,13 @@ class TargetResolver:
             raise Unreachable(f"{user}@{real} from {settings.origin} is not a valid login.")
         expand = self._expander(settings, host, real, user, port)
         jump = await self._jump(mapping, settings, expand, depth)
-        facts.append(
-            SettingSource(
-                "jump",
-                ", ".join(str(hop) for hop in jump) or "none",
-                mapped_by if mapping.jump is not None else settings.origin,
-            )
-        )
+        jump_source = mapped_by if mapping.jump is not None else settings.origin
+        facts.append(SettingSource("jump", ", ".join(map(str, jump)) or "none", jump_source))
         keys = (expand(mapping.key),) if mapping.key else tuple(map(expand, settings.get_all("identityfile")))
         if mapping.key:
             facts.append(SettingSource("key", mapping.key, mapped_by))
         specific = ", Host " in settings.origin
-        command = settings.get("proxycommand")
+        command, timeout = settings.get("proxycommand"), settings.get("connecttimeout")
         return SshTarget(
             host=real,
             user=user,
@@ -235,9 +216,7 @@ class TargetResolver:
             macs=_algorithms(settings, "MACs", real),
             kex_algorithms=_algorithms(settings, "KexAlgorithms", real),
             host_key_types=_algorithms(settings, "HostKeyAlgorithms", real),
-            connect_timeout=float(settings.get("connecttimeout", "0"))
-            if settings.get("connecttimeout", "0").isdigit()
-            else 0.0,
+            connect_timeout=float(timeout) if timeout.isdigit() else 0.0,
             origin=settings.origin if specific else mapped_by or host_source,
             facts=tuple(facts),
         )
@@ -271,11 +250,9 @@ class TargetResolver:
             return self._environ.get("SSH_AUTH_SOCK", "")
         if configured.lower() == "none":
             return ""
-        return (
-            self._environ.get(configured[1:], "")
-            if configured.startswith("$") and configured[1:2] != "{"
-            else expand(configured)
-        )
+        if configured.startswith("$") and configured[1:2] != "{":
+            return self._environ.get(configured[1:], "")
+        return expand(configured)
 
     def _expander(self, settings: SshSettings, alias: str, host: str, user: str, port: int) -> _Expander:
         local = socket.gethostname()
@@ -352,13 +329,7 @@ def _distinct(targets: list[SshTarget]) -> list[SshTarget]:
     return distinct
 
 
-def _leads_through(via: SshTarget, target: SshTarget) -> bool:
-    """Returns whether ``via`` is already one of the target's jump hosts."""
-    logins = [(hop.host, hop.port) for hop in target.jump]
-    return (via.host, via.port) in logins
-
-
-def through(via: SshTarget, target: SshTarget) -> SshTarget:
+def _through(via: SshTarget, target: SshTarget) -> SshTarget:
     """Returns a copy of ``target`` that connects through ``via`` as its first jump host."""
     facts = tuple(fact for fact in target.facts if fact.field != "jump")
     hops = (replace(via, jump=()), *target.jump)

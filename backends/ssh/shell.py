@@ -122,16 +122,11 @@ class SshShell(BufferedChannel):
     """``ExecSession`` for a shell or command that runs on a remote machine over SSH."""
 
     def __init__(self, link: SshLink, command: tuple[str, ...], stack: contextlib.AsyncExitStack) -> None:
-        self._link, self._command, self._stack = link, command, stack
+        self._link, self.command, self._stack = link, command, stack
         super().__init__()
         self._ended = asyncio.Event()
         self._code: int | None = None
         self._error: Exception | None = None
-
-    @property
-    def command(self) -> tuple[str, ...]:
-        """The command being run; empty for the login shell."""
-        return self._command
 
     async def write(self, data: bytes) -> None:
         """Sends input with back pressure. Raises ``Disconnected`` once the shell no longer accepts input."""
@@ -173,7 +168,7 @@ class SshShell(BufferedChannel):
         if term:
             options = {"term_type": term, "term_size": (columns, rows)}
         try:
-            command = self._command[0] if self._command else None
+            command = self.command[0] if self.command else None
             await open_session(self._link, self, command, StreamUse.LONG, **options)
         except asyncssh.ChannelOpenError as error:
             target = self._link.target
@@ -223,10 +218,8 @@ async def open_shell(
     return shell
 
 
-async def run_on(
-    pool: SshPool, target: SshTarget, command: str, *, stdin: bytes = b"", limit: float = 30.0, cap: int = DEFAULT_CAP
-) -> Completed:
+async def run_on(pool: SshPool, target: SshTarget, command: str, *, limit: float = 30.0) -> Completed:
     """Runs one command on a machine to completion. Raises ``BackendError``; a non-zero exit is not an error."""
     async with pool.lease(target) as link:
         await link.connect()
-        return await run(link, command, stdin=stdin, limit=limit, cap=cap)
+        return await run(link, command, limit=limit)

@@ -25,12 +25,12 @@ from backends.api import (
 )
 from backends.contexts import EndpointSpec
 from backends.errors import BackendError, PermissionRefused, TimedOut, Unreachable
-from backends.local_machine import LocalMachine, connect_local, open_local_shell, run_local, why_not_local
+from backends.local_machine import connect_local, open_local_shell, run_local, start_local, why_not_local
 from backends.model import EngineInfo
 from backends.own_container import HostResource
 from backends.pipes import SocketStream
 from backends.quoting import command_line
-from backends.transport.base import MAX_SOCKET_PATH, PrivateDirectory
+from backends.transport.private import MAX_SOCKET_PATH, PrivateDirectory
 
 _CONNECT_TIMEOUT = 5.0
 #: Socket paths that the docker CLI takes literally.
@@ -108,7 +108,7 @@ class LocalNodeLink(SocketLink):
 
     async def shell(self, request: ExecRequest) -> ExecSession:
         command = " ".join(request.command)
-        return await (open_local_shell(command, size=request.size) if request.tty else LocalMachine().start(command))
+        return await (open_local_shell(command, size=request.size) if request.tty else start_local(command))
 
     async def connect(self, host: str, port: int) -> TcpPipe:
         return await connect_local(host, port)

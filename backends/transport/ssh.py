@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable
 from urllib.parse import unquote, urlsplit
 from weakref import WeakSet
 
@@ -14,16 +14,7 @@ from backends.access.status import LinkPhase, NodeAccessStatus
 from backends.access.target import SshTarget
 from backends.api import Capability, Completed, EngineStream, ExecRequest, ExecSession, NodeLink, StreamUse, TcpPipe
 from backends.contexts import EndpointSpec
-from backends.errors import (
-    AuthRefused,
-    BackendError,
-    BadAddress,
-    Disconnected,
-    HostKeyRefused,
-    HostKeyUnknown,
-    TimedOut,
-    Unreachable,
-)
+from backends.errors import BackendError, BadAddress, Disconnected, HostKeyUnknown, TimedOut, Unreachable
 from backends.model import EngineInfo
 from backends.ssh.channels import open_tcp
 from backends.ssh.engine_access import EngineAccess, EngineAccessFinder
@@ -34,6 +25,7 @@ from backends.ssh.shell import open_shell, run_on
 from backends.ssh.streams import ChannelStream, open_stream
 
 Resolve = Callable[[], Awaitable[Resolution]]
+_NO_CONNECTION = (Unreachable, TimedOut, Disconnected)
 
 
 class SshNodeLink(NodeLink):
@@ -48,16 +40,18 @@ class SshNodeLink(NodeLink):
         *,
         endpoint: str,
         sudo: bool = False,
-        on_reconnect: Callable[[], None] | None = None,
+        on_change: Callable[[], None] = lambda: None,
+        on_reconnect: Callable[[], None] = lambda: None,
         on_retry: Callable[[], None] = lambda: None,
     ) -> None:
         """``resolve`` returns the SSH destinations to try; ``sudo`` allows ``sudo -n docker``.
 
-        ``on_reconnect`` is called when a lost connection is restored, and ``on_retry`` when the user asks for a retry.
+        ``on_change`` is called when ``access_status`` changes, ``on_reconnect`` when a lost connection is restored, and
+        ``on_retry`` when the user asks for a retry.
         """
-        self.endpoint, self.sudo, self.shared, self._on_retry = endpoint, sudo, self, on_retry
+        self.endpoint, self.sudo, self.shared = endpoint, sudo, self
         self._resolve, self._pool, self._endpoint, self._sudo = resolve, pool, endpoint, sudo
-        self.on_reconnect = on_reconnect
+        self.on_change, self.on_reconnect, self._on_retry = on_change, on_reconnect, on_retry
         self._resolution: Resolution | None = None
         self._stack = contextlib.AsyncExitStack()
         self._link: SshLink | None = None
@@ -68,17 +62,6 @@ class SshNodeLink(NodeLink):
         self._opening = asyncio.Lock()
         self._was_up = False
         self.access_status = NodeAccessStatus()
-        self.on_change: Callable[[], None] = lambda: None
-        """Called whenever ``access_status``, the status of the SSH connection, changes."""
-
-    @property
-    def access_method(self) -> str:
-        """A label that tells the user how the Docker engine is reached; empty until ``open`` is first called.
-
-        ``ssh`` means that the Docker socket is forwarded. ``ssh, dial-stdio`` means that ``docker system dial-stdio``
-        runs on the remote machine. ``ssh, with sudo`` means that this command runs with sudo.
-        """
-        return self._access.access_method if self._access is not None else ""
 
     @property
     def link(self) -> SshLink | None:
@@ -162,8 +145,6 @@ class SshNodeLink(NodeLink):
             self._update_reach(targets=self._resolution.targets, skipped=self._resolution.skipped)
             if self._link is not None and self._link.target not in self._resolution.targets:
                 await self._release_link()  # the target has changed
-            if not self._resolution.targets:
-                raise Unreachable("This is the local node: it is not reached over SSH.")
         if self._link is None:
             self._link = await self._connect(self._resolution.targets)
             self.endpoint = self._link.target.url
@@ -207,48 +188,35 @@ class SshNodeLink(NodeLink):
         for target in targets:
             if not target.jump and target.host in dead:
                 continue
-            async with contextlib.AsyncExitStack() as stack:
-                link = await stack.enter_async_context(self._pool.lease(target))
-                try:
-                    with self._report_progress(link):
-                        await link.connect(ask_host_key=len(targets) == 1)
-                except HostKeyUnknown:
-                    # The host key may be known under the node's other name; the user is asked only after both were
-                    # tried.
-                    unknown = unknown or target
-                except (AuthRefused, HostKeyRefused):
-                    self._update_reach(link=link.report, steps=link.report.steps)
-                    raise
-                except (Unreachable, TimedOut, Disconnected) as error:
-                    first_error = first_error or error
-                    dead.update(link.addresses)
-                else:
-                    self._hold_link(stack, link)
-                    return link
-                self._update_reach(link=link.report, steps=link.report.steps)
+            try:
+                return await self._log_in(target, dead, ask_host_key=len(targets) == 1)
+            except HostKeyUnknown:
+                # The host key may be known under the node's other name; the user is asked only after both were tried.
+                unknown = unknown or target
+            except _NO_CONNECTION as error:
+                first_error = first_error or error
         if unknown is not None:
-            async with contextlib.AsyncExitStack() as stack:
-                link = await stack.enter_async_context(self._pool.lease(unknown))
-                try:
-                    with self._report_progress(link):
-                        await link.connect()
-                finally:
-                    self._update_reach(link=link.report, steps=link.report.steps)
-                self._hold_link(stack, link)
-                return link
+            return await self._log_in(unknown, dead, ask_host_key=True)
         raise first_error or Unreachable(f"{self._endpoint} cannot be reached.")
 
-    @contextlib.contextmanager
-    def _report_progress(self, link: SshLink) -> Iterator[None]:
-        """Shows the progress of an SSH login as this node's status while the ``with`` block runs.
+    async def _log_in(self, target: SshTarget, dead: set[str], *, ask_host_key: bool) -> SshLink:
+        """Connects to one destination, and shows the progress, such as a pending prompt, as this node's status.
 
-        For example, the status shows when the login is waiting for the user to answer a prompt.
+        If there is no connection, the destination's addresses are added to ``dead``.
         """
-        unsubscribe = link.on_change(lambda: self._update_reach(link=link.report))
-        try:
-            yield
-        finally:
-            unsubscribe()
+        async with contextlib.AsyncExitStack() as stack:
+            link = await stack.enter_async_context(self._pool.lease(target))
+            unsubscribe = link.on_change(lambda: self._update_reach(link=link.report))
+            try:
+                await link.connect(ask_host_key=ask_host_key)
+            except _NO_CONNECTION:
+                dead.update(link.addresses)
+                raise
+            finally:
+                unsubscribe()
+                self._update_reach(link=link.report, steps=link.report.steps)
+            self._hold_link(stack, link)
+            return link
 
     def _hold_link(self, stack: contextlib.AsyncExitStack, link: SshLink) -> None:
         self._stack = stack.pop_all()
@@ -261,10 +229,6 @@ class SshNodeLink(NodeLink):
             self._stack.callback(callbacks.remove, callback)
 
     def _on_link_change(self, link: SshLink) -> None:
-        """Records the SSH connection's new state in ``self.access_status``.
-
-        Calls ``self.on_reconnect`` when a lost connection is restored.
-        """
         self._update_reach(link=link.report)
         phase = link.report.phase
         if phase is LinkPhase.LOST:
@@ -272,8 +236,7 @@ class SshNodeLink(NodeLink):
             self._update_reach(problem=link.report.problem)
         elif phase is LinkPhase.UP and not self._was_up and not self._opening.locked():
             self._was_up = True
-            if self.on_reconnect is not None:
-                self.on_reconnect()
+            self.on_reconnect()
 
     @property
     def _single_session(self) -> bool:
@@ -334,7 +297,6 @@ def _single_session_error(link: SshLink) -> Unreachable:
 
 def link_of(spec: EndpointSpec, pool: SshPool, resolver: TargetResolver, *, sudo: bool = False) -> SshNodeLink:
     """Creates an unopened link for an ``ssh://`` endpoint."""
-
     parts = urlsplit(spec.url)
 
     async def resolve() -> Resolution:
@@ -353,11 +315,3 @@ def link_of(spec: EndpointSpec, pool: SshPool, resolver: TargetResolver, *, sudo
 
     shown = f"ssh://{parts.netloc.rpartition('@')[2]}" if parts.password else spec.url
     return SshNodeLink(resolve, pool, endpoint=shown, sudo=sudo)
-
-
-def default_link(spec: EndpointSpec) -> SshNodeLink:
-    """Creates a non-interactive SSH link, which never prompts for a password or host key.
-
-    The link gets its own connection pool.
-    """
-    return link_of(spec, SshPool(), TargetResolver())

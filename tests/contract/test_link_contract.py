@@ -261,9 +261,13 @@ class ToyLink(SocketLink):
 class Toys(LinkProvider):
     def __init__(self, server: FakeServer, only: str = "") -> None:
         self._server, self._only, self.closed = server, only, False
+        self.served: list[str] = []
 
     def link(self, node: Node, cluster: LinkListener) -> ToyLink | None:
-        return ToyLink(self._server, node.hostname) if self._only in ("", node.id) else None
+        if self._only not in ("", node.hostname):
+            return None
+        self.served.append(node.hostname)
+        return ToyLink(self._server, node.hostname)
 
     async def aclose(self) -> None:
         self.closed = True
@@ -271,9 +275,10 @@ class Toys(LinkProvider):
 
 async def test_a_registered_provider_serves_the_nodes() -> None:
     async with FakeServer("demo") as server:
-        # GIVEN a cluster with a provider that serves every node
-        cluster, toys = open_swarm(EndpointSpec(f"unix://{server.socket_path}"), engine_for=SdkEngine), Toys(server)
-        await cluster.add_provider(toys)
+        # GIVEN a cluster with a provider that serves one node, and then one that serves every node
+        first, toys = Toys(server, only="worker-1"), Toys(server)
+        spec = EndpointSpec(f"unix://{server.socket_path}")
+        cluster = open_swarm(spec, engine_for=SdkEngine, providers=[first, toys])
         try:
             cluster.watch(Interest(kinds=frozenset({Kind.NODE, Kind.CONTAINER})))
             await cluster.start()
@@ -283,16 +288,15 @@ async def test_a_registered_provider_serves_the_nodes() -> None:
 
             # THEN the other nodes are listed and run commands through its links
             await until(lambda: len(containers_elsewhere()) > 1)
-            node, other = (cluster.snapshot.nodes[one] for one in sorted(containers_elsewhere())[:2])
+            node = cluster.snapshot.nodes[min(containers_elsewhere())]
             assert (await cluster.run(node.id, "uptime")).stdout == f"uptime on {node.hostname}".encode()
             with pytest.raises(Unreachable, match="no network"):
                 await cluster.connect(node.id, "127.0.0.1", 1)
-            # WHEN a later provider offers a link for one node, THEN only that node switches
-            replaced, kept = cluster.link(node.id), cluster.link(other.id)
-            await cluster.add_provider(Toys(server, only=node.id))
-            assert (await cluster.engine_at(node.id)).link is cluster.link(node.id) is not replaced
             assert cluster.snapshot.links[node.id].state is LinkState.LIVE
-            assert cluster.link(other.id) is kept
+            # THEN the first willing provider serves a node, and SSH is never set up
+            assert first.served == ["worker-1"]
+            assert "worker-1" not in toys.served
+            assert cluster._logins._pool is None
         finally:
             await cluster.aclose()
         assert toys.closed

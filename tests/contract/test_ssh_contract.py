@@ -56,7 +56,7 @@ async def target(
         engine = SdkEngine(transport)
         stack.push_async_callback(engine.aclose)
         await engine.connect()
-        assert transport.access_method == ("ssh" if method == "forwarded" else "ssh, dial-stdio")
+        assert transport.access_status.access_method == ("ssh" if method == "forwarded" else "ssh, dial-stdio")
         yield Target(engine, kind == "lab")
 
 

@@ -16,7 +16,6 @@ from backends.contexts import resolve
 from backends.engine.client import SdkEngine
 from backends.errors import Unreachable
 from backends.forwards import Forwards
-from backends.local_machine import LocalMachine
 from backends.model import Key, Kind
 from backends.own_container import HostResource
 from backends.routes import RouteCache
@@ -69,7 +68,7 @@ async def test_commands_run_on_the_host(cluster: SwarmCluster, monkeypatch) -> N
     await shell.close()
     assert b"yes []" in shown
     # The host has neither our Python nor our files.
-    assert LocalMachine().python == ""
+    assert (await cluster.run(own, 'echo "[$DNET_TUI_PYTHON]"')).stdout == b"[]\n"
     assert not is_local_engine(cluster.engine.endpoint, cluster.snapshot)
 
 

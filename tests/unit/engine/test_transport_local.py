@@ -11,7 +11,7 @@ import pytest
 
 from backends.contexts import EndpointSpec
 from backends.errors import PermissionRefused, TimedOut, Unreachable, Unsupported
-from backends.transport import base, local
+from backends.transport import local, private
 from backends.transport.base import transport_for
 
 
@@ -89,7 +89,7 @@ async def test_an_awkward_path_is_reached_through_a_private_link(tmp_path: Path,
         transport = transport_for(spec(folder / "engine.sock"))
         await transport.open()
         path = transport.socket_path
-        assert len(path) <= base.MAX_SOCKET_PATH
+        assert len(path) <= private.MAX_SOCKET_PATH
         assert os.stat(os.path.dirname(path)).st_mode & 0o777 == 0o700
         await transport.close()
         assert not os.path.exists(os.path.dirname(path))

@@ -179,7 +179,9 @@ def test_even_manager_count_is_a_warning() -> None:
 
 def test_facts_are_parsed_from_script_output() -> None:
     # GIVEN what a machine wrote, with lines that mean nothing
-    text = "bash=/bin/bash\nmissing=ip_vs\nnonsense\nuplink=10.0.0.5\ntcp=0016 1F0A \nudp=\n"
+    text = "bash=/bin/bash\nmissing=ip_vs\nnonsense\nuplink=10.0.0.5\nudp=  sl  local_address\n"
+    text += "tcp=   0: 00000000:0016 00000000:0000 0A 00000000:00000000 00:00000000\n"
+    text += f"tcp=   0: {0:032}:1F0A {0:032}:0000 0A 00000000:00000000 00:00000000\n"
     facts = read_facts(text)
     # THEN the others are understood
     assert (facts.bash, facts.missing, facts.uplink) == ("/bin/bash", ("ip_vs",), "10.0.0.5")

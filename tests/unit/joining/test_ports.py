@@ -15,10 +15,10 @@ from backends.fake.joining import FakeMachine, FakeNet, FakePortTest
 from backends.joining.machine import Facts, fetch_facts
 from backends.joining.ports import PortEnd, PortResults, Reachability, check_ports
 from backends.joining.probers import Bash, start_tester, stop
-from backends.local_machine import LocalMachine
 from backends.node_program import PORT_TEST, NodeProgram
 from backends.probe.responses import ListenResults
 from backends.swarm_ports import PortTester, run_checks
+from tests.unit.joining.this_machine import this_machine
 
 HERE = {"one": "127.0.0.1", "two": "127.0.0.1"}
 
@@ -128,7 +128,7 @@ def free_port() -> int:
 async def local_tester() -> AsyncIterator[PortTester]:
     programs: list[NodeProgram] = []
     try:
-        yield await start_tester(LocalMachine(), "", programs)
+        yield await start_tester(this_machine(), "", programs)
     finally:
         await stop(*programs)
 
@@ -155,7 +155,7 @@ async def test_real_program_listens_connects_and_receives() -> None:
 
 
 async def test_program_exit_raises_disconnected() -> None:
-    program = NodeProgram(await LocalMachine().start("true"), "here", PORT_TEST)
+    program = NodeProgram(await this_machine().start("true"), "here", PORT_TEST)
 
     async def until_it_ends() -> None:
         while True:
@@ -202,7 +202,11 @@ async def test_bash_fallback_connects_and_sends_but_cannot_listen() -> None:
 
 
 async def test_facts_of_the_local_machine() -> None:
-    facts = await fetch_facts(LocalMachine(), towards="127.0.0.1")
+    with socket.create_server(("127.0.0.1", 0)) as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp:
+        udp.bind(("127.0.0.1", 0))
+        facts = await fetch_facts(this_machine(), towards="127.0.0.1")
+        assert tcp.getsockname()[1] in facts.tcp
+        assert udp.getsockname()[1] in facts.udp
     # THEN what every machine has is there, and its clock is our own
     assert facts.bash
     assert facts.ahead is not None

@@ -13,8 +13,8 @@ import pytest
 
 from backends.joining.machine import fetch_facts
 from backends.joining.probers import start_tester, stop
-from backends.local_machine import LocalMachine
 from backends.node_program import METRICS, PORT_TEST, PROBE, NodeProgram, Part
+from tests.unit.joining.this_machine import this_machine
 
 ROOT = Path(__file__).parents[3]
 MODULES = ("json", "enum", "ctypes", "zlib", "resource", "binascii", "socket", "threading", "select", "tomllib")
@@ -49,9 +49,9 @@ async def test_programs_on_a_joining_machine(marker: Path, monkeypatch: pytest.M
     monkeypatch.setenv("PYTHONPATH", str(marker.parent))
     monkeypatch.setenv("PATH", f".:{os.defpath}")
     (marker.parent / "sh").unlink()  # the login shell, which sshd starts by its absolute path
-    assert (await fetch_facts(LocalMachine())).ahead is not None
+    assert (await fetch_facts(this_machine())).ahead is not None
     programs: list[NodeProgram] = []
-    tester = await start_tester(LocalMachine(), "", programs)
+    tester = await start_tester(this_machine(), "", programs)
     try:
         assert await tester.send([]) == ()
     finally:

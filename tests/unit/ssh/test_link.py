@@ -56,7 +56,7 @@ async def test_one_connection_is_shared_and_closed_with_its_last_user(tmp_path: 
                 assert len(host.connections) == 1
             assert await one.connect() is first
         await until(lambda: not host.connections)
-        assert pool.reports == ()
+        assert not pool._links
 
 
 @pytest.mark.parametrize(("cipher", "empty"), [("aes128-gcm@openssh.com", False), ("aes128-cbc", True)])
@@ -158,7 +158,7 @@ async def test_any_answer_but_yes_refuses_unknown_key(tmp_path: Path, answer: st
                 await link.connect()
         assert len(prompter.prompts) == 1
         assert not (tmp_path / "known_hosts").exists()
-        pool.allow()
+        pool.allow(link.target)
         await link.connect()
 
 
@@ -183,7 +183,7 @@ async def test_changed_key_is_refused_without_prompt(tmp_path: Path) -> None:
             for _ in range(2):
                 with pytest.raises(HostKeyChanged) as caught:
                     await link.connect()
-                pool.allow()
+                pool.allow(link.target)
             assert caught.value.old_fingerprint == key("old").get_fingerprint()
             assert (caught.value.file, caught.value.line) == (str(path), 1)
             # WHEN the old key is taken out by hand and it is tried again, THEN it is unknown like any other
@@ -414,7 +414,7 @@ async def test_lost_machine_is_retried_and_reported(tmp_path: Path) -> None:
             host.known(tmp_path)
             link = await stack.enter_async_context(pool.lease(host.target(tmp_path)))
             await link.connect()
-        await until(lambda: link.report.phase is LinkPhase.LOST and link.report.next_try is not None)
+        await until(lambda: link.report.phase is LinkPhase.LOST and link._reconnect_task is not None)
         assert isinstance(link.report.problem, BackendError)
         # WHEN it is back on the same port
         async with ssh_host(port=host.port):

@@ -149,7 +149,7 @@ async def test_refused_login_is_not_retried_automatically(tmp_path: Path) -> Non
             assert host.logins == ["password"]
             assert link.report.phase is LinkPhase.REFUSED
             # WHEN the user retries THEN there is a new prompt: the wrong password was not cached
-            pool.allow()
+            pool.allow(link.target)
             await link.connect()
             assert host.logins == ["password", "password"]
 

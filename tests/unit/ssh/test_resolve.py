@@ -63,10 +63,6 @@ async def test_duplicate_name_tries_address_first(tmp_path: Path, program: str) 
     ]
 
 
-async def test_this_node_is_never_reached_over_ssh(tmp_path: Path, program: str) -> None:
-    assert (await resolver(tmp_path, program).node("worker-1", "10.0.0.1", is_local=True)).targets == ()
-
-
 async def test_ssh_config_settings_are_applied(tmp_path: Path, program: str) -> None:
     text = (
         "Host worker-*\n  User ops\n  Port 2222\n  HostName %h.example.net\n  IdentityFile ~/keys/%h\n"
@@ -95,7 +91,7 @@ async def test_the_mapping_comes_first_and_the_rest_from_ssh(tmp_path: Path, pro
     resolution = await resolver(tmp_path, program, text, mappings).node("worker-1", "10.0.0.1")
     (target,) = resolution.targets
     assert (str(target), target.keys, target.keys_only) == ("deploy@inner:2222", (f"{tmp_path}/id",), True)
-    assert (resolution.mapping_name, resolution.socket, resolution.sudo) == ("worker-1", "/run/d.sock", True)
+    assert (resolution.socket, resolution.sudo) == ("/run/d.sock", True)
     facts = {fact.field: fact for fact in target.facts}
     assert (facts["user"].source, facts["user"].value) == ("your SSH settings", "deploy")
     assert "ops" in facts["user"].overridden

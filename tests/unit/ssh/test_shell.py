@@ -166,7 +166,7 @@ async def test_unresponsive_machine_is_reported_to_the_shell(tmp_path: Path, mon
 async def test_shell_shares_and_releases_the_connection(tmp_path: Path) -> None:
     async with shell_on(tmp_path) as (host, pool, shell):
         target = host.target(tmp_path)
-        assert (await run_on(pool, target, "exit", stdin=b"exit 3\n")).status == 3
+        assert (await run_on(pool, target, "anything")).stdout.endswith(b"end of input")
         assert len(host.connections) == 1
         await shell.close()
         await until(lambda: not host.connections)

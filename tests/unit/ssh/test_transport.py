@@ -26,12 +26,13 @@ from backends.errors import (
     TimedOut,
     Unreachable,
 )
+from backends.machines import Machines
 from backends.ssh import channels
 from backends.ssh.engine_access import facts_command
 from backends.ssh.pool import SshLink, SshPool
 from backends.ssh.resolve import Resolution
 from backends.ssh.shell import run
-from backends.transport.base import local_socket, transport_for
+from backends.transport.base import local_socket
 from backends.transport.ssh import SshNodeLink
 from tests.contract.support import output
 from tests.unit.ssh.ssh_double import Rules, ScriptedUser, SshHost, dial_stdio, key, prints, ssh_host, until
@@ -108,7 +109,7 @@ async def test_a_forwarded_socket(tmp_path: Path, engine: str) -> None:
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
             await transport.open()
-            assert transport.access_method == "ssh"
+            assert transport.access_status.access_method == "ssh"
             assert transport.endpoint == f"ssh://ops@127.0.0.1:{host.port}"
             assert (await exchange(transport, b"GET / HTTP/1.1\r\n\r\n")).endswith(b"OK")
             async with local_socket(transport) as path:
@@ -126,7 +127,7 @@ async def test_all_bytes_pass_and_half_close_works(tmp_path: Path, engine: str, 
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
             await transport.open()
-            assert transport.access_method == ("ssh" if forwarding else "ssh, dial-stdio")
+            assert transport.access_status.access_method == ("ssh" if forwarding else "ssh, dial-stdio")
             sent = bytes(range(256)) * 20_000
             received = await asyncio.gather(*(exchange(transport, b"RAW" + sent) for _ in range(3)))
     assert all(data == sent + b"the end" for data in received)
@@ -192,7 +193,7 @@ async def test_sudo_only_where_it_is_allowed(tmp_path: Path, engine: str, in_map
         async with transported(host.target(tmp_path), sudo=in_mapping) as transport:
             if in_mapping:
                 await transport.open()
-                assert transport.access_method == "ssh, with sudo"
+                assert transport.access_status.access_method == "ssh, with sudo"
                 return
             with pytest.raises(PermissionRefused) as caught:
                 await transport.open()
@@ -269,7 +270,7 @@ async def test_single_session_server_is_reported(tmp_path: Path, engine: str) ->
             rules.sessions = 10
             await transport.allow()
             await transport.open()
-            assert transport.access_method == "ssh, dial-stdio"
+            assert transport.access_status.access_method == "ssh, dial-stdio"
 
 
 async def test_socket_of_the_remote_cli_is_used(tmp_path: Path, engine: str) -> None:
@@ -280,7 +281,7 @@ async def test_socket_of_the_remote_cli_is_used(tmp_path: Path, engine: str) -> 
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
             await transport.open()
-            assert transport.access_method == "ssh"
+            assert transport.access_status.access_method == "ssh"
             assert rootless in transport.access_status.note
 
 
@@ -310,7 +311,7 @@ async def test_remote_cli_chooses_the_engine_for_ssh_urls(
         host.known(tmp_path)
         async with transported(host.target(tmp_path), chosen=True) as transport:
             await transport.open()
-            assert transport.access_method == how
+            assert transport.access_status.access_method == how
             assert transport.access_status.note.startswith(note)
             assert bool(transport.access_status.note) == bool(note)
 
@@ -546,7 +547,7 @@ async def test_hanging_command_times_out(tmp_path: Path) -> None:
 
 def test_the_registry_knows_ssh() -> None:
     async def make() -> str:
-        transport = transport_for(EndpointSpec("ssh://ops@worker", origin="--host"))
+        transport = Machines().primary_link(EndpointSpec("ssh://ops@worker", origin="--host"))
         await transport.close()
         return transport.endpoint
 
@@ -591,7 +592,7 @@ async def test_retry_picks_up_changed_settings(tmp_path: Path, engine: str) -> N
             allowed = True
             await transport.allow()
             await transport.open()
-            assert transport.access_method == "ssh, with sudo"
+            assert transport.access_status.access_method == "ssh, with sudo"
         finally:
             await transport.close()
             await pool.close()

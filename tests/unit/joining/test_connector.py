@@ -1,4 +1,4 @@
-"""Join targets over SSH: validation of the typed login, and remembering it."""
+"""Join targets: validation of the typed login, remembering it, and links of any type."""
 
 from __future__ import annotations
 
@@ -7,15 +7,18 @@ from typing import cast
 import pytest
 
 from backends.access.target import NodeMapping
+from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.errors import Unreachable
-from backends.joining.over_ssh import SshHostConnector
+from backends.joining.connector import LinkConnector
 from backends.machines import Machines
 from backends.swarm import SwarmCluster
+from backends.transport.base import transport_for
+from tests.fake import FakeServer
 
 
-async def make_connector(machines: Machines) -> SshHostConnector:
-    return SshHostConnector(cast(SwarmCluster, None), machines, SdkEngine)
+async def make_connector(machines: Machines) -> LinkConnector:
+    return LinkConnector(cast(SwarmCluster, None), machines, SdkEngine)
 
 
 @pytest.mark.parametrize("text", ["", "two words", "-oProxyCommand=x", "a@b@c d", "host:99999", "$(x)", "\x1b[31m"])
@@ -27,7 +30,7 @@ async def test_invalid_target_is_refused_before_connecting(text: str) -> None:
 async def test_typed_login_becomes_the_node_mapping() -> None:
     # GIVEN a mapping that the user set for one node
     mapping = NodeMapping(host="10.0.0.7", user="ops")
-    machines = Machines(mappings={"worker-7": mapping})
+    machines = Machines(mappings=lambda: {"worker-7": mapping})
     connector = await make_connector(machines)
     # WHEN machines with those names have joined
     connector.remember("worker-6", "deploy@10.0.0.6:2222")
@@ -44,3 +47,19 @@ async def test_target_keeps_typed_login_until_connected() -> None:
     assert target.login == "deploy@worker-6"
     assert await target.machine() is None
     await target.close()
+
+
+async def test_any_link_serves_a_joining_machine(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with FakeServer("quiet") as server:
+        # GIVEN a provider whose link to a new host needs no SSH
+        logins = Machines()
+        monkeypatch.setattr(
+            logins, "host_link", lambda text: transport_for(EndpointSpec(f"unix://{server.socket_path}"))
+        )
+        connector = await make_connector(logins)
+        target = connector.target("new")
+        # WHEN it is opened THEN both the host and its engine respond
+        machine = await target.open(again=True)
+        assert (await machine.run("echo here")).stdout == b"here\n"
+        assert (await target.engine.info()).name
+        await connector.aclose()
