@@ -498,11 +498,5 @@ def successor(snapshot: Snapshot, container: Container) -> Container:
     slot_name = container.name.removesuffix(f".{container.task_id}")
     if not container.task_id or (current is not None and current.state == "running"):
         return container
-    return next(
-        (
-            other
-            for other in snapshot.containers.values()
-            if other.state == "running" and other.task_id and other.name.removesuffix(f".{other.task_id}") == slot_name
-        ),
-        container,
-    )
+    running = (other for other in snapshot.containers.values() if other.state == "running" and other.task_id)
+    return next((other for other in running if other.name.removesuffix(f".{other.task_id}") == slot_name), container)

@@ -90,14 +90,11 @@ async def _query(engine: Engine, node_id: str, network: str, kinds: Sequence[Kin
     by_kind: dict[Kind, Sequence[Value]] = {}
     for kind in kinds:
         by_kind[kind] = [_with_node_id(value, node_id) for value in await engine.list(kind)]
-    if network and any(isinstance(n, Network) and n.id == network for n in by_kind[Kind.NETWORK]):
+    networks = [one for one in by_kind[Kind.NETWORK] if isinstance(one, Network)]
+    if network and any(one.id == network for one in networks):
         inspected = await engine.network(network)
-        by_kind[Kind.NETWORK] = [inspected if _id(n) == network else n for n in by_kind[Kind.NETWORK]]
+        by_kind[Kind.NETWORK] = [inspected if n.id == network else n for n in networks]
     return by_kind
-
-
-def _id(value: Value) -> str:
-    return str(getattr(value, "id", ""))
 
 
 def _with_node_id(value: Value, node_id: str) -> Value:

@@ -1,7 +1,7 @@
 """Fetches the network interfaces and routes of the nodes when a form needs them.
 
-This machine's routes are read from ``/proc``. On other nodes, a command is run over SSH. Results are cached for a
-minute. If a node cannot be queried, the result says why.
+This machine's routes are read from ``/proc``. On other nodes, a command is run through their link. Results are cached
+for a minute. If a node cannot be queried, the result says why.
 """
 
 from __future__ import annotations
@@ -9,13 +9,13 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from pathlib import Path
 
 from backends.cluster_api import Cluster
 from backends.errors import BackendError
 from backends.local_machine import why_not_local
-from backends.model import Link, LinkState, Node, Snapshot
+from backends.model import LinkState, Node, Snapshot
 from backends.model.routes import KnownRoutes, NodeRoutes, SubnetRoute
 from backends.own_container import HostResource
 from backends.routes_text import COMMAND, FILES, RouteTable, parse_routes, sections
@@ -67,17 +67,13 @@ class RouteCache:
     ) -> None:
         """``local`` reads this machine's routes, ``host`` returns its name, and ``limit`` is the timeout per node."""
         self._cluster, self._clock, self._read_local, self._host, self._limit = cluster, clock, local, host, limit
-        self._cached = KnownRoutes()
+        self.cached = KnownRoutes()
         self._pending: asyncio.Task[KnownRoutes] | None = None
 
-    @property
-    def cached(self) -> KnownRoutes:
-        return self._cached
-
     async def fetch(self, *, force: bool = False) -> KnownRoutes:
-        at = self._cached.at
+        at = self.cached.at
         if not force and at is not None and 0 <= self._clock() - at < CACHE_TTL:
-            return self._cached
+            return self.cached
         if self._pending is None or self._pending.done():
             self._pending = asyncio.get_running_loop().create_task(self._query_all(), name="routes")
         return await asyncio.shield(self._pending)
@@ -88,7 +84,7 @@ class RouteCache:
 
         async def query_node(node: Node) -> NodeRoutes | str:
             async with gate:
-                return await self._node(node, snapshot)
+                return await self._node(node.id, node.name, snapshot)
 
         nodes = sorted(snapshot.nodes.values(), key=lambda node: (node.id != snapshot.node_id, node.name))
         results: list[tuple[str, NodeRoutes | str]]
@@ -96,32 +92,26 @@ class RouteCache:
             results = list(zip((n.name for n in nodes), await asyncio.gather(*map(query_node, nodes)), strict=True))
         else:
             name = (snapshot.engine.name if snapshot.engine is not None else "") or "this machine"
-            over_ssh = self._cluster.nodes is not None and self._cluster.nodes.remote
-            results = [(name, await (self._query_over_ssh("", name) if over_ssh else self._query_local("", name)))]
+            results = [(name, await self._node("", name, snapshot))]
         machines = tuple(result for _, result in results if isinstance(result, NodeRoutes))
         missing = tuple((name, result) for name, result in results if isinstance(result, str))
-        self._cached = KnownRoutes(machines, missing, self._clock())
-        return self._cached
+        self.cached = KnownRoutes(machines, missing, self._clock())
+        return self.cached
 
-    async def _node(self, node: Node, snapshot: Snapshot) -> NodeRoutes | str:
-        nodes = self._cluster.nodes
-        if node.id == snapshot.node_id and not (nodes is not None and nodes.remote):
-            return await self._query_local(node.id, node.name)
-        if nodes is None:
-            return "not checked: SSH is off"
-        if node.state == "down":
-            return "down, skipped"
-        why = _skip_reason(snapshot.links.get(node.id), snapshot.links)
-        return why or await self._query_over_ssh(node.id, node.name)
-
-    async def _query_over_ssh(self, node_id: str, name: str) -> NodeRoutes | str:
-        """Returns a node's IP routes, read over SSH, or a message that says why they could not be read.
+    async def _node(self, node_id: str, name: str, snapshot: Snapshot) -> NodeRoutes | str:
+        """Returns a node's IP routes, or a message that says why they could not be read.
 
         ``node_id`` is empty for a Docker host that is not in a swarm.
         """
-        nodes = self._cluster.nodes
+        nodes, link = self._cluster.nodes, snapshot.links.get(node_id)
+        if node_id in ("", snapshot.node_id) and not (nodes is not None and nodes.remote):
+            return await self._query_local(node_id, name)
         if nodes is None:
             return "not checked: SSH is off"
+        if node_id and snapshot.nodes[node_id].state == "down":
+            return "down, skipped"
+        if link is not None and link.state not in (LinkState.LIVE, LinkState.CONNECTING):
+            return _short(link.problem, "") or "unreachable"
         try:
             async with asyncio.timeout(self._limit):
                 done = await nodes.run(node_id, COMMAND, limit=self._limit)
@@ -143,13 +133,6 @@ class RouteCache:
         if why:
             return f"not checked: {why}"
         return machine_of(node_id, name, await asyncio.to_thread(self._read_local))
-
-
-def _skip_reason(link: Link | None, links: Mapping[str, Link]) -> str:
-    """Returns the reason why a node's engine is known to be unreachable; empty if it is worth querying."""
-    if link is None or link.state in (LinkState.LIVE, LinkState.CONNECTING):
-        return ""
-    return _short(link.problem, "") or "unreachable"
 
 
 def _short(text: str, name: str) -> str:

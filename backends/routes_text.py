@@ -137,15 +137,9 @@ def _interfaces(files: Mapping[str, str], routes: Sequence[RouteLine]) -> tuple[
     for name, attribute, value in _NET.findall(files.get("net", "")):
         attributes.setdefault(name, {})[attribute] = value
     names = dict.fromkeys([*attributes, *addresses, *(r.interface for r in routes)])
-    return tuple(
-        HostInterface(
-            name,
-            tuple(addresses.get(name, ())),
-            int(attributes.get(name, {}).get("mtu", "0"))
-            if attributes.get(name, {}).get("mtu", "0").isdecimal()
-            else 0,
-            attributes.get(name, {}).get("operstate", "up") != "down",
-        )
-        for name in names
-        if name != "lo"
-    )
+    interfaces = []
+    for name in (name for name in names if name != "lo"):
+        mtu, state = (attributes.get(name, {}).get(key, "") for key in ("mtu", "operstate"))
+        own = tuple(addresses.get(name, ()))
+        interfaces.append(HostInterface(name, own, int(mtu) if mtu.isdecimal() else 0, state != "down"))
+    return tuple(interfaces)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from backends.doctor.measure import SMALL, Measurements, balancer_address
+from backends.doctor.measure import Measurements, balancer_address
 from backends.faults import between, peers
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.faults.view import NetworkState
@@ -95,16 +95,14 @@ def _unreachable_fault(view: NetworkState, measured: Measurements, source: str, 
     arrived = any(result == "filtered" for (_, to, _), result in measured.port_checks.items() if to == target)
     if target and not source and not arrived and view.seen_at(target):
         return peers.wrong_advertise_address(view, target, a, f"no port on {address} responds to any node")
-    return NetworkFault(
-        FaultCause.FIREWALL,
-        f"No packets from {a} reach {b}.",
-        _where(view, source, target),
+    fix = (
         command_line("iptables -I INPUT -s", view.address(source), "-j", "ACCEPT")
         if source and target and arrived
-        else "",
-        b if target else "",
-        ("all required swarm ports were checked", *(("its firewall drops the packets",) if arrived else ())),
+        else ""
     )
+    evidence = ("all required swarm ports were checked", *(("its firewall drops the packets",) if arrived else ()))
+    message, where = f"No packets from {a} reach {b}.", _where(view, source, target)
+    return NetworkFault(FaultCause.FIREWALL, message, where, fix, b if target else "", evidence)
 
 
 def _blocked_port_fault(
@@ -144,7 +142,7 @@ def _overlay_faults(
         network, results = view.snapshot.networks[id], {ping.size: ping.result for ping in pings}
         if frozenset((a, b)) in reported:
             continue
-        if results.get(SMALL) != "ok" and not any(result == "ok" for result in results.values()):
+        if "ok" not in results.values():
             if stale := _stale_entry_faults(view, network, a, b):
                 yield from stale
             else:
@@ -184,7 +182,7 @@ def _stale_entry_faults(view: NetworkState, network: Network, a: str, b: str) ->
 
 
 def _no_traffic_fault(view: NetworkState, cause: FaultCause, source: str, target: str) -> NetworkFault:
-    a, b = _names(view, source, target)
+    (a, b), port = _names(view, source, target), view.data_port
     if cause is FaultCause.ENCRYPTION:
         fault = NetworkFault(
             cause,
@@ -198,9 +196,7 @@ def _no_traffic_fault(view: NetworkState, cause: FaultCause, source: str, target
         cause,
         f"Overlay networks pass no traffic between {a} and {b}, although the ports are open.",
         _where(view, source, target),
-        "",
-        "",
-        ("even a small test packet was lost", f"a filter on VXLAN traffic (UDP {view.data_port}) may be dropping it"),
+        evidence=("even a small test packet was lost", f"a filter on VXLAN traffic (UDP {port}) may be dropping it"),
     )
 
 

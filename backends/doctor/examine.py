@@ -22,91 +22,64 @@ from backends.probe.probes import NodeAccess
 from backends.swarm_ports import ESP, PortCheck
 
 #: Causes that affect only some traffic.
-_MINOR = frozenset(
-    {
-        FaultCause.NO_COMMON_NETWORK,
-        FaultCause.AMBIGUOUS_NAME,
-        FaultCause.STALE_PORT_RULE,
-        FaultCause.PORT_CLASH,
-        FaultCause.SUBNET_OVERLAP,
-        FaultCause.KERNEL_MODULE,
-    }
-)
+_MINOR = {
+    FaultCause.NO_COMMON_NETWORK,
+    FaultCause.AMBIGUOUS_NAME,
+    FaultCause.STALE_PORT_RULE,
+    FaultCause.PORT_CLASH,
+    FaultCause.SUBNET_OVERLAP,
+    FaultCause.KERNEL_MODULE,
+}
 #: Seconds before the recheck.
 _RECHECK_DELAY = 1.5
 #: Causes that the Overview shows without a doctor run.
 _SHOWN_IN_OVERVIEW = frozenset({FaultCause.NODE_DOWN, FaultCause.NO_ADDRESSES})
 #: Causes that cannot be transient, and so need no recheck.
-_PERSISTENT = frozenset(
-    {FaultCause.KERNEL_MODULE, FaultCause.NODE_DOWN, FaultCause.NO_COMMON_NETWORK, FaultCause.SUBNET_OVERLAP}
-)
+_PERSISTENT = {FaultCause.KERNEL_MODULE, FaultCause.NODE_DOWN, FaultCause.NO_COMMON_NETWORK, FaultCause.SUBNET_OVERLAP}
 #: Causes that also break service discovery on the affected nodes.
-_BREAKS_DISCOVERY = frozenset(
-    {
-        FaultCause.GOSSIP_BLOCKED,
-        FaultCause.FIREWALL,
-        FaultCause.NODE_ADDRESS,
-        FaultCause.ENGINE_HUNG,
-        FaultCause.NODE_DOWN,
-    }
-)
+_BREAKS_DISCOVERY = {
+    FaultCause.GOSSIP_BLOCKED,
+    FaultCause.FIREWALL,
+    FaultCause.NODE_ADDRESS,
+    FaultCause.ENGINE_HUNG,
+    FaultCause.NODE_DOWN,
+}
 #: Causes that are side effects of a node's engine being down.
-_SIDE_EFFECTS = frozenset(
-    {
-        FaultCause.STALE_FORWARDING,
-        FaultCause.STALE_NEIGHBOUR,
-        FaultCause.STALE_ENDPOINT,
-        FaultCause.VIP_WITHOUT_TASKS,
-        FaultCause.INTERFACE_TAKEN_OVER,
-        FaultCause.VXLAN_BLOCKED,
-        FaultCause.GOSSIP_BLOCKED,
-    }
-)
-#: Checks, grouped by the data they need; a check passes if none of its causes was found.
-_CHECKS: dict[str, tuple[tuple[str, frozenset[FaultCause]], ...]] = {
-    "ports": (
-        (
-            "gossip and manager ports",
-            frozenset({FaultCause.FIREWALL, FaultCause.GOSSIP_BLOCKED, FaultCause.NODE_ADDRESS}),
-        ),
+_SIDE_EFFECTS = {
+    FaultCause.STALE_FORWARDING,
+    FaultCause.STALE_NEIGHBOUR,
+    FaultCause.STALE_ENDPOINT,
+    FaultCause.VIP_WITHOUT_TASKS,
+    FaultCause.INTERFACE_TAKEN_OVER,
+    FaultCause.VXLAN_BLOCKED,
+    FaultCause.GOSSIP_BLOCKED,
+}
+#: For each check, the data that it needs and its causes; it passes if none of them was found.
+_CHECKS: dict[str, tuple[str, *tuple[FaultCause, ...]]] = {
+    "gossip and manager ports": ("ports", FaultCause.FIREWALL, FaultCause.GOSSIP_BLOCKED, FaultCause.NODE_ADDRESS),
+    "VXLAN between nodes": ("pings", FaultCause.VXLAN_BLOCKED),
+    "MTU between nodes": ("pings", FaultCause.MTU),
+    "encrypted networks": ("encrypted", FaultCause.ENCRYPTION),
+    "gossip peer lists": ("overlays", FaultCause.GOSSIP_BLOCKED),
+    "ARP and MAC tables": ("overlays", FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR),
+    "kernel modules": ("nodes", FaultCause.KERNEL_MODULE),
+    "IP forwarding": ("nodes", FaultCause.FORWARDING_OFF),
+    "Docker's firewall rules": ("nodes", FaultCause.DOCKER_RULES_LOST, FaultCause.STALE_PORT_RULE),
+    "container interfaces": ("nodes", FaultCause.INTERFACE_TAKEN_OVER),
+    "published ports": ("nodes", FaultCause.PORT_CLASH),
+    "engines respond": ("nodes", FaultCause.ENGINE_HUNG, FaultCause.NODE_DOWN),
+    "no duplicate IPs": ("nodes", FaultCause.DUPLICATE_ADDRESS),
+    "load balancers": ("balancers", FaultCause.VIP_FORWARDING, FaultCause.VIP_WITHOUT_TASKS, FaultCause.STALE_ENDPOINT),
+    "service DNS records": (
+        "names",
+        FaultCause.NAME_NOT_FOUND,
+        FaultCause.DNS_BROKEN,
+        FaultCause.AMBIGUOUS_NAME,
+        FaultCause.FOREIGN_NAME,
     ),
-    "pings": (
-        ("VXLAN between nodes", frozenset({FaultCause.VXLAN_BLOCKED})),
-        ("MTU between nodes", frozenset({FaultCause.MTU})),
-    ),
-    "encrypted": (("encrypted networks", frozenset({FaultCause.ENCRYPTION})),),
-    "overlays": (
-        ("gossip peer lists", frozenset({FaultCause.GOSSIP_BLOCKED})),
-        ("ARP and MAC tables", frozenset({FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR})),
-    ),
-    "nodes": (
-        ("kernel modules", frozenset({FaultCause.KERNEL_MODULE})),
-        ("IP forwarding", frozenset({FaultCause.FORWARDING_OFF})),
-        ("Docker's firewall rules", frozenset({FaultCause.DOCKER_RULES_LOST, FaultCause.STALE_PORT_RULE})),
-        ("container interfaces", frozenset({FaultCause.INTERFACE_TAKEN_OVER})),
-        ("published ports", frozenset({FaultCause.PORT_CLASH})),
-        ("engines respond", frozenset({FaultCause.ENGINE_HUNG, FaultCause.NODE_DOWN})),
-        ("no duplicate IPs", frozenset({FaultCause.DUPLICATE_ADDRESS})),
-    ),
-    "balancers": (
-        (
-            "load balancers",
-            frozenset({FaultCause.VIP_FORWARDING, FaultCause.VIP_WITHOUT_TASKS, FaultCause.STALE_ENDPOINT}),
-        ),
-    ),
-    "names": (
-        (
-            "service DNS records",
-            frozenset(
-                {FaultCause.NAME_NOT_FOUND, FaultCause.DNS_BROKEN, FaultCause.AMBIGUOUS_NAME, FaultCause.FOREIGN_NAME}
-            ),
-        ),
-    ),
-    "services": (
-        ("no subnets overlap", frozenset({FaultCause.SUBNET_OVERLAP})),
-        ("free addresses", frozenset({FaultCause.NO_ADDRESSES})),
-        ("dependencies share a network", frozenset({FaultCause.NO_COMMON_NETWORK})),
-    ),
+    "no subnets overlap": ("services", FaultCause.SUBNET_OVERLAP),
+    "free addresses": ("services", FaultCause.NO_ADDRESSES),
+    "dependencies share a network": ("services", FaultCause.NO_COMMON_NETWORK),
 }
 
 
@@ -153,18 +126,14 @@ async def examine(cluster: Cluster) -> DoctorReport:
     order = list(FaultCause)
     faults.sort(key=lambda one: (is_minor(one), -order.index(one.cause)))
     first_seen = {one.message: one.since for one in cluster.snapshot.network_faults}
-    cluster.set_findings(
-        tuple(
-            NetworkCheckFault(
-                name=fault.location_text,
-                message=fault.message,
-                severe=not is_minor(fault),
-                since=first_seen.get(fault.message, at),
-            )
-            for fault in faults
-            if fault.cause not in _SHOWN_IN_OVERVIEW
+    findings = (
+        NetworkCheckFault(
+            name=one.location_text, message=one.message, severe=not is_minor(one), since=first_seen.get(one.message, at)
         )
+        for one in faults
+        if one.cause not in _SHOWN_IN_OVERVIEW
     )
+    cluster.set_findings(tuple(findings))
     port_checks = {(view.name(a), view.name(b), port): result for (a, b, port), result in measured.port_checks.items()}
     return DoctorReport(
         tuple(faults),
@@ -178,7 +147,7 @@ async def examine(cluster: Cluster) -> DoctorReport:
 
 
 def _passed_checks(view: NetworkState, measured: Measurements, causes: set[FaultCause]) -> Iterator[str]:
-    """Yields the names of the swarm network checks that ran and found no problem."""
+    """Returns the names of the swarm network checks that ran and found no problem."""
     available = {
         "ports": measured.port_checks,
         "pings": measured.pings,
@@ -189,8 +158,7 @@ def _passed_checks(view: NetworkState, measured: Measurements, causes: set[Fault
         "names": measured.names,
         "services": not view.snapshot.manager_problem,
     }
-    for what, checks in _CHECKS.items():
-        yield from (name for name, bad in checks if available[what] and bad.isdisjoint(causes))
+    return (name for name, (needs, *bad) in _CHECKS.items() if available[needs] and causes.isdisjoint(bad))
 
 
 async def _collect(cluster: Cluster, pairs: Collection[frozenset[str]]) -> tuple[NetworkState, Measurements]:

@@ -81,11 +81,7 @@ def balancer_address(view: NetworkState, node_id: str, network: Network) -> tupl
     for link in balancer.interfaces if balancer is not None else ():
         for text in link.addresses:
             address = ip_interface(text)
-            if (
-                address.version == 4
-                and address.network.prefixlen < 32
-                and any(address.ip in subnet for subnet in subnets)
-            ):
+            if address.version == 4 and address.network.prefixlen < 32 and any(address.ip in net for net in subnets):
                 return str(address.ip), link.mtu
     return "", 0
 

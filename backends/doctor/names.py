@@ -91,11 +91,7 @@ def missing_network_faults(view: NetworkState) -> Iterator[NetworkFault]:
         own = {network.id for network in index.networks_of(caller) if not network.ingress}
         for called, host in ((one.service, one.host) for one in mentioned(caller, view.snapshot)):
             theirs = [network for network in index.networks_of(called) if not network.ingress]
-            if (
-                not host.certain
-                or not own.isdisjoint(one.id for one in theirs)
-                or not (is_up(caller) and is_up(called))
-            ):
+            if not (host.certain and is_up(caller) and is_up(called)) or any(one.id in own for one in theirs):
                 continue
             yield NetworkFault(
                 FaultCause.NO_COMMON_NETWORK,

@@ -113,3 +113,11 @@ class NetworkFault:
         """Where the network problem is, for display: a node name, ``source → target``, or else ``swarm``."""
         ends = filter(None, (self.where.source, self.where.target))
         return self.where.node or " → ".join(ends) or "swarm"
+
+
+def node_fault(
+    cause: FaultCause, node: str, message: str, fix: str, *evidence: str, network: str = "", address: str = ""
+) -> NetworkFault:
+    """Returns a fault that is on ``node`` and is fixed there. ``network`` is the ID of the only affected network."""
+    networks = frozenset(filter(None, (network,)))
+    return NetworkFault(cause, message, FaultLocation(node), fix, node, evidence, networks, address)

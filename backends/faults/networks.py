@@ -29,19 +29,9 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
             continue
         health = network_health(network, index.addresses(network))
         if health.state == "failing":
-            yield NetworkFault(
-                FaultCause.NO_ADDRESSES,
-                f"{network.name} has no free address: {health.reason}.",
-                FaultLocation(),
-                command_line(
-                    "docker network create -d overlay --subnet",
-                    str(next(iter(free_subnets(in_use, pools(view.snapshot, True))), "SUBNET")),
-                    f"{network.name}-2",
-                ),
-                "",
-                (),
-                frozenset({network.id}),
-            )
+            free = next(iter(free_subnets(in_use, pools(view.snapshot, True))), "SUBNET")
+            fix = command_line("docker network create -d overlay --subnet", str(free), f"{network.name}-2")
+            yield _fault(FaultCause.NO_ADDRESSES, network, f"{network.name} has no free address: {health.reason}.", fix)
         for text in network.subnets:
             subnet = read(text)
             for other in overlapping(subnet, in_use) if subnet is not None else ():
@@ -49,16 +39,17 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
                 if other.network is network or pair in reported:
                     continue
                 reported.add(pair)
-                yield NetworkFault(
-                    FaultCause.SUBNET_OVERLAP,
-                    f"{network.name} ({text}) overlaps {other.used_by}: its containers cannot reach addresses there.",
-                    FaultLocation(other.routes[0].node if other.routes else ""),
-                    "",
-                    "",
-                    (f"{other.subnet} overlaps {text}", "use a different --subnet for the network"),
-                    frozenset({network.id}),
+                message = (
+                    f"{network.name} ({text}) overlaps {other.used_by}: its containers cannot reach addresses there."
                 )
+                evidence = (f"{other.subnet} overlaps {text}", "use a different --subnet for the network")
+                node = other.routes[0].node if other.routes else ""
+                yield _fault(FaultCause.SUBNET_OVERLAP, network, message, "", *evidence, node=node)
     yield from _duplicates(view)
+
+
+def _fault(cause: FaultCause, network: Network, message: str, fix: str, *evidence: str, node: str = "") -> NetworkFault:
+    return NetworkFault(cause, message, FaultLocation(node), fix, evidence=evidence, networks=frozenset({network.id}))
 
 
 def _routes(view: NetworkState) -> list[SubnetRoute]:
@@ -75,28 +66,16 @@ def _routes(view: NetworkState) -> list[SubnetRoute]:
 def _without_subnet(view: NetworkState, network: Network) -> NetworkFault:
     """Reports an overlay network that got no subnet. Docker gives no reason, so the cause is a guess."""
     available = free_subnets(used_subnets(view.snapshot), pools(view.snapshot, True))
-    if available:
-        return NetworkFault(
-            FaultCause.SUBNET_OVERLAP,
-            f"{network.name} has no subnet because the requested one overlaps another network: "
-            "its tasks are stuck in the New state.",
-            FaultLocation(),
-            command_line("docker network rm", network.name)
-            + command_line("; docker network create -d overlay --subnet", str(available[0]), network.name),
-            "",
-            ("its IPAM config is empty, although the swarm has free subnets",),
-            frozenset({network.id}),
-        )
-    return NetworkFault(
-        FaultCause.NO_ADDRESSES,
-        f"{network.name} has no subnet: the swarm's address pools are exhausted, "
-        "so tasks on this network are stuck in the New state.",
-        FaultLocation(),
-        "docker network prune",
-        "",
-        ("its IPAM config is empty",),
-        frozenset({network.id}),
-    )
+    stuck, empty = "stuck in the New state", "its IPAM config is empty"
+    if not available:
+        reason = f"the swarm's address pools are exhausted, so tasks on this network are {stuck}"
+        message = f"{network.name} has no subnet: {reason}."
+        return _fault(FaultCause.NO_ADDRESSES, network, message, "docker network prune", empty)
+    reason = f"the requested one overlaps another network: its tasks are {stuck}"
+    create = command_line("docker network create -d overlay --subnet", str(available[0]), network.name)
+    message, fix = f"{network.name} has no subnet because {reason}.", command_line("docker network rm", network.name)
+    evidence = f"{empty}, although the swarm has free subnets"
+    return _fault(FaultCause.SUBNET_OVERLAP, network, message, f"{fix}; {create}", evidence)
 
 
 def _duplicates(view: NetworkState) -> Iterator[NetworkFault]:
@@ -113,10 +92,10 @@ def _duplicates(view: NetworkState) -> Iterator[NetworkFault]:
         subnets = [subnet for text in network.subnets if network.driver == "overlay" and (subnet := read(text))]
         for address, nodes in duplicates.items():
             if any(ip_address(address) in subnet for subnet in subnets):
-                yield duplicate(network, address, nodes)
+                yield _duplicate(network, address, nodes)
 
 
-def duplicate(network: Network, address: str, nodes: list[str]) -> NetworkFault:
+def _duplicate(network: Network, address: str, nodes: list[str]) -> NetworkFault:
     """Describes the problem that several containers on ``network`` share the IP address ``address``.
 
     ``nodes`` has the name of each container's node.
@@ -126,9 +105,7 @@ def duplicate(network: Network, address: str, nodes: list[str]) -> NetworkFault:
         FaultCause.DUPLICATE_ADDRESS,
         f"{len(nodes)} containers on {node_names} share {address} in {network.name}: packets may reach any of them.",
         FaultLocation(nodes[0] if len(set(nodes)) == 1 else ""),
-        "",
-        "",
-        ("the swarm does not track manually set addresses", "restart the container that has a static IP"),
-        frozenset({network.id}),
-        address,
+        evidence=("the swarm does not track manually set addresses", "restart the container that has a static IP"),
+        networks=frozenset({network.id}),
+        address=address,
     )

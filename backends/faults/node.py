@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from ipaddress import ip_address, ip_interface
 
-from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.faults.fault import FaultCause, FaultLocation, NetworkFault, node_fault
 from backends.faults.view import NetworkState
 from backends.probe import responses
 from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing
+from backends.swarm_ports import accept_command
 
 #: Kernel modules that swarm networking requires, and what needs each.
 _REQUIRED_MODULES = {
@@ -28,39 +31,21 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
     """Finds problems on individual nodes: a hung engine, a missing kernel module, lost iptables rules."""
     for swarm_node in view.snapshot.nodes.values():
         if swarm_node.state == "down":
-            why = f": {swarm_node.message}" if swarm_node.message else ""
-            yield NetworkFault(
-                FaultCause.NODE_DOWN,
-                f"{view.name(swarm_node.id)} is down{why}.",
-                FaultLocation(view.name(swarm_node.id)),
-            )
+            name, why = view.name(swarm_node.id), f": {swarm_node.message}" if swarm_node.message else ""
+            yield NetworkFault(FaultCause.NODE_DOWN, f"{name} is down{why}.", FaultLocation(name))
     for node_id, why in view.hung.items():
         name = view.name(node_id)
-        yield NetworkFault(
-            FaultCause.ENGINE_HUNG,
-            f"The engine on {name} does not respond, so DNS fails in its containers.",
-            FaultLocation(name),
-            "systemctl restart docker",
-            name,
-            (why,),
-        )
+        message = f"The engine on {name} does not respond, so DNS fails in its containers."
+        yield node_fault(FaultCause.ENGINE_HUNG, name, message, "systemctl restart docker", why)
     for module, effect in _REQUIRED_MODULES.items():
         evidence = "it is neither loaded nor available for the running kernel"
         yield from filter(None, [missing_module(view, view.nodes, module, effect, evidence)])
     for node_id, node in view.nodes.items():
         name = view.name(node_id)
         if not node.forwards:
-            yield NetworkFault(
-                FaultCause.FORWARDING_OFF,
-                (
-                    f"IP forwarding is off on {name}: "
-                    "its containers have no outside access and their ports are unreachable."
-                ),
-                FaultLocation(name),
-                "sysctl -w net.ipv4.ip_forward=1",
-                name,
-                ("net.ipv4.ip_forward is 0",),
-            )
+            effect = "its containers have no outside access and their ports are unreachable"
+            message, fix = f"IP forwarding is off on {name}: {effect}.", "sysctl -w net.ipv4.ip_forward=1"
+            yield node_fault(FaultCause.FORWARDING_OFF, name, message, fix, "net.ipv4.ip_forward is 0")
         yield from _lost_rules(view, node_id, node)
         yield from _stale_ports(view, node_id, node)
         yield from _taken_ports(view, node_id, node)
@@ -69,17 +54,11 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
             held = any(peer == link.index for _, _, peer in node.held)
             if _DOCKER_VETH.fullmatch(link.name) and not link.master and held:
                 bridge, address = _bridge(node, link)
-                yield NetworkFault(
-                    FaultCause.INTERFACE_TAKEN_OVER,
-                    (
-                        f"{link.name} on {name} is not attached to a bridge: "
-                        f"the container behind it{address} is disconnected."
-                    ),
-                    FaultLocation(name),
-                    command_line("ip link set", link.name, "master", bridge) if bridge else "",
-                    name,
-                    ("a program such as NetworkManager took over the interface: tell it not to manage veth*",),
-                )
+                effect = f"the container behind it{address} is disconnected"
+                message = f"{link.name} on {name} is not attached to a bridge: {effect}."
+                fix = command_line("ip link set", link.name, "master", bridge) if bridge else ""
+                hint = "a program such as NetworkManager took over the interface: tell it not to manage veth*"
+                yield node_fault(FaultCause.INTERFACE_TAKEN_OVER, name, message, fix, hint)
 
 
 def _bridge(node: responses.NodeNetState, detached: responses.NetInterface) -> tuple[str, str]:
@@ -87,13 +66,9 @@ def _bridge(node: responses.NodeNetState, detached: responses.NetInterface) -> t
 
     The address comes with commas, ready to insert into a message: ``", 172.18.0.3,"``.
     """
-    for _, address, peer in node.held:
+    for address in (address for _, address, peer in node.held if peer == detached.index):
         for link in node.interfaces:
-            if (
-                peer == detached.index
-                and link.kind == "bridge"
-                and any(_within(address, text) for text in link.addresses)
-            ):
+            if link.kind == "bridge" and any(_within(address, text) for text in link.addresses):
                 return link.name, f", {address},"
     return "", ""
 
@@ -105,14 +80,9 @@ def missing_module(
     lacking = sorted(view.name(id) for id in nodes if id in view.nodes and module in view.nodes[id].missing)
     if not lacking:
         return None
-    only, message = (
-        lacking[0] if len(lacking) == 1 else "",
-        f"The kernel on {listing(lacking)} lacks {module}: {effect}.",
-    )
-    fix = command_line("modprobe", module)
-    return NetworkFault(
-        FaultCause.KERNEL_MODULE, message, FaultLocation(only), fix, only or "each of them", (evidence,)
-    )
+    message = f"The kernel on {listing(lacking)} lacks {module}: {effect}."
+    fault = node_fault(FaultCause.KERNEL_MODULE, lacking[0], message, command_line("modprobe", module), evidence)
+    return fault if len(lacking) == 1 else replace(fault, where=FaultLocation(), fix_on="each of them")
 
 
 def rules(texts: Iterable[str]) -> Iterator[tuple[str, int, str, str]]:
@@ -147,11 +117,8 @@ def unblock_commands(texts: Iterable[str], port: str, source: str = "") -> list[
         names_source = bool(source) and (f"-s {source}/" in rest or f"-s {source} " in rest)
         blocks_source = "-p " not in rest and names_source
         matches_source = "-s " not in rest or not source or names_source
-        if (
-            packets
-            and (blocks_source or (matches_port and matches_source))
-            and ("-j DROP" in rest or "-j REJECT" in rest)
-        ):
+        drops = "-j DROP" in rest or "-j REJECT" in rest
+        if packets and drops and (blocks_source or (matches_port and matches_source)):
             commands.append(delete_rule("" if table == "filter" else table, chain, rest))
     return commands
 
@@ -165,12 +132,7 @@ def allow_command(texts: Iterable[str], source: str, *ports: str, arrived: bool 
     deletions = dict.fromkeys(line for port in ports for line in unblock_commands(texts, port, source))
     if deletions or not (arrived or any(text.startswith("filter :INPUT DROP") for text in texts)):
         return "; ".join(deletions)
-    lines = []
-    for port in ports:
-        number, _, protocol = port.partition(" ")
-        match_args = (protocol, *(("-s", source) if source else ()), "--dport", number) if protocol else ("esp",)
-        lines.append(command_line("iptables -I INPUT -p", *match_args, "-j", "ACCEPT"))
-    return "; ".join(lines)
+    return "; ".join(accept_command(port, source) for port in ports)
 
 
 def _lost_rules(view: NetworkState, node_id: str, node: responses.NodeNetState) -> Iterator[NetworkFault]:
@@ -185,24 +147,14 @@ def _lost_rules(view: NetworkState, node_id: str, node: responses.NodeNetState) 
     if not any(" :DOCKER" in text for text in chains) and not _publishes(view, node_id):
         return  # this engine does not manage iptables
     jumps = {(table, chain) for table, _, chain, rest in rules(node.rules) if "-j DOCKER" in rest}
-    lacking = [
-        description
-        for description, present in (
-            ("nat PREROUTING does not jump to DOCKER", ("nat", "PREROUTING") in jumps),
-            ("filter FORWARD does not jump to Docker's chains", ("filter", "FORWARD") in jumps),
-        )
-        if not present
-    ]
-    if lacking:
-        name = view.name(node_id)
-        yield NetworkFault(
-            FaultCause.DOCKER_RULES_LOST,
-            f"Docker's firewall rules are missing on {name}: published ports and outbound traffic fail there.",
-            FaultLocation(name),
-            "systemctl restart docker",
-            name,
-            (*lacking, "a firewall reload can cause this"),
-        )
+    required = {
+        ("nat", "PREROUTING"): "nat PREROUTING does not jump to DOCKER",
+        ("filter", "FORWARD"): "filter FORWARD does not jump to Docker's chains",
+    }
+    if lacking := [description for jump, description in required.items() if jump not in jumps]:
+        name, hint = view.name(node_id), "a firewall reload can cause this"
+        message = f"Docker's firewall rules are missing on {name}: published ports and outbound traffic fail there."
+        yield node_fault(FaultCause.DOCKER_RULES_LOST, name, message, "systemctl restart docker", *lacking, hint)
 
 
 def _publishes(view: NetworkState, node_id: str) -> bool:
@@ -221,19 +173,12 @@ def _stale_ports(view: NetworkState, node_id: str, node: responses.NodeNetState)
         if not any(_within(to[2], address) for one in bridges for address in one.addresses):
             continue  # not a container address
         name = view.name(node_id)
-        yield NetworkFault(
-            FaultCause.STALE_PORT_RULE,
-            f"{name} still forwards port {to[1]} to {to[2]}, which no longer belongs to any container.",
-            FaultLocation(name),
-            delete_rule(table, chain, rest),
-            name,
-            (f"{packets} packets matched the rule", command_line("iptables -t nat -S", chain)),
-        )
+        message = f"{name} still forwards port {to[1]} to {to[2]}, which no longer belongs to any container."
+        evidence = (f"{packets} packets matched the rule", command_line("iptables -t nat -S", chain))
+        yield node_fault(FaultCause.STALE_PORT_RULE, name, message, delete_rule(table, chain, rest), *evidence)
 
 
 def _within(address: str, subnet: str) -> bool:
-    from ipaddress import ip_address, ip_interface
-
     try:
         return ip_address(address) in ip_interface(subnet).network
     except ValueError:
@@ -260,23 +205,11 @@ def _taken_ports(view: NetworkState, node_id: str, node: responses.NodeNetState)
             )
         else:
             continue
-        yield NetworkFault(
-            FaultCause.PORT_CLASH,
-            message,
-            FaultLocation(name),
-            "",
-            "",
-            (command_line("ss -lnp sport =", f":{listener.port}"),),
-        )
+        show = command_line("ss -lnp sport =", f":{listener.port}")
+        yield NetworkFault(FaultCause.PORT_CLASH, message, FaultLocation(name), evidence=(show,))
     for link in node.interfaces:
         # An interface that is down binds no port. Docker creates its own here and moves them milliseconds later.
         if link.kind == "vxlan" and link.port == data and link.up:
             message = f"{link.name} on {name} also uses UDP {data}, the swarm's overlay port."
-            yield NetworkFault(
-                FaultCause.PORT_CLASH,
-                message,
-                FaultLocation(name),
-                "",
-                "",
-                (command_line("ip -d link show", link.name),),
-            )
+            show = command_line("ip -d link show", link.name)
+            yield NetworkFault(FaultCause.PORT_CLASH, message, FaultLocation(name), evidence=(show,))

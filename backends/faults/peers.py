@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from backends import quoting
 from backends.faults.between import open_ports
-from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.faults.fault import FaultCause, FaultLocation, NetworkFault, node_fault
 from backends.faults.view import NetworkState
 from backends.model import Network
 from backends.probe import responses
@@ -35,11 +35,8 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
             address, pair = view.address(other.id), frozenset((node_id, other.id))
             if other.id == node_id or other.state != "ready" or pair in reported or address in peers:
                 continue
-            if (
-                (other.id, network_id) not in view.networks
-                or not address
-                or not _is_established(view, local_network, other.id)
-            ):
+            attached = (other.id, network_id) in view.networks
+            if not attached or not address or not _is_established(view, local_network, other.id):
                 continue  # it is not on that network, or has just joined
             reported.add(pair)
             yield gossip_lost(view, node_id, other.id, local_network)
@@ -67,16 +64,11 @@ def _interface_fault(view: NetworkState, network: Network, node_id: str, link: r
     """Returns the network fault to report for an overlay interface that is down or not attached to a bridge."""
     name, effect, state = view.name(node_id), _PARTS[link.kind], "not attached to a bridge" if link.up else "down"
     held = view.nodes[node_id].held if node_id in view.nodes else ()
-    return NetworkFault(
-        FaultCause.INTERFACE_TAKEN_OVER if link.up else FaultCause.INTERFACE_DOWN,
-        f"{link.name} of {network.name} on {name} is {state}: {effect}.",
-        FaultLocation(name),
-        _in_overlay(network, command_line("ip link set", link.name, *(("master", "br0") if link.up else ("up",)))),
-        name,
-        (),
-        frozenset({network.id}),
-        next((address for _, address, peer in held if peer == link.index), link.name) if link.kind == "veth" else "",
-    )
+    cause = FaultCause.INTERFACE_TAKEN_OVER if link.up else FaultCause.INTERFACE_DOWN
+    message = f"{link.name} of {network.name} on {name} is {state}: {effect}."
+    fix = _in_overlay(network, "ip link set", link.name, *(("master", "br0") if link.up else ("up",)))
+    address = next((ip for _, ip, peer in held if peer == link.index), link.name) if link.kind == "veth" else ""
+    return node_fault(cause, name, message, fix, network=network.id, address=address)
 
 
 def _is_established(view: NetworkState, network: Network, node_id: str) -> bool:
@@ -109,21 +101,15 @@ def wrong_advertise_address(view: NetworkState, node_id: str, callers: str, evid
     ``callers`` is text that names the nodes that failed to reach it. ``evidence`` describes the failed test.
     """
     name, address, observed = view.name(node_id), view.address(node_id), view.seen_at(node_id)
-    return NetworkFault(
-        FaultCause.NODE_ADDRESS,
-        f"{name} advertises the address {address}, but {callers} cannot reach that address.",
-        FaultLocation(name),
-        command_line(
-            "docker swarm leave; docker swarm join --advertise-addr", observed, "--token", "TOKEN", "MANAGER:2377"
-        ),
-        name,
-        (f"it connects to the managers from {observed}", evidence),
-    )
+    message = f"{name} advertises the address {address}, but {callers} cannot reach that address."
+    join = command_line("docker swarm join --advertise-addr", observed, "--token", "TOKEN", "MANAGER:2377")
+    seen = f"it connects to the managers from {observed}"
+    return node_fault(FaultCause.NODE_ADDRESS, name, message, f"docker swarm leave; {join}", seen, evidence)
 
 
-def _in_overlay(network: Network, command: str) -> str:
-    """Wraps a command so that it runs in the namespace of an overlay network."""
-    return f"nsenter --net=$(ls /run/docker/netns/*-{quoting.quote(network.id[:10])}) " + command
+def _in_overlay(network: Network, command: str, *args: str) -> str:
+    """Returns a ``command_line`` that runs in the namespace of an overlay network."""
+    return f"nsenter --net=$(ls /run/docker/netns/*-{quoting.quote(network.id[:10])}) {command_line(command, *args)}"
 
 
 def mac_address(view: NetworkState, network_id: str, node_id: str, address: str) -> str:
@@ -144,44 +130,21 @@ def stale_entries(
     name, other, other_address = view.name(node_id), view.name(other_id), view.address(other_id)
     file = f"/run/docker/netns/{network.id[:10]}"
     expected_mac = mac_address(view, network.id, other_id, address)
-    actual_mac = overlay.neighbours.get(address)
+    actual_mac, sent = overlay.neighbours.get(address), overlay.forwarding.get(expected_mac)
     if actual_mac != expected_mac:
-        yield NetworkFault(
-            FaultCause.STALE_NEIGHBOUR,
-            f"{name} has {'the wrong' if actual_mac else 'no'} MAC address for {address}, a container on {other}.",
-            FaultLocation(name, name, other),
-            _in_overlay(
-                network,
-                command_line("ip neigh replace", address, "lladdr", expected_mac, "dev", "vxlan0", "nud", "permanent"),
-            ),
-            name,
-            (
-                f"its neighbour entry is {actual_mac or 'missing'}, the container has {expected_mac}",
-                f"ip neigh in {file}",
-            ),
-            frozenset({network.id}),
-            address,
+        cause, show = FaultCause.STALE_NEIGHBOUR, "ip neigh"
+        message = f"{name} has {'the wrong' if actual_mac else 'no'} MAC address for {address}, a container on {other}."
+        fix = ("ip neigh replace", address, "lladdr", expected_mac, "dev", "vxlan0", "nud", "permanent")
+        entry = f"its neighbour entry is {actual_mac or 'missing'}, the container has {expected_mac}"
+    elif other_address and sent != other_address:
+        cause, show = FaultCause.STALE_FORWARDING, "bridge fdb show dev vxlan0"
+        message = (
+            f"{name} sends packets for {address} to {sent or 'no node'}, "
+            f"but the container with that address is on {other} ({other_address})."
         )
-    elif other_address and overlay.forwarding.get(expected_mac) != other_address:
-        sent = overlay.forwarding.get(expected_mac)
-        yield NetworkFault(
-            FaultCause.STALE_FORWARDING,
-            (
-                f"{name} sends packets for {address} to {sent or 'no node'}, "
-                f"but the container with that address is on {other} ({other_address})."
-            ),
-            FaultLocation(name, name, other),
-            _in_overlay(
-                network,
-                command_line(
-                    "bridge fdb replace", expected_mac, "dev", "vxlan0", "dst", other_address, "self", "permanent"
-                ),
-            ),
-            name,
-            (
-                f"the forwarding entry for {expected_mac} is {sent or 'missing'}",
-                f"bridge fdb show dev vxlan0 in {file}",
-            ),
-            frozenset({network.id}),
-            address,
-        )
+        fix = ("bridge fdb replace", expected_mac, "dev", "vxlan0", "dst", other_address, "self", "permanent")
+        entry = f"the forwarding entry for {expected_mac} is {sent or 'missing'}"
+    else:
+        return
+    where, evidence, networks = FaultLocation(name, name, other), (entry, f"{show} in {file}"), frozenset({network.id})
+    yield NetworkFault(cause, message, where, _in_overlay(network, *fix), name, evidence, networks, address)

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 from backends.faults import networks, node, peers, virtual
 from backends.faults.fault import NetworkFault
 from backends.faults.view import NetworkState
@@ -11,11 +9,5 @@ from backends.faults.view import NetworkState
 
 def faults(view: NetworkState) -> tuple[NetworkFault, ...]:
     """Returns all network faults that can be detected without sending packets. Duplicates are removed."""
-    return tuple(dict.fromkeys(_all(view)))
-
-
-def _all(view: NetworkState) -> Iterator[NetworkFault]:
-    yield from node.faults(view)
-    yield from peers.faults(view)
-    yield from virtual.faults(view)
-    yield from networks.faults(view)
+    rules = (node.faults, peers.faults, virtual.faults, networks.faults)
+    return tuple(dict.fromkeys(fault for rule in rules for fault in rule(view)))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.faults.fault import FaultCause, FaultLocation, NetworkFault, node_fault
 from backends.faults.view import NetworkState, balancer_of
 from backends.model import Network, Service
 from backends.quoting import command_line
@@ -24,17 +24,12 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
             continue
         name, namespace = view.name(node_id), balancer_of(network)
         if not balancer.forwards:
-            yield NetworkFault(
-                FaultCause.VIP_FORWARDING,
-                f"The load balancer of {network.name} on {name} does not forward: virtual IPs time out there.",
-                FaultLocation(name),
-                command_line(
-                    "nsenter", f"--net=/run/docker/netns/{namespace}", "sysctl", "-w", "net.ipv4.ip_forward=1"
-                ),
-                name,
-                (f"net.ipv4.ip_forward is 0 in {namespace}", "the task IPs still respond"),
-                frozenset({network_id}),
+            message = f"The load balancer of {network.name} on {name} does not forward: virtual IPs time out there."
+            fix = command_line(
+                "nsenter", f"--net=/run/docker/netns/{namespace}", "sysctl", "-w", "net.ipv4.ip_forward=1"
             )
+            evidence = (f"net.ipv4.ip_forward is 0 in {namespace}", "the task IPs still respond")
+            yield node_fault(FaultCause.VIP_FORWARDING, name, message, fix, *evidence, network=network_id)
         for service in relations(view.snapshot).services_on(network):
             yield from _of_service(view, node_id, network, service)
 
@@ -50,31 +45,18 @@ def _of_service(view: NetworkState, node_id: str, network: Network, service: Ser
         frontend = f"port {key}" if network.ingress else f"virtual IP {virtual}"
         targets = set(balancer.targets.get(key, ()))
         if running and not targets:
-            yield NetworkFault(
-                FaultCause.VIP_WITHOUT_TASKS,
-                f"On {name}, {frontend} of {service.name} has no backends, although tasks are running.",
-                FaultLocation(name, "", service.name),
-                command_line("docker service update --force", service.name),
-                "",
-                (f"ipvsadm -L in {balancer_of(network)} lists no backends",),
-                frozenset({network.id}),
-            )
-        elif stale := targets - view.task_addresses(service.id, network.id):
-            yield stale_endpoint(service.name, sorted(stale), name, frontend, network.id)
-
-
-def stale_endpoint(service: str, stale: list[str], node: str, what: str, network_id: str) -> NetworkFault:
-    """Returns the problem to report when a load balancer still forwards to IP addresses that no task has.
-
-    ``stale`` lists those addresses. ``what`` names what clients connect to, such as ``port 80/tcp`` or ``virtual IP
-    10.0.1.2``.
-    """
-    return NetworkFault(
-        FaultCause.STALE_ENDPOINT,
-        f"On {node}, {what} of {service} still points to {listing(stale)}, which no task uses any more.",
-        FaultLocation(node, "", service),
-        command_line("docker service update --force", service),
-        "",
-        ("some requests fail while others succeed",),
-        frozenset({network_id}),
-    )
+            cause, problem = FaultCause.VIP_WITHOUT_TASKS, "has no backends, although tasks are running"
+            evidence = f"ipvsadm -L in {balancer_of(network)} lists no backends"
+        elif stale := sorted(targets - view.task_addresses(service.id, network.id)):
+            cause, problem = FaultCause.STALE_ENDPOINT, f"still points to {listing(stale)}, which no task uses any more"
+            evidence = "some requests fail while others succeed"
+        else:
+            continue
+        yield NetworkFault(
+            cause,
+            f"On {name}, {frontend} of {service.name} {problem}.",
+            FaultLocation(name, "", service.name),
+            command_line("docker service update --force", service.name),
+            evidence=(evidence,),
+            networks=frozenset({network.id}),
+        )

@@ -61,7 +61,7 @@ def container(id: str, terms: "list[str]") -> "dict[str, Any]":
         "warning": "; ".join(sorted(filter(None, warnings))),
         "environment": environment,
         "sockets": sockets(pids),
-        "stopped": _is_stopped(pids, id),
+        "stopped": _is_stopped(pids),
         "seconds": _age(status(str(pids[0]))),
         "neighbours": netlink.neighbours(),
         "errors": _counters("netstat", "snmp"),
@@ -69,7 +69,7 @@ def container(id: str, terms: "list[str]") -> "dict[str, Any]":
     }
 
 
-def _is_stopped(pids: "list[int]", id: str) -> bool:
+def _is_stopped(pids: "list[int]") -> bool:
     """Returns whether all of a container's processes are stopped by a signal or frozen by their cgroup."""
     states = [status(str(pid))[:1] for pid in pids]
     if states and all(state in ([b"T"], []) for state in states):
@@ -159,19 +159,15 @@ def _owners(pids: "list[int]") -> "dict[str, str]":
     return owners
 
 
-def overlay(network: str) -> "dict[str, Any]":
+def overlay() -> "dict[str, Any]":
     """Returns an overlay network's interfaces, forwarding table and neighbour table (``responses.Overlay``).
 
     Must be called in the overlay's network namespace.
     """
-    return {
-        "interfaces": netlink.links(),
-        "forwarding": netlink.forwarding(),
-        "neighbours": netlink.neighbours(),
-    }
+    return {"interfaces": netlink.links(), "forwarding": netlink.forwarding(), "neighbours": netlink.neighbours()}
 
 
-def balancer(namespace: str) -> "dict[str, Any]":
+def balancer() -> "dict[str, Any]":
     """Returns the state of a Swarm IPVS load balancer, such as the task addresses behind each virtual IP.
 
     The keys of the dict are field names of ``responses.Balancer``. The calling thread must already be in the load

@@ -24,8 +24,6 @@ if TYPE_CHECKING:
 _Response = TypeVar("_Response")
 #: Seconds that a running probe has to respond before its node counts as disconnected.
 _PING_TIMEOUT = 4.0
-#: Seconds that sniffing may take.
-_SNIFF_TIMEOUT = 5.0
 
 
 class PrivilegeMethod(StrEnum):
@@ -108,18 +106,6 @@ class NodeProbePool:
                 return await (await self.probe(node_id)).request(kind, do, **values)
         except (BackendError, TimeoutError):
             return None
-
-    async def sniff(self, node_id: str, started: asyncio.Event, **values: Any) -> responses.SniffResult | None:
-        """Sniffs packets on a node; returns ``None`` on failure or timeout.
-
-        Sets ``started`` once sniffing has begun, and in any case on return.
-        """
-        try:
-            return await self.request(
-                node_id, responses.SniffResult, "sniff", timeout=_SNIFF_TIMEOUT, started=started, **values
-            )
-        finally:
-            started.set()
 
     async def check_access(self, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
         """Starts the network diagnostics script on each node, to check whether it can run as root there.

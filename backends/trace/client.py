@@ -22,11 +22,12 @@ _NO_HTTP = frozenset(
     {21, 22, 25, 53, 110, 143, 389, 465, 587, 636, 1433, 1521, 1883, 2049, 3306, 4222, 5432, 5672, 6379}
 )
 _NO_HTTP |= frozenset({6380, 8883, 9042, 9092, 11211, 27017, 61616})
+_KEEPALIVE = "docker service update --sysctl-add net.ipv4.tcp_keepalive_time=600"
 
 
 def check(pair: Pair) -> HopOutcome:
     """Looks for problems in the client application, such as a cached IP address that is out of date."""
-    inside = pair.evidence.view.containers.get(pair.a.id)
+    inside = pair.view.containers.get(pair.a.id)
     if inside is None:
         return unknown(CLIENT, "could not inspect its container") if pair.a.id else passed(CLIENT, "the node itself")
     for fault in _faults(pair):
@@ -37,7 +38,7 @@ def check(pair: Pair) -> HopOutcome:
 
 
 def _faults(pair: Pair) -> Iterator[NetworkFault]:
-    inside = pair.evidence.view.containers[pair.a.id]
+    inside = pair.view.containers[pair.a.id]
     calls = {
         (one.remote, one.remote_port): one.process
         for one in inside.sockets
@@ -48,16 +49,11 @@ def _faults(pair: Pair) -> Iterator[NetworkFault]:
         if tries and not accepted:
             calls.setdefault((address, port), "")
     unresolved = {address for address, mac in inside.neighbours.items() if not mac}
-    usable = {
-        *pair.virtual,
-        *(s.addresses[n.id] for s in pair.target.endpoints for n in pair.networks if n.id in s.addresses),
-    }
-    service = pair.target.service
-    past = (
-        pair.evidence.view.past_task_addresses(service.id) - pair.addresses - _live_addresses(pair)
-        if service is not None
-        else set[str]()
-    )
+    usable = {s.addresses[n.id] for s in pair.target.endpoints for n in pair.networks if n.id in s.addresses}
+    usable.update(pair.virtual)
+    past = set[str]()
+    if pair.target.service is not None:
+        past = pair.view.past_task_addresses(pair.target.service.id) - pair.addresses - _live_addresses(pair)
     old = sorted({address for address, port in calls if address in past and port in (pair.port, *pair.evidence.ports)})
     old = old or sorted(unresolved & past)
     name = names_of(pair.target)[0]
@@ -102,24 +98,20 @@ def _live_addresses(pair: Pair) -> set[str]:
 def _idle(pair: Pair) -> Iterator[NetworkFault]:
     """Yields a network fault if the IPVS load balancer dropped idle connections that the client still has open."""
     for network in pair.networks:
-        balancer = pair.evidence.view.balancers.get((pair.a.node_id, network.id))
+        balancer = pair.view.balancers.get((pair.a.node_id, network.id))
         if balancer is None or not balancer.has_ipvs:
             continue
         for address in pair.virtual:
             mine = pair.a.addresses.get(network.id)
             tracked = sum(1 for ends in balancer.connections if ends == (mine, address))
-            inside = pair.evidence.view.containers[pair.a.id]
+            inside = pair.view.containers[pair.a.id]
             held = sum(one.count for one in inside.sockets if one.remote == address and one.state == "open")
             if held > tracked and len(balancer.connections) < MAX_CONNECTIONS:
+                connections = plural(held - tracked, "open connection")
                 yield pair.fault(
                     FaultCause.IDLE_TIMEOUT,
-                    (
-                        f"{pair.a.name} has {plural(held - tracked, 'open connection')} to {pair.target.name} that "
-                        "its load balancer no longer tracks."
-                    ),
-                    command_line(
-                        "docker service update --sysctl-add net.ipv4.tcp_keepalive_time=600", pair.evidence.source.name
-                    ),
+                    f"{pair.a.name} has {connections} to {pair.target.name} that its load balancer no longer tracks.",
+                    command_line(_KEEPALIVE, pair.evidence.source.name),
                     "",
                     "the load balancer drops connections after 15 idle minutes; the next request on them hangs",
                 )
@@ -132,7 +124,7 @@ def _proxy(pair: Pair, name: str) -> Iterator[NetworkFault]:
     """
     if pair.port in _NO_HTTP or pair.evidence.protocol != "tcp":
         return
-    settings = pair.evidence.view.containers[pair.a.id].environment
+    settings = pair.view.containers[pair.a.id].environment
     lower = {key.lower(): (key, value) for key, value in settings.items()}
     proxy = lower.get("https_proxy" if pair.port in (443, 8443) else "http_proxy") or lower.get("all_proxy")
     rules = lower.get("no_proxy", ("", ""))[1].split(",")

@@ -72,13 +72,8 @@ def end_of(snapshot: Snapshot, key: Key) -> TraceEnd:
     if key.kind is Kind.SERVICE:
         service = snapshot.services[key.id]
         running = [task for task in index.tasks_of(key.id) if _runs(task)]
-        return TraceEnd(
-            service.name,
-            key,
-            _distinct([_of_task(snapshot, task) for task in running]),
-            service,
-            tuple(network for network in index.networks_of(service) if _has_addresses(network)),
-        )
+        networks = tuple(filter(_has_addresses, index.networks_of(service)))
+        return TraceEnd(service.name, key, _distinct([_of_task(snapshot, task) for task in running]), service, networks)
     if key.kind is Kind.TASK:
         task = snapshot.tasks[key.id]
         endpoints = (_of_task(snapshot, task),) if task.state == "running" and task.container_id else ()
@@ -108,11 +103,8 @@ def published(snapshot: Snapshot, node_id: str, port: int, protocol: str) -> Tra
     nodes = [node_id]
     if not node_id:
         publishing_nodes = {id for item in ports for id in item.node_ids}
-        nodes = [
-            node.id
-            for node in snapshot.nodes.values()
-            if node.state == "ready" and (not publishing_nodes or node.id in publishing_nodes)
-        ]
+        ready = (node.id for node in snapshot.nodes.values() if node.state == "ready")
+        nodes = [id for id in ready if not publishing_nodes or id in publishing_nodes]
     if not snapshot.nodes:
         raise LookupError("Tracing published ports requires a swarm, and this engine is not in one.")
     if not nodes:
@@ -121,23 +113,13 @@ def published(snapshot: Snapshot, node_id: str, port: int, protocol: str) -> Tra
     end = replace(
         ends[0], name=ends[0].name if node_id else "every node", endpoints=tuple(item.endpoints[0] for item in ends)
     )
-    for published_port in ports:
-        if not published_port.node_ids or set(nodes) & set(published_port.node_ids):
-            key = (
-                Key(Kind.SERVICE, published_port.service_id)
-                if published_port.service_id
-                else Key(Kind.CONTAINER, published_port.container_id)
-            )
+    for item in ports:
+        if not item.node_ids or set(nodes) & set(item.node_ids):
+            key = Key(Kind.SERVICE, item.service_id) if item.service_id else Key(Kind.CONTAINER, item.container_id)
             endpoints = end_of(snapshot, key).endpoints
-            backends = (
-                endpoints
-                if published_port.mode == "ingress"
-                else tuple(endpoint for endpoint in endpoints if endpoint.node_id in nodes)
-            )
+            backends = tuple(one for one in endpoints if item.mode == "ingress" or one.node_id in nodes)
             networks = tuple(network for network in snapshot.networks.values() if network.ingress)
-            return replace(
-                end, backends=backends, service=snapshot.services.get(published_port.service_id), networks=networks
-            )
+            return replace(end, backends=backends, service=snapshot.services.get(item.service_id), networks=networks)
     return end
 
 
@@ -183,14 +165,9 @@ def _networks_of(snapshot: Snapshot, container: Container) -> list[tuple[Network
     """
     attached = []
     for attachment in container.networks:
-        network = snapshot.networks.get(attachment.network_id) or next(
-            (
-                n
-                for n in snapshot.networks.values()
-                if n.name == attachment.network and n.node_id in ("", container.node_id)
-            ),
-            None,
-        )
+        named = (n for n in snapshot.networks.values() if n.name == attachment.network)
+        visible = (n for n in named if n.node_id in ("", container.node_id))
+        network = snapshot.networks.get(attachment.network_id) or next(visible, None)
         if network is not None and _has_addresses(network):
             attached.append((network, attachment.ipv4.partition("/")[0]))
     return attached

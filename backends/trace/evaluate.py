@@ -32,15 +32,13 @@ _CONTAINER_CHECKS: tuple[Callable[[Pair], HopOutcome], ...] = (
 )
 #: Round trip time in milliseconds above which a path is reported as slow.
 _SLOW = 100.0
-_BETWEEN_NODES = frozenset(
-    {
-        FaultCause.VXLAN_BLOCKED,
-        FaultCause.GOSSIP_BLOCKED,
-        FaultCause.MTU,
-        FaultCause.ENCRYPTION,
-        FaultCause.NODE_ADDRESS,
-    }
-)
+_BETWEEN_NODES = {
+    FaultCause.VXLAN_BLOCKED,
+    FaultCause.GOSSIP_BLOCKED,
+    FaultCause.MTU,
+    FaultCause.ENCRYPTION,
+    FaultCause.NODE_ADDRESS,
+}
 
 
 def report(evidence: Evidence) -> TraceReport:
@@ -82,13 +80,8 @@ def _not_running(evidence: Evidence) -> TracedPath:
 
     The result says why no replica is running.
     """
-    pair = Pair(
-        replace(evidence, target=evidence.source),
-        TraceEndpoint(evidence.source.name, ""),
-        None,
-        0,
-        faults(evidence.view),
-    )
+    source = TraceEndpoint(evidence.source.name, "")
+    pair = Pair(replace(evidence, target=evidence.source), source, None, 0, faults(evidence.view))
     fault = network.without_subnet(pair)
     hop, fault = failed(network.NETWORK, fault) if fault is not None else target.check_task(pair)
     return TracedPath(evidence.source.name, evidence.target.name, (hop,), fault)
@@ -133,12 +126,8 @@ def _impact(draft: TraceReport, evidence: Evidence) -> str:
 def _between(evidence: Evidence, first: TracedPath) -> list[str]:
     """Returns service pairs, such as ``web to db``, that a broken link between two nodes probably also affects."""
     index, snapshot = relations(evidence.view.snapshot), evidence.view.snapshot
-    source_node = next(
-        (endpoint.node_id for endpoint in evidence.source.endpoints if endpoint.name == first.source), ""
-    )
-    target_node = next(
-        (endpoint.node_id for endpoint in evidence.target.endpoints if first.target.startswith(endpoint.name)), ""
-    )
+    source_node = next((one.node_id for one in evidence.source.endpoints if one.name == first.source), "")
+    target_node = next((one.node_id for one in evidence.target.endpoints if first.target.startswith(one.name)), "")
     running = [
         {task.service_id for task in index.tasks_on(node) if task.state == "running" and task.service_id}
         for node in (source_node, target_node)

@@ -14,6 +14,7 @@ from backends.trace.pair import HopOutcome, Pair, failed, passed, unknown
 NAME = "name"
 #: Docker's embedded DNS server.
 _DOCKER_DNS = "127.0.0.11"
+_RESET_DNS = f"echo nameserver {_DOCKER_DNS} >/etc/resolv.conf"
 
 
 def check(pair: Pair) -> HopOutcome:
@@ -51,31 +52,20 @@ def check_answer(pair: Pair, name: str) -> HopOutcome:
 def _unexpected_fault(
     pair: Pair, name: str, answer: responses.LookupResult, unexpected: list[str]
 ) -> NetworkFault | None:
-    view, service = pair.evidence.view, pair.target.service
+    view, service = pair.view, pair.target.service
     causes = {one: unexpected_address(view, one, pair.snapshot.networks.values()) for one in unexpected}
     others = {owner.name for _, owner in causes.values() if owner and (service is None or owner.id != service.id)}
     if others:
-        return pair.fault(
-            FaultCause.AMBIGUOUS_NAME,
-            (
-                f"In {pair.a.name}, {name} also resolves to {listing(sorted(others))}: "
-                "some requests go to the wrong service."
-            ),
-            "",
-            "",
-            f"{name} → {listing(answer.addresses)}",
-            f"both use the name {name} on a shared network; give one of them a different alias",
-        )
+        owners = listing(sorted(others))
+        message = f"In {pair.a.name}, {name} also resolves to {owners}: some requests go to the wrong service."
+        hint = f"both use the name {name} on a shared network; give one of them a different alias"
+        return pair.fault(FaultCause.AMBIGUOUS_NAME, message, "", "", f"{name} → {listing(answer.addresses)}", hint)
     outside = [one for one, (cause, _) in causes.items() if cause is FaultCause.FOREIGN_NAME]
     if outside:
         message = f"In {pair.a.name}, {name} resolves to {listing(outside)}, which is not in the swarm."
         if answer.by == "hosts":
             source = pair.evidence.source.service
-            fix = (
-                command_line("docker service update --host-rm", f"{name}:{outside[0]}", source.name)
-                if source is not None
-                else ""
-            )
+            fix = command_line("docker service update --host-rm", f"{name}:{outside[0]}", source.name) if source else ""
             return pair.fault(FaultCause.FOREIGN_NAME, message, fix, "", "set by an entry in its /etc/hosts")
         by = f"DNS server {answer.by} answered for the full name {answer.full}"
         hint = "use tasks.NAME instead: Docker never forwards that name to external DNS"
@@ -92,36 +82,21 @@ def _unexpected_fault(
 
 def _lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> NetworkFault:
     """Diagnoses a failed DNS lookup of ``name`` in the container ``pair.a``, and returns the cause."""
-    node, inside = pair.node(pair.a), pair.evidence.view.containers.get(pair.a.id)
+    node, inside = pair.node(pair.a), pair.view.containers.get(pair.a.id)
     servers = inside.servers if inside is not None else ()
-    if hung := next(pair.known_faults(FaultCause.ENGINE_HUNG), None):
+    if hung := pair.known_fault(FaultCause.ENGINE_HUNG):
         return hung
     both = dict.fromkeys((pair.a.name, pair.target.name))
     if pair.networks and all(one.name == DEFAULT_BRIDGE for one in pair.networks):
-        return pair.fault(
-            FaultCause.NAME_NOT_FOUND,
-            f"{pair.a.name} cannot resolve {name}: Docker's default bridge network has no DNS for containers.",
-            "; ".join(
-                [
-                    "docker network create shared",
-                    *(command_line("docker network connect shared", name) for name in both),
-                ]
-            ),
-            node,
-            f"its address is {pair.address}",
-            "user-defined networks have DNS",
-        )
+        message = f"{pair.a.name} cannot resolve {name}: Docker's default bridge network has no DNS for containers."
+        connect = (command_line("docker network connect shared", end) for end in both)
+        fix, hint = "; ".join(("docker network create shared", *connect)), "user-defined networks have DNS"
+        return pair.fault(FaultCause.NAME_NOT_FOUND, message, fix, node, f"its address is {pair.address}", hint)
     if pair.a.addresses and _DOCKER_DNS not in servers and pair.a.id:
-        return pair.fault(
-            FaultCause.RESOLV_CONF,
-            (
-                f"{pair.a.name} uses {listing(servers) or 'no server'} for DNS instead of Docker: "
-                f"{name} does not resolve there."
-            ),
-            command_line("docker exec", pair.a.id[:12], "sh", "-c", f"echo nameserver {_DOCKER_DNS} >/etc/resolv.conf"),
-            node,
-            "its /etc/resolv.conf was overwritten",
-        )
+        used = listing(servers) or "no server"
+        message = f"{pair.a.name} uses {used} for DNS instead of Docker: {name} does not resolve there."
+        fix = command_line("docker exec", pair.a.id[:12], "sh", "-c", _RESET_DNS)
+        return pair.fault(FaultCause.RESOLV_CONF, message, fix, node, "its /etc/resolv.conf was overwritten")
     if answer.result != "no such name":
         return pair.fault(
             FaultCause.DNS_BROKEN,
@@ -133,13 +108,9 @@ def _lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> Netw
             if answer.result == "refused"
             else "",
         )
-    if pair.cross_node and (lost := next(pair.known_faults(FaultCause.GOSSIP_BLOCKED), None)):
+    if pair.cross_node and (lost := pair.known_fault(FaultCause.GOSSIP_BLOCKED)):
         return lost
-    if (
-        pair.cross_node
-        and pair.b is not None
-        and pair.evidence.port_checks.get((pair.a.node_id, pair.b.node_id, GOSSIP_UDP), "ok") != "ok"
-    ):
+    if pair.b is not None and pair.evidence.port_checks.get((pair.a.node_id, pair.b.node_id, GOSSIP_UDP), "ok") != "ok":
         other = pair.node(pair.b)
         message = f"{node} has no record of {name}, which runs on {other}: gossip between the nodes is failing."
         hint = "gossip needs port 7946, TCP and UDP, in both directions; without UDP, new names spread slowly"

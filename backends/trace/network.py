@@ -40,15 +40,10 @@ def check(pair: Pair) -> HopOutcome:
     fix, on = _connect(pair, target_networks, source, pair.a)
     if not fix:
         fix, on = _connect(pair, source_networks, pair.target, pair.b)
-    fault = pair.fault(
-        FaultCause.NO_COMMON_NETWORK,
-        f"{source.name} and {pair.target.name} share no network.",
-        fix,
-        on,
-        f"{source.name} is on {listing([one.name for one in source_networks]) or 'none'}",
-        f"{pair.target.name} is on {listing([one.name for one in target_networks]) or 'none'}",
-    )
-    return failed(NETWORK, fault)
+    ends = ((source, source_networks), (pair.target, target_networks))
+    details = (f"{end.name} is on {listing([one.name for one in networks]) or 'none'}" for end, networks in ends)
+    message = f"{source.name} and {pair.target.name} share no network."
+    return pair.fail(NETWORK, FaultCause.NO_COMMON_NETWORK, message, fix, on, *details)
 
 
 def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
@@ -57,7 +52,7 @@ def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
     Returns the first fault found, such as an interface that is down, or ``None``.
     """
     for endpoint in filter(None, (pair.a, pair.b)):
-        container, address = pair.evidence.view.containers.get(endpoint.id), endpoint.addresses.get(network.id)
+        container, address = pair.view.containers.get(endpoint.id), endpoint.addresses.get(network.id)
         if container is None or not container.interfaces or not address:
             continue
         own = next((one for one in container.interfaces if one.has_address(address)), None)
@@ -65,45 +60,31 @@ def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
             continue
         if own is not None and own.up:
             return pair.overlay_interface_fault(address)  # its peer is down
-        node = pair.node(endpoint)
-        return pair.fault(
-            FaultCause.INTERFACE_DOWN,
-            f"Interface {own.name} is down, so {endpoint.name} is disconnected from {network.name}."
-            if own is not None
-            else f"{endpoint.name} has lost its address on {network.name}, {address}.",
-            in_namespace(endpoint, command_line("ip link set", own.name, "up"))
-            if own is not None
-            else command_line("docker restart", endpoint.id[:12]),
-            node,
-            node=node,
-        )
+        if own is not None:
+            message = f"Interface {own.name} is down, so {endpoint.name} is disconnected from {network.name}."
+            fix = in_namespace(endpoint, command_line("ip link set", own.name, "up"))
+        else:
+            message = f"{endpoint.name} has lost its address on {network.name}, {address}."
+            fix = command_line("docker restart", endpoint.id[:12])
+        return pair.fault(FaultCause.INTERFACE_DOWN, message, fix, pair.node(endpoint), node=pair.node(endpoint))
     return None
 
 
 def _route_fault(pair: Pair, network: Network) -> NetworkFault | None:
     """Returns a problem if the client container has no route to the server, or uses the wrong interface."""
-    route, container = (
-        pair.evidence.routes.get((pair.a.name, pair.address)),
-        pair.evidence.view.containers.get(pair.a.id),
-    )
+    route, container = pair.evidence.routes.get((pair.a.name, pair.address)), pair.view.containers.get(pair.a.id)
     if route is None or container is None or (pair.b is not None and pair.a.id == pair.b.id):
         return None
     own = [one.name for one in container.interfaces if one.has_address(pair.a.addresses.get(network.id, ""))]
     if not route.problem and (not own or route.interface in own):
         return None
-    leads = (
-        f"leave via {route.interface} instead of {own[0]}"
-        if own and route.interface
-        else f"have no route: {route.problem}"
-    )
-    return pair.fault(
-        FaultCause.NO_ROUTE,
-        f"Packets from {pair.a.name} to {pair.address} {leads}.",
-        command_line("docker restart", pair.a.id[:12]),
-        pair.node(pair.a),
-        "a route was added in the container; a restart removes it",
-        node=pair.node(pair.a),
-    )
+    leads = f"have no route: {route.problem}"
+    if own and route.interface:
+        leads = f"leave via {route.interface} instead of {own[0]}"
+    message, node = f"Packets from {pair.a.name} to {pair.address} {leads}.", pair.node(pair.a)
+    hint = "a route was added in the container; a restart removes it"
+    fix = command_line("docker restart", pair.a.id[:12])
+    return pair.fault(FaultCause.NO_ROUTE, message, fix, node, hint, node=node)
 
 
 def _connect(pair: Pair, networks: list[Network], end: TraceEnd, endpoint: TraceEndpoint | None) -> tuple[str, str]:
@@ -132,33 +113,18 @@ def without_subnet(pair: Pair) -> NetworkFault | None:
     """
     if pair.b is not None or all(network.subnets for network in pair.target.networks):
         return None
-    return next(pair.known_faults(FaultCause.SUBNET_OVERLAP, FaultCause.NO_ADDRESSES), None)
+    return pair.known_fault(FaultCause.SUBNET_OVERLAP, FaultCause.NO_ADDRESSES)
 
 
 def _from_node(pair: Pair) -> HopOutcome:
     """Returns the failure to report when a node cannot reach a container because they share no network."""
     if any(one.driver in _ROUTED for one in pair.target.networks) and not pair.cross_node:
-        return failed(
-            NETWORK,
-            pair.fault(
-                FaultCause.MACVLAN_HOST,
-                f"Node {pair.a.name} cannot reach its own containers on network {pair.target.networks[0].name}.",
-                "",
-                "",
-                "the kernel passes no traffic between an interface and its macvlan or ipvlan networks",
-                "it works from any other machine",
-            ),
-        )
-    return failed(
-        NETWORK,
-        pair.fault(
-            FaultCause.NO_COMMON_NETWORK,
-            (
-                "A host cannot reach overlay addresses directly: "
-                f"{pair.a.name} can reach {pair.target.name} only through a published port."
-            ),
-            command_line("docker service update --publish-add", pair.port or 80, pair.target.name)
-            if pair.target.service is not None
-            else "",
-        ),
+        message = f"Node {pair.a.name} cannot reach its own containers on network {pair.target.networks[0].name}."
+        why = "the kernel passes no traffic between an interface and its macvlan or ipvlan networks"
+        return pair.fail(NETWORK, FaultCause.MACVLAN_HOST, message, "", "", why, "it works from any other machine")
+    message = (
+        "A host cannot reach overlay addresses directly: "
+        f"{pair.a.name} can reach {pair.target.name} only through a published port."
     )
+    fix = command_line("docker service update --publish-add", pair.port or 80, pair.target.name)
+    return pair.fail(NETWORK, FaultCause.NO_COMMON_NETWORK, message, fix if pair.target.service is not None else "")

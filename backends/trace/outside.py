@@ -63,62 +63,50 @@ def _name(pair: Pair) -> HopOutcome:
         return unknown(NAME, "the DNS lookup could not be run from the source")
     if answer.addresses:
         return passed(NAME, f"{host} → {listing(answer.addresses)}, from {answer.by}", ms=answer.ms)
-    inside = pair.evidence.view.containers.get(pair.a.id)
+    inside = pair.view.containers.get(pair.a.id)
     if inside is not None and not inside.outside:
         return unknown(NAME, f"{host}: {answer.result}, since it has no default route")
     node = pair.node(pair.a)
     if answer.result == "no such name":
         message = f"{host} does not resolve, either in the swarm or on the DNS servers of {node}."
-        return failed(NAME, pair.fault(FaultCause.NAME_NOT_FOUND, message, "", "", f"queried {answer.by or 'Docker'}"))
+        return pair.fail(NAME, FaultCause.NAME_NOT_FOUND, message, "", "", f"queried {answer.by or 'Docker'}")
     message = f"No DNS server responds to {pair.a.name} for {host}: {answer.result}."
-    fault = pair.fault(
-        FaultCause.DNS_BROKEN,
-        message,
-        "docker service update --dns-add ADDRESS",
-        "",
-        f"Docker forwards queries to the DNS servers of {node}",
-        node=node,
-    )
-    return failed(NAME, fault)
+    fix, hint = "docker service update --dns-add ADDRESS", f"Docker forwards queries to the DNS servers of {node}"
+    return pair.fail(NAME, FaultCause.DNS_BROKEN, message, fix, "", hint, node=node)
 
 
 def _route(pair: Pair) -> HopOutcome:
     """Checks that the source container can route packets to an address outside its Docker networks."""
     address = _address(pair)
-    route, inside = pair.evidence.routes.get((pair.a.name, address)), pair.evidence.view.containers.get(pair.a.id)
+    route, inside = pair.evidence.routes.get((pair.a.name, address)), pair.view.containers.get(pair.a.id)
     if not pair.a.id:
         return passed(NETWORK, f"{pair.a.name} connects directly")
     if inside is None or (route is None and not is_address(address)):
         return unknown(NETWORK, "not tested: the source could not be inspected, or the target has no IP address")
-    for id in pair.a.addresses:
-        network = pair.snapshot.networks.get(id)
-        for text in network.subnets if network is not None and is_address(address) else ():
-            subnet = read(text)
-            if network is not None and subnet is not None and ip_address(address) in subnet:
+    networks = [one for id in pair.a.addresses if (one := pair.snapshot.networks.get(id)) is not None]
+    for network in networks if is_address(address) else ():
+        for text in network.subnets:
+            if (subnet := read(text)) is not None and ip_address(address) in subnet:
                 message = (
                     f"{address} is in the subnet of {network.name}, {text}: packets to it never leave that network."
                 )
                 fix = command_line(
                     "docker network create -d", network.driver, "--subnet", "ANOTHER", f"{network.name}-2"
                 )
-                return failed(NETWORK, pair.fault(FaultCause.SUBNET_OVERLAP, message, fix))
+                return pair.fail(NETWORK, FaultCause.SUBNET_OVERLAP, message, fix)
     if not inside.outside:
-        names = [n.name for id in pair.a.addresses if (n := pair.snapshot.networks.get(id)) is not None]
+        names = [one.name for one in networks]
         message = f"{pair.a.name} is only on internal networks, which have no outside access."
         source = pair.evidence.source.service
         fix = command_line("docker service update --network-add NETWORK", source.name) if source is not None else ""
-        return failed(NETWORK, pair.fault(FaultCause.INTERNAL_NETWORK, message, fix, "", f"it is on {listing(names)}"))
-    return passed(
-        NETWORK,
-        f"via {route.interface}, {route.gateway or 'directly'}" if route is not None else "it has a default route",
-    )
+        return pair.fail(NETWORK, FaultCause.INTERNAL_NETWORK, message, fix, "", f"it is on {listing(names)}")
+    way = f"via {route.interface}, {route.gateway or 'directly'}" if route is not None else "it has a default route"
+    return passed(NETWORK, way)
 
 
 def _node(pair: Pair) -> HopOutcome:
     name = _target_node(pair)
-    if down := unreachable_node_fault(pair) or next(
-        pair.known_faults(FaultCause.NODE_DOWN, FaultCause.ENGINE_HUNG), None
-    ):
+    if down := unreachable_node_fault(pair) or pair.known_fault(FaultCause.NODE_DOWN, FaultCause.ENGINE_HUNG):
         return failed(NODE, down)
     return passed(NODE, f"{name} is up, {pair.address}")
 
@@ -141,52 +129,34 @@ def _published(pair: Pair) -> HopOutcome:
         wrong = fault.cause is FaultCause.PORT_CLASH or _connect_result(pair) != "open"
         if wrong and fault.where.node == _target_node(pair) and re.search(rf"port {pair.port}\b", fault.message):
             return failed(PUBLISHED, fault)
-    bound_to = _own_listeners(pair)
+    bound_to, node = _own_listeners(pair), _target_node(pair)
     if _connect_result(pair) not in ("", "open") and bound_to and not bound_to & {"0.0.0.0", "::", pair.address}:
-        message = (
-            f"Port {pair.port} on {_target_node(pair)} is bound only to {listing(sorted(bound_to))}, "
-            f"not to {pair.address}."
-        )
+        message = f"Port {pair.port} on {node} is bound only to {listing(sorted(bound_to))}, not to {pair.address}."
         hint = "a port published as 127.0.0.1:PORT:PORT is local to the node; PORT:PORT is reachable from outside"
-        return failed(
-            PUBLISHED, pair.fault(FaultCause.LISTENS_ON_LOOPBACK, message, "", "", hint, node=_target_node(pair))
-        )
+        return pair.fail(PUBLISHED, FaultCause.LISTENS_ON_LOOPBACK, message, "", "", hint, node=node)
     publications = _publications(pair)
     if publications:
         publication = publications[0]
         how = "through the routing mesh" if publication.mode == "ingress" else "on this node"
         return passed(PUBLISHED, f"{publication.name} publishes {publication.port} → {publication.target} {how}")
     if _connect_result(pair) == "open" or bound_to:
-        return passed(PUBLISHED, f"a process on {_target_node(pair)} itself listens on port {pair.port}")
+        return passed(PUBLISHED, f"a process on {node} itself listens on port {pair.port}")
     if pair.target.key is not None and pair.target.key.kind is not Kind.NODE:
-        message = (
-            f"Nothing listens on port {pair.port} on {_target_node(pair)}; {pair.target.name} uses the host network."
-        )
-        return failed(PUBLISHED, pair.fault(FaultCause.NOT_LISTENING, message, node=_target_node(pair)))
-    similar = [one for one in relations(pair.snapshot).ports if one.target == pair.port or one.port == pair.port]
-    where = (
-        (
-            f"; {similar[0].name} publishes container port {similar[0].target} "
-            f"as port {similar[0].port}{_on_nodes(pair, similar[0])}"
-        )
-        if similar
-        else ""
-    )
+        message = f"Nothing listens on port {pair.port} on {node}; {pair.target.name} uses the host network."
+        return pair.fail(PUBLISHED, FaultCause.NOT_LISTENING, message, node=node)
+    message = f"Port {pair.port} is not published on {node}"
+    if similar := next((one for one in relations(pair.snapshot).ports if pair.port in (one.target, one.port)), None):
+        message += f"; {similar.name} publishes container port {similar.target} as port {similar.port}"
+        message += f" on {listing([pair.view.name(id) for id in similar.node_ids])}" if similar.node_ids else ""
     fix = command_line("docker service update --publish-add", pair.port, "SERVICE")
-    message = f"Port {pair.port} is not published on {_target_node(pair)}{where}."
-    return failed(PUBLISHED, pair.fault(FaultCause.PORT_NOT_PUBLISHED, message, fix, node=_target_node(pair)))
+    return pair.fail(PUBLISHED, FaultCause.PORT_NOT_PUBLISHED, f"{message}.", fix, node=node)
 
 
 def _own_listeners(pair: Pair) -> set[str]:
     """Returns the addresses on which the destination node itself, not a container, listens on ``pair.port``."""
-    node = pair.evidence.view.nodes.get(pair.b.node_id) if pair.b is not None else None
+    node = pair.view.nodes.get(pair.b.node_id) if pair.b is not None else None
     wanted = (pair.port, pair.evidence.protocol)
     return {one.local for one in (node.sockets if node is not None else ()) if (one.port, one.protocol) == wanted}
-
-
-def _on_nodes(pair: Pair, publication: PublishedAt) -> str:
-    names = [pair.evidence.view.name(id) for id in publication.node_ids]
-    return f" on {listing(names)}" if names else ""
 
 
 def _firewall(pair: Pair) -> HopOutcome:
@@ -196,19 +166,17 @@ def _firewall(pair: Pair) -> HopOutcome:
     """
     if _connect_result(pair) == "open":
         return passed(FILTER, "traffic allowed")
-    causes = [FaultCause.FORWARDING_OFF, FaultCause.DOCKER_RULES_LOST, FaultCause.INTERFACE_TAKEN_OVER]
-    if not pair.a.id:
-        causes = causes[1:] if pair.target.host else causes
-    if known := next(pair.known_faults(*causes), None):
+    causes = [FaultCause.DOCKER_RULES_LOST, FaultCause.INTERFACE_TAKEN_OVER]
+    if pair.a.id or not pair.target.host:
+        causes.append(FaultCause.FORWARDING_OFF)
+    if known := pair.known_fault(*causes):
         return failed(FILTER, known)
     for endpoint in (pair.b, pair.a):
         if endpoint is not None and (fault := dropped(pair, endpoint.node_id)):
             return failed(FILTER, fault)
-    missing = [
-        one.node_id for one in (pair.a, pair.b) if one is not None and one.node_id not in pair.evidence.view.nodes
-    ]
+    missing = [one.node_id for one in (pair.a, pair.b) if one is not None and one.node_id not in pair.view.nodes]
     if missing:
-        return unknown(FILTER, f"could not be read on {pair.evidence.view.name(missing[0])}")
+        return unknown(FILTER, f"could not be read on {pair.view.name(missing[0])}")
     return passed(FILTER, "no rule drops this port")
 
 
@@ -217,28 +185,20 @@ def dropped(pair: Pair, node_id: str) -> NetworkFault | None:
 
     Only packets to the tested port count. Returns ``None`` if there is no such rule.
     """
-    node, after = pair.evidence.view.nodes.get(node_id), pair.evidence.rules.get(node_id)
+    node, after = pair.view.nodes.get(node_id), pair.evidence.rules.get(node_id)
     before = {
         (table, chain, rest): count for table, count, chain, rest in rules(node.rules if node is not None else ())
     }
     for table, count, chain, rest in rules(after.rules if after is not None else ()):
         packets = count - before.get((table, chain, rest), 0)
         drops = "-j DROP" in rest or "-j REJECT" in rest
-        matches = (
-            f"--dport {pair.port} " in rest
-            or f"--ctorigdstport {pair.port} " in rest
-            or f"-d {_address(pair)}/32 " in rest
-        )
+        subjects = (f"--dport {pair.port} ", f"--ctorigdstport {pair.port} ", f"-d {_address(pair)}/32 ")
+        matches = any(subject in rest for subject in subjects)
         if drops and packets and (matches or (chain == "DOCKER-USER" and "dport" not in rest)):
-            name = pair.evidence.view.name(node_id)
-            return pair.fault(
-                FaultCause.FIREWALL,
-                f"A firewall rule on {name} {'drops' if 'DROP' in rest else 'rejects'} port {pair.port}.",
-                delete_rule(table, chain, rest),
-                name,
-                f"{packets} packets matched it during the test",
-                node=name,
-            )
+            name = pair.view.name(node_id)
+            message = f"A firewall rule on {name} {'drops' if 'DROP' in rest else 'rejects'} port {pair.port}."
+            detail = f"{packets} packets matched it during the test"
+            return pair.fault(FaultCause.FIREWALL, message, delete_rule(table, chain, rest), name, detail, node=name)
     return None
 
 
@@ -256,9 +216,9 @@ def _balancer(pair: Pair) -> HopOutcome:
         FaultCause.STALE_ENDPOINT,
         FaultCause.PORT_CLASH,
     )
-    if known := next(pair.known_faults(*causes), None):
+    if known := pair.known_fault(*causes):
         return failed(BALANCER, known)
-    if pair.b is None or not any(node == pair.b.node_id for node, _ in pair.evidence.view.balancers):
+    if pair.b is None or not any(node == pair.b.node_id for node, _ in pair.view.balancers):
         return unknown(BALANCER, f"could not be read on {_target_node(pair)}")
     return passed(BALANCER, f"has the tasks of {publications[0].name} as backends")
 
@@ -281,11 +241,11 @@ def _port(pair: Pair) -> HopOutcome:
         return unknown(PORT, f"{where} does not respond, which is common for UDP services given an empty packet")
     if result == "refused":
         message = f"{where} refuses connections: nothing listens there, or a firewall rejects them."
-        return failed(PORT, pair.fault(FaultCause.NOT_LISTENING, message))
+        return pair.fail(PORT, FaultCause.NOT_LISTENING, message)
     if pair.b is not None and (fault := dropped(pair, pair.b.node_id)):
         return failed(PORT, fault)
-    return failed(
-        PORT, pair.fault(FaultCause.NO_ANSWER, f"{where} does not respond: {result}.", "", "", "no local rule drops it")
+    return pair.fail(
+        PORT, FaultCause.NO_ANSWER, f"{where} does not respond: {result}.", "", "", "no local rule drops it"
     )
 
 
@@ -300,7 +260,7 @@ def _listener(pair: Pair) -> HopOutcome:
     if not inner and service is not None:
         message = f"{service.name} has no running task behind port {pair.port}."
         fix = command_line("docker service scale", f"{service.name}=1")
-        return failed(target.LISTENER, pair.fault(FaultCause.NO_RUNNING_TASK, message, fix))
+        return pair.fail(target.LISTENER, FaultCause.NO_RUNNING_TASK, message, fix)
     for backend_pair in inner:
         hop, fault = target.check_listener(backend_pair)
         if fault is not None:
@@ -311,7 +271,7 @@ def _listener(pair: Pair) -> HopOutcome:
         f"Port {pair.port} on {_target_node(pair)} does not respond, "
         f"although {publication.name} is listening on the target port."
     )
-    return failed(target.LISTENER, pair.fault(FaultCause.NO_ANSWER, message))
+    return pair.fail(target.LISTENER, FaultCause.NO_ANSWER, message)
 
 
 def _over_mesh(pair: Pair) -> NetworkFault | None:
@@ -321,25 +281,19 @@ def _over_mesh(pair: Pair) -> NetworkFault | None:
     run the service's tasks.
     """
     causes = (FaultCause.GOSSIP_BLOCKED, FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR)
-    nodes = {_target_node(pair), *(pair.evidence.view.name(one.node_id) for one in pair.target.backends)}
+    nodes = {_target_node(pair), *(pair.view.name(one.node_id) for one in pair.target.backends)}
     for fault in pair.passive_faults:
         if fault.cause in causes and {fault.where.source, fault.where.target} <= nodes:
             return fault
     for backend in pair.target.backends:
-        ping = next(
-            (
-                p
-                for a in backend.addresses.values()
-                if (p := pair.evidence.pinged.get((MESH + _target_node(pair), a, SMALL)))
-            ),
-            None,
-        )
+        pings = (pair.evidence.pinged.get((MESH + _target_node(pair), a, SMALL)) for a in backend.addresses.values())
+        ping = next(filter(None, pings), None)
         if ping is not None and ping.result == "timed out" and pair.b is not None and backend.node_id != pair.b.node_id:
-            backend_node = pair.evidence.view.name(backend.node_id)
+            backend_node = pair.view.name(backend.node_id)
             return pair.blocked(
                 pair.b.node_id,
                 backend.node_id,
-                (f"{pair.evidence.view.data_port} udp",),
+                (f"{pair.view.data_port} udp",),
                 f"{_target_node(pair)} cannot reach {backend.name} on {backend_node}, "
                 f"to which it forwards port {pair.port}.",
                 f"{backend.name} does not respond at its ingress network address, {ping.host}",

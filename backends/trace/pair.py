@@ -10,6 +10,7 @@ from backends.faults.between import blocked_cause
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.faults.node import allow_command
 from backends.faults.rules import faults
+from backends.faults.view import NetworkState
 from backends.model import Network, Snapshot
 from backends.probe import responses
 from backends.quoting import command_line
@@ -36,8 +37,12 @@ class Pair:
     passive_faults: tuple[NetworkFault, ...]
 
     @property
+    def view(self) -> NetworkState:
+        return self.evidence.view
+
+    @property
     def snapshot(self) -> Snapshot:
-        return self.evidence.view.snapshot
+        return self.view.snapshot
 
     @property
     def target(self) -> TraceEnd:
@@ -55,21 +60,15 @@ class Pair:
 
         Networks on which the destination's name resolves in DNS come first.
         """
-        if self.b is not None:
-            shared = [self.snapshot.networks.get(id) for id in common(self.a, self.b)]
-            return tuple(
-                sorted(
-                    (one for one in shared if one is not None and not one.ingress), key=self._name_resolves_elsewhere
-                )
-            )
-        return tuple(one for one in self.target.networks if one.id in self.a.addresses)
+        if self.b is None:
+            return tuple(one for one in self.target.networks if one.id in self.a.addresses)
+        shared = [one for id in common(self.a, self.b) if (one := self.snapshot.networks.get(id)) and not one.ingress]
+        return tuple(sorted(shared, key=self._name_resolves_elsewhere))
 
     def _name_resolves_elsewhere(self, network: Network) -> bool:
         """Sort key that puts a network first if DNS resolved the destination's name to an address on it."""
-        own = {
-            *virtual(self.target.service, [network.id]),
-            *(one.addresses.get(network.id) for one in self.target.endpoints),
-        }
+        own = {one.addresses.get(network.id) for one in self.target.endpoints}
+        own.update(virtual(self.target.service, [network.id]))
         named = (self.evidence.lookups.get((self.a.name, name)) for name in names_of(self.target))
         return not any(one is not None and own.intersection(one.addresses) for one in named)
 
@@ -80,7 +79,7 @@ class Pair:
         For a node, this is the node's address.
         """
         if self.target.is_node and self.b is not None:
-            return self.evidence.view.address(self.b.node_id)
+            return self.view.address(self.b.node_id)
         return self.b.addresses[self.networks[0].id] if self.b is not None and self.networks else ""
 
     @property
@@ -103,7 +102,7 @@ class Pair:
     @property
     def inside(self) -> responses.ContainerNetState | None:
         """Network state of the container that the connectivity test tries to reach, if known."""
-        return self.evidence.view.containers.get(self.b.id) if self.b is not None else None
+        return self.view.containers.get(self.b.id) if self.b is not None else None
 
     @property
     def cross_node(self) -> bool:
@@ -111,7 +110,7 @@ class Pair:
         return self.b is not None and self.a.node_id != self.b.node_id
 
     def node(self, endpoint: TraceEndpoint) -> str:
-        return self.evidence.view.name(endpoint.node_id)
+        return self.view.name(endpoint.node_id)
 
     def where(self, node: str = "") -> FaultLocation:
         """Returns a ``FaultLocation`` that names this connection's source and destination.
@@ -129,12 +128,18 @@ class Pair:
         """
         return NetworkFault(cause, message, self.where(node), fix, on, tuple(filter(None, evidence)))
 
+    def fail(
+        self, hop: str, cause: FaultCause, message: str, fix: str = "", on: str = "", *evidence: str, node: str = ""
+    ) -> HopOutcome:
+        """Fails the step ``hop`` with a new ``fault``."""
+        return failed(hop, self.fault(cause, message, fix, on, *evidence, node=node))
+
     def allow_command(self, node_id: str, source: str, *ports: str, arrived: bool = False) -> str:
         """Returns a shell command that lets ``source`` through a node's firewall to ``ports``.
 
         Returns ``""`` if the firewall does not seem to be the problem.
         """
-        node, after = self.evidence.view.nodes.get(node_id), self.evidence.rules.get(node_id)
+        node, after = self.view.nodes.get(node_id), self.evidence.rules.get(node_id)
         texts = (after.rules if after is not None else ()) or (node.rules if node is not None else ())
         return allow_command(texts, source, *ports, arrived=arrived)
 
@@ -142,7 +147,7 @@ class Pair:
         self, source: str, target: str, ports: tuple[str, ...], message: str, *evidence: str, arrived: bool = False
     ) -> NetworkFault:
         """Describes swarm ports that are blocked between two nodes, with a firewall command that may open them."""
-        view = self.evidence.view
+        view = self.view
         fix = self.allow_command(target, view.address(source), *ports, arrived=arrived)
         return self.fault(blocked_cause(ports[0]), message, fix, view.name(target), *evidence)
 
@@ -150,6 +155,9 @@ class Pair:
         """Returns a known fault that cuts off ``address``: an overlay interface is down or detached from a bridge."""
         causes = (FaultCause.INTERFACE_DOWN, FaultCause.INTERFACE_TAKEN_OVER)
         return next((one for one in self.known_faults(*causes) if one.networks and one.address in ("", address)), None)
+
+    def known_fault(self, *causes: FaultCause) -> NetworkFault | None:
+        return next(self.known_faults(*causes), None)
 
     def known_faults(self, *causes: FaultCause) -> Iterator[NetworkFault]:
         """Yields the network problems with one of ``causes`` that could affect the connection being tested.
@@ -192,10 +200,6 @@ def pairs_of(evidence: Evidence) -> list[Pair]:
     """Returns the connections that a connectivity test covers: one per source replica, target replica and port."""
     rules, ports = faults(evidence.view), evidence.ports or (0,)
     targets: list[TraceEndpoint | None] = [*evidence.target.endpoints[:MAX_REPLICAS]] or [None]
-    return [
-        Pair(evidence, a, b, port, rules)
-        for a in evidence.source.endpoints[:MAX_REPLICAS]
-        for b in targets
-        for port in ports
-        if b is None or a.name != b.name or len(targets) == 1
-    ]
+    ends = [(a, b) for a in evidence.source.endpoints[:MAX_REPLICAS] for b in targets]
+    apart = [(a, b) for a, b in ends if b is None or a.name != b.name or len(targets) == 1]
+    return [Pair(evidence, a, b, port, rules) for a, b in apart for port in ports]

@@ -30,7 +30,7 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
     address = pair.virtual[0]
     call = pair.evidence.connected.get((pair.a.name, address, pair.port))
     causes = (FaultCause.VIP_FORWARDING, FaultCause.VIP_WITHOUT_TASKS, FaultCause.STALE_ENDPOINT)
-    if known := next(pair.known_faults(*causes), None):
+    if known := pair.known_fault(*causes):
         return failed(VIRTUAL, known)
     if call is None:
         return unknown(VIRTUAL, "could not be tested")
@@ -45,18 +45,12 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
     if not direct or set(direct) != {"open"}:
         return unknown(VIRTUAL, f"{address}: {call.result}; its tasks: {listing(sorted(set(direct))) or 'not tested'}")
     node = pair.node(pair.a)
-    if lacking := next(pair.known_faults(FaultCause.KERNEL_MODULE), None):
+    if lacking := pair.known_fault(FaultCause.KERNEL_MODULE):
         return failed(VIRTUAL, lacking, f"{address}: {call.result}, while the tasks themselves respond")
     cause = FaultCause.VIP_WITHOUT_TASKS if call.result == "refused" else FaultCause.VIP_FORWARDING
-    fault = pair.fault(
-        cause,
-        f"The virtual IP {address} of {pair.target.name} does not respond on {node}, but its tasks do.",
-        command_line("docker service update --endpoint-mode dnsrr", pair.target.name),
-        "",
-        f"{address}: {call.result}",
-        node=node,
-    )
-    return failed(VIRTUAL, fault)
+    message = f"The virtual IP {address} of {pair.target.name} does not respond on {node}, but its tasks do."
+    fix = command_line("docker service update --endpoint-mode dnsrr", pair.target.name)
+    return pair.fail(VIRTUAL, cause, message, fix, "", f"{address}: {call.result}", node=node)
 
 
 def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
@@ -67,59 +61,40 @@ def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
     id = id or (pair.b.node_id if pair.b is not None else "")
     if id in ("", pair.a.node_id):
         return None
-    view, connections = pair.evidence.view, pair.evidence.connected
+    view, calls = pair.view, pair.evidence.gossip(id)
     a, b, address = pair.node(pair.a), view.name(id), view.address(id)
     down = next((one for one in pair.known_faults(FaultCause.NODE_DOWN) if one.where.node == b), None)
-    call, ping = connections.get((a, address, GOSSIP_PORT)), pair.evidence.pinged.get((a, address, SMALL))
+    call, ping = calls.get(pair.a.node_id), pair.evidence.pinged.get((a, address, SMALL))
     through = pair.evidence.ping(pair.a, pair.address) if pair.address else None
     if through is not None and through.result == "ok":
         return down
     wrong = [fault for one in (id, pair.a.node_id) if one in view.nodes and (fault := _misaddressed(pair, one))]
     if wrong:
         return wrong[0]
-    if call is None or call.result in ("open", "refused") or (ping is not None and ping.result == "ok"):
+    if call is None or call in ("ok", "refused") or (ping is not None and ping.result == "ok"):
         return down
-    detail = f"{address}, port {GOSSIP_PORT}: {call.result} from {a}"
-    can_reach = [
-        node
-        for (node, to, port), one in connections.items()
-        if (to, port, one.result) == (address, GOSSIP_PORT, "open")
-    ]
+    detail = f"{address}, port {GOSSIP_PORT}: {call} from {a}"
+    can_reach = [view.name(caller) for caller, result in calls.items() if result == "ok"]
     if ping is None or not (can_reach or id in view.nodes):
         responds_to_us = id in view.nodes or any(node == id for node, _ in view.networks)
-        off = pair.fault(
-            FaultCause.NODE_DOWN,
-            f"{b} is down or disconnected: neither {a} nor dnet-tui can reach it.",
-            "",
-            "",
-            detail,
-            node=b,
-        )
-        return down if down or responds_to_us else off
-    if call.result == "timed out":
-        message = f"All traffic from {a} to {b} is dropped, although {listing(can_reach) or 'dnet-tui'} can reach {b}."
+        if down or responds_to_us:
+            return down
+        message = f"{b} is down or disconnected: neither {a} nor dnet-tui can reach it."
+        return pair.fault(FaultCause.NODE_DOWN, message, "", "", detail, node=b)
+    others = listing(can_reach) or "dnet-tui"
+    if call == "timed out":
+        message = f"All traffic from {a} to {b} is dropped, although {others} can reach {b}."
         fix = pair.allow_command(id, view.address(pair.a.node_id), GOSSIP_TCP)
         return pair.fault(FaultCause.FIREWALL, message, fix, b, detail)
-    message = f"{a} has no route to {b}, {address}: {call.result}."
-    return pair.fault(
-        FaultCause.NO_ROUTE,
-        message,
-        command_line("ip route get", address),
-        a,
-        f"{listing(can_reach) or 'dnet-tui'} can reach it",
-        node=a,
-    )
+    message, fix = f"{a} has no route to {b}, {address}: {call}.", command_line("ip route get", address)
+    return pair.fault(FaultCause.NO_ROUTE, message, fix, a, f"{others} can reach it", node=a)
 
 
 def _misaddressed(pair: Pair, id: str) -> NetworkFault | None:
     """Returns a fault if node ``id`` seems to advertise the wrong IP address to the swarm."""
-    view, address = pair.evidence.view, pair.evidence.view.address(id)
-    calls = {
-        caller: one.result
-        for (caller, host, port), one in pair.evidence.connected.items()
-        if (host, port) == (address, GOSSIP_PORT)
-    }
-    if not view.seen_at(id) or not calls or "open" in calls.values():
+    view, address = pair.view, pair.view.address(id)
+    calls = {view.name(caller): result for caller, result in pair.evidence.gossip(id).items()}
+    if not view.seen_at(id) or not calls or "ok" in calls.values():
         return None
     pings = {caller: one.result for (caller, host, _), one in pair.evidence.pinged.items() if host == address}
     if any(result != "refused" and pings.get(caller) == "ok" for caller, result in calls.items()):
@@ -138,15 +113,11 @@ def check_node(pair: Pair) -> HopOutcome:
     names = list(dict.fromkeys((pair.node(pair.a), pair.node(pair.b))))
     # A detached external interface does not affect traffic within an overlay.
     local = (FaultCause.INTERFACE_TAKEN_OVER,) if any(one.driver == "bridge" for one in pair.networks) else ()
-    if known := next(pair.known_faults(FaultCause.NODE_DOWN, FaultCause.ENGINE_HUNG, *local), None):
+    if known := pair.known_fault(FaultCause.NODE_DOWN, FaultCause.ENGINE_HUNG, *local):
         return failed(NODE, known)
     if len(names) == 1:
         return passed(NODE, f"both are on {names[0]}")
-    if missing := [
-        name
-        for endpoint in (pair.a, pair.b)
-        if endpoint.node_id not in pair.evidence.view.nodes and (name := pair.node(endpoint))
-    ]:
+    if missing := [pair.node(end) for end in (pair.a, pair.b) if end.node_id not in pair.view.nodes]:
         return unknown(NODE, f"{listing(missing)} could not be inspected")
     return passed(NODE, f"{listing(names)} are up, and so are their engines")
 
@@ -155,30 +126,20 @@ def check_gossip(pair: Pair) -> HopOutcome:
     """Checks that the two nodes in a connectivity trace can exchange service discovery gossip on port 7946."""
     if not pair.cross_node or pair.b is None:
         return passed(GOSSIP, "not needed: same node")
-    if known := next(pair.known_faults(FaultCause.GOSSIP_BLOCKED), None):
+    if known := pair.known_fault(FaultCause.GOSSIP_BLOCKED):
         return failed(GOSSIP, known)
     a, b = pair.node(pair.a), pair.node(pair.b)
-    call = pair.evidence.connected.get((a, pair.evidence.view.address(pair.b.node_id), GOSSIP_PORT))
-    if call is not None and call.result != "open" and _node_responds(pair):
+    call = pair.evidence.gossip(pair.b.node_id).get(pair.a.node_id, "ok")
+    if call != "ok":
+        ping = pair.evidence.pinged.get((a, pair.view.address(pair.b.node_id), SMALL))
+        if ping is not None and ping.result != "ok":
+            return unknown(GOSSIP, f"port {GOSSIP_PORT} on {b}: {call}; the whole node is unreachable")
         message = f"{a} cannot reach port 7946 on {b}, which nodes use for service discovery."
-        ports, detail, arrived = (GOSSIP_TCP, GOSSIP_UDP), f"TCP 7946: {call.result}", call.result != "timed out"
-        fault = pair.blocked(pair.a.node_id, pair.b.node_id, ports, message, detail, arrived=arrived)
-        return failed(GOSSIP, fault)
-    if call is not None and call.result != "open":
-        return unknown(GOSSIP, f"port {GOSSIP_PORT} on {b}: {call.result}; the whole node is unreachable")
-    if not any(node in (pair.a.node_id, pair.b.node_id) for node, _ in pair.evidence.view.networks):
+        ports, detail, arrived = (GOSSIP_TCP, GOSSIP_UDP), f"TCP 7946: {call}", call != "timed out"
+        return failed(GOSSIP, pair.blocked(pair.a.node_id, pair.b.node_id, ports, message, detail, arrived=arrived))
+    if not any(node in (pair.a.node_id, pair.b.node_id) for node, _ in pair.view.networks):
         return unknown(GOSSIP, "their engines could not be queried")
     return passed(GOSSIP, f"{a} and {b} list each other as peers")
-
-
-def _node_responds(pair: Pair) -> bool:
-    """Returns whether the destination's node answered a ping from the source's node.
-
-    Also returns ``True`` if there is no ping result.
-    """
-    assert pair.b is not None
-    host = pair.evidence.pinged.get((pair.node(pair.a), pair.evidence.view.address(pair.b.node_id), SMALL))
-    return host is None or host.result == "ok"
 
 
 def check_vxlan(pair: Pair) -> HopOutcome:
@@ -208,18 +169,18 @@ def check_vxlan(pair: Pair) -> HopOutcome:
     if pair.networks and pair.networks[0].driver != "overlay" and pair.cross_node:
         message = f"{pair.b.name} does not respond to {pair.a.name} on {pair.networks[0].name}."
         hint = "hypervisors and switches drop the MAC addresses of macvlan containers unless configured to allow them"
-        return failed(VXLAN, pair.fault(FaultCause.NO_ANSWER, message, "", "", hint))
+        return pair.fail(VXLAN, FaultCause.NO_ANSWER, message, "", "", hint)
     if not pair.cross_node:
-        if cut := next(pair.known_faults(FaultCause.INTERFACE_TAKEN_OVER), None):
+        if cut := pair.known_fault(FaultCause.INTERFACE_TAKEN_OVER):
             return failed(VXLAN, cut)
         if pair.networks and pair.networks[0].options.get("com.docker.network.bridge.enable_icc") == "false":
             name = pair.networks[0].name
             message = f"{name} isolates its containers: it was created with enable_icc=false."
             connect = (command_line("docker network connect", f"{name}-2", end.name) for end in (pair.a, pair.b))
             fix = "; ".join((command_line("docker network create", f"{name}-2"), *connect))
-            return failed(VXLAN, pair.fault(FaultCause.FIREWALL, message, fix, pair.node(pair.a)))
+            return pair.fail(VXLAN, FaultCause.FIREWALL, message, fix, pair.node(pair.a))
         message = f"{pair.b.name} does not respond to {pair.a.name}, although both are on {pair.node(pair.a)}."
-        return failed(VXLAN, pair.fault(FaultCause.FIREWALL, message, node=pair.node(pair.a)))
+        return pair.fail(VXLAN, FaultCause.FIREWALL, message, node=pair.node(pair.a))
     return failed(VXLAN, _total_loss_fault(pair), f"{pair.address}: {ping.result}")
 
 
@@ -228,35 +189,30 @@ def _stale(pair: Pair) -> NetworkFault | None:
 
     Returns ``None`` if there is no such problem.
     """
-    for fault in pair.known_faults(
-        FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR, FaultCause.DUPLICATE_ADDRESS
-    ):
+    causes = (FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR, FaultCause.DUPLICATE_ADDRESS)
+    for fault in pair.known_faults(*causes):
         if pair.address == fault.address:
             return fault
-    source = pair.evidence.view.containers.get(pair.a.id)
+    source = pair.view.containers.get(pair.a.id)
     actual_mac = source.neighbours.get(pair.address) if source is not None else None
     if not actual_mac or pair.b is None or pair.networks[0].driver != "overlay":
         return None
-    expected_mac = peers.mac_address(pair.evidence.view, pair.networks[0].id, pair.b.node_id, pair.address)
+    expected_mac = peers.mac_address(pair.view, pair.networks[0].id, pair.b.node_id, pair.address)
     if actual_mac == expected_mac:
         return None
-    return pair.fault(
-        FaultCause.STALE_NEIGHBOUR,
-        f"{pair.a.name} has cached the wrong MAC address for {pair.b.name} ({pair.address}).",
-        in_namespace(pair.a, "ip neigh flush all"),
-        pair.node(pair.a),
-        f"its neighbour entry is {actual_mac}, {pair.b.name} has {expected_mac}",
-        node=pair.node(pair.a),
-    )
+    message = f"{pair.a.name} has cached the wrong MAC address for {pair.b.name} ({pair.address})."
+    detail = f"its neighbour entry is {actual_mac}, {pair.b.name} has {expected_mac}"
+    fix, node = in_namespace(pair.a, "ip neigh flush all"), pair.node(pair.a)
+    return pair.fault(FaultCause.STALE_NEIGHBOUR, message, fix, node, detail, node=node)
 
 
 def _packet_loss_fault(pair: Pair, ping: responses.PingResult) -> NetworkFault:
     assert pair.b is not None
     share = f"{100 * ping.lost / ping.sent:.0f} % of packets"
     message = f"{share} between {pair.a.name} and {pair.b.name} are lost: connections are slow or break."
-    a, b = (pair.evidence.view.address(end.node_id) for end in (pair.a, pair.b))
+    a, b = (pair.view.address(end.node_id) for end in (pair.a, pair.b))
     for endpoint, sender in ((pair.b, a), (pair.a, b)):
-        if fix := pair.allow_command(endpoint.node_id, sender, f"{pair.evidence.view.data_port} udp"):
+        if fix := pair.allow_command(endpoint.node_id, sender, f"{pair.view.data_port} udp"):
             node = pair.node(endpoint)
             return pair.fault(
                 FaultCause.PACKET_LOSS, message, fix, node, "a firewall rule drops some packets", node=node
@@ -273,7 +229,7 @@ def _packet_loss_fault(pair: Pair, ping: responses.PingResult) -> NetworkFault:
 def _total_loss_fault(pair: Pair) -> NetworkFault:
     """Returns the cause of total packet loss between two nodes, by comparing the packets sent with those received."""
     assert pair.b is not None
-    view, a, b = pair.evidence.view, pair.node(pair.a), pair.node(pair.b)
+    view, a, b = pair.view, pair.node(pair.a), pair.node(pair.b)
     address, own = view.address(pair.b.node_id), view.address(pair.a.node_id)
     port = view.data_port
     encrypted = any(network.encrypted for network in pair.networks)
@@ -295,9 +251,8 @@ def _total_loss_fault(pair: Pair) -> NetworkFault:
     if encrypted and (keys := errors.get("XfrmInNoStates", 0) or blocked["passed"]):
         message = f"Encrypted packets from {a} cannot be decrypted on {b}: the IPsec key is missing."
         count = f"at least {keys} packets arrived without a known key"
-        return between.undecrypted(
-            view, [target], pair.fault(FaultCause.ENCRYPTION, message, "", b, detail, count), detail
-        )
+        fault = pair.fault(FaultCause.ENCRYPTION, message, "", b, detail, count)
+        return between.undecrypted(view, [target], fault, detail)
     if encrypted:
         message, hint = f"Encrypted packets from {a} do not reach {b}.", "encrypted overlays need IP protocol 50 (ESP)"
         return pair.blocked(source, target, (ESP,), message, detail, hint, arrived=filtered)
@@ -333,7 +288,7 @@ def check_size(pair: Pair) -> HopOutcome:
         return unknown(SIZE, "not tested: no reply to small packets")
     if full.result == "ok":
         return passed(SIZE, f"packets of {size} bytes arrive", ms=full.ms)
-    view, nodes = pair.evidence.view, dict.fromkeys((pair.a.node_id, pair.b.node_id))
+    view, nodes = pair.view, dict.fromkeys((pair.a.node_id, pair.b.node_id))
     pings = (one for key, one in pair.evidence.pinged.items() if key[:2] == (pair.a.name, pair.address))
     largest = between.largest_passing(pings)
     reported = f"{full.by} reports an MTU of {full.mtu}" if full.mtu else ""

@@ -30,25 +30,19 @@ def check_task(pair: Pair) -> HopOutcome:
     service, index = pair.target.service, relations(pair.snapshot)
     if service is None:
         if pair.b is None:
-            return failed(
-                TASK, pair.fault(FaultCause.NO_RUNNING_TASK, f"{pair.target.name} is not running.", *_start(pair))
-            )
+            return pair.fail(TASK, FaultCause.NO_RUNNING_TASK, f"{pair.target.name} is not running.", *_start(pair))
         return passed(TASK, f"running on {pair.node(pair.b)}")
     tasks = [task for task in index.tasks_of(service.id) if task.desired_state == "running" or task.state == "running"]
     waiting = [task for task in tasks if task.state == "starting" and _has_health_check(pair, task)]
-    late = [task for task in waiting if pair.evidence.view.age(task) > _STARTING]
+    late = [task for task in waiting if pair.view.age(task) > _STARTING]
     if waiting and (pair.b is None or late):
         unhealthy = (late or waiting)[0]
-        name, node = index.task_name(unhealthy), pair.evidence.view.name(unhealthy.node_id)
-        fault = pair.fault(
-            FaultCause.NOT_HEALTHY_YET,
-            f"{name} is running, but its health check has not passed yet: until then it is not in DNS.",
-            command_line("docker inspect -f", "{{json .State.Health}}", unhealthy.container_id[:12]),
-            node,
-            f"{name} is starting on {node}",
-            node=node,
+        name, node = index.task_name(unhealthy), pair.view.name(unhealthy.node_id)
+        message = f"{name} is running, but its health check has not passed yet: until then it is not in DNS."
+        fix = command_line("docker inspect -f", "{{json .State.Health}}", unhealthy.container_id[:12])
+        return pair.fail(
+            TASK, FaultCause.NOT_HEALTHY_YET, message, fix, node, f"{name} is starting on {node}", node=node
         )
-        return failed(TASK, fault)
     if pair.b is not None and pair.target.is_replica:
         return passed(TASK, f"running on {pair.node(pair.b)}")
     if pair.b is not None:
@@ -57,39 +51,29 @@ def check_task(pair: Pair) -> HopOutcome:
         return passed(TASK, f"{running}; {pair.b.name} on {pair.node(pair.b)}")
     health = services_health(pair.snapshot, time.time()).get(service.id)
     stuck = [task for task in tasks if task.state in ("new", "pending")]
-    if stuck and (known := next(pair.known_faults(FaultCause.SUBNET_OVERLAP, FaultCause.NO_ADDRESSES), None)):
+    if stuck and (known := pair.known_fault(FaultCause.SUBNET_OVERLAP, FaultCause.NO_ADDRESSES)):
         return failed(TASK, known)
     down = {task.node_id for task in tasks if task.node_id and (stuck or task.desired_state == "running")} & {
         node.id for node in pair.snapshot.nodes.values() if node.state == "down"
     }
     if down:
-        name = pair.evidence.view.name(next(iter(down)))
-        return failed(
-            TASK, pair.fault(FaultCause.NODE_DOWN, f"{name} is down, so {service.name} is down too.", node=name)
-        )
+        name = pair.view.name(next(iter(down)))
+        return pair.fail(TASK, FaultCause.NODE_DOWN, f"{name} is down, so {service.name} is down too.", node=name)
     if starting := next((task for task in tasks if task.state in STARTING_STATES), None):
         if cut := unreachable_node_fault(pair, starting.node_id):
             return failed(TASK, cut)
-        name, node = index.task_name(starting), pair.evidence.view.name(starting.node_id)
-        message = (
-            f"{name} has been {starting.state} on {node} for {pair.evidence.view.age(starting):.0f} s and is not "
-            "running yet."
-        )
-        fix = "journalctl -u docker --since -5min"
-        return failed(
-            TASK,
-            pair.fault(FaultCause.NO_RUNNING_TASK, message, fix, node, "run :doctor to check that node", node=node),
-        )
-    fault = pair.fault(
-        FaultCause.NO_RUNNING_TASK,
-        f"{service.name} has no running task{f': {health.reason}' if health is not None and health.reason else ''}.",
-        command_line("docker service scale", f"{service.name}=1")
-        if not service.replicas
-        else command_line("docker service logs", service.name),
-        "",
-        (health.error if health is not None else "") or _last_error(tasks),
-    )
-    return failed(TASK, fault)
+        name, node = index.task_name(starting), pair.view.name(starting.node_id)
+        age = pair.view.age(starting)
+        message = f"{name} has been {starting.state} on {node} for {age:.0f} s and is not running yet."
+        fix, hint = "journalctl -u docker --since -5min", "run :doctor to check that node"
+        return pair.fail(TASK, FaultCause.NO_RUNNING_TASK, message, fix, node, hint, node=node)
+    reason, error = (health.reason, health.error) if health is not None else ("", "")
+    message = f"{service.name} has no running task{f': {reason}' if reason else ''}."
+    fix = command_line("docker service logs", service.name)
+    if not service.replicas:
+        fix = command_line("docker service scale", f"{service.name}=1")
+    error = error or next((task.error for task in tasks if task.error), "")
+    return pair.fail(TASK, FaultCause.NO_RUNNING_TASK, message, fix, "", error)
 
 
 def _has_health_check(pair: Pair, task: Task) -> bool:
@@ -103,15 +87,7 @@ def _has_health_check(pair: Pair, task: Task) -> bool:
 def _start(pair: Pair) -> tuple[str, str]:
     """Returns a ``docker start`` command for the destination container, and the node to run it on."""
     container = pair.snapshot.containers.get(pair.target.key.id) if pair.target.key is not None else None
-    return (
-        (command_line("docker start", container.name), pair.evidence.view.name(container.node_id))
-        if container is not None
-        else ("", "")
-    )
-
-
-def _last_error(tasks: list[Task]) -> str:
-    return next((task.error for task in tasks if task.error), "")
+    return (command_line("docker start", container.name), pair.view.name(container.node_id)) if container else ("", "")
 
 
 def check_port(pair: Pair) -> HopOutcome:
@@ -148,38 +124,24 @@ def _timeout_fault(pair: Pair) -> NetworkFault:
     """Diagnoses a TCP connection that timed out although the target container responds to ping."""
     assert pair.b is not None
     errors = pair.inside.errors.get("InCsumErrors", 0) if pair.inside is not None else 0
-    sniffed = pair.evidence.sniffed.get(pair.b.node_id)
-    tcp = _counts(sniffed, "tcp", pair)
+    sniffed = pair.evidence.sniffed.get(pair.b.node_id, responses.SniffResult())
+    ends = f"tcp {pair.a.addresses.get(pair.networks[0].id) if pair.networks else ''} {pair.address}"
+    tcp = {stage: count for stage, _, _, inner, count in sniffed.packets if inner == ends}
     node = pair.node(pair.b)
     if (fault := _container_firewall_fault(pair)) is not None:
         return fault
     if pair.cross_node and (errors or (tcp.get("arrived") and not tcp.get("passed"))):
-        interface = next((one for one in pair.evidence.view.nodes[pair.a.node_id].interfaces if one.driver), None)
+        interface = next((one.name for one in pair.view.nodes[pair.a.node_id].interfaces if one.driver), "eth0")
         return pair.fault(
             FaultCause.CHECKSUM_OFFLOAD,
             f"TCP packets from {pair.node(pair.a)} are dropped on {node} as corrupt; other packets arrive.",
-            command_line(
-                "ethtool -K", interface.name if interface is not None else "eth0", "tx-checksum-ip-generic", "off"
-            ),
+            command_line("ethtool -K", interface, "tx-checksum-ip-generic", "off"),
             pair.node(pair.a),
             f"{errors} packets with a bad checksum in {pair.b.name}",
             "the NIC, or a hypervisor's virtual NIC, miscalculates the checksums of VXLAN packets",
         )
-    return pair.fault(
-        FaultCause.FIREWALL,
-        f"Traffic from {pair.a.name} to port {pair.port} of {pair.b.name} is dropped, but ping works.",
-        "",
-        "",
-        "no matching firewall rule was found on either node",
-    )
-
-
-def _counts(sniffed: responses.SniffResult | None, kind: str, pair: Pair) -> dict[str, int]:
-    """Counts the test packets that reached a node and passed its firewall: ``{"arrived": 3, "passed": 1}``."""
-    ends = f"{kind} {pair.a.addresses.get(pair.networks[0].id) if pair.networks else ''} {pair.address}"
-    return {
-        stage: count for stage, _, _, inner, count in (sniffed.packets if sniffed is not None else ()) if inner == ends
-    }
+    message = f"Traffic from {pair.a.name} to port {pair.port} of {pair.b.name} is dropped, but ping works."
+    return pair.fault(FaultCause.FIREWALL, message, "", "", "no matching firewall rule was found on either node")
 
 
 def _container_firewall_fault(pair: Pair) -> NetworkFault | None:
@@ -198,18 +160,11 @@ def _container_firewall_fault(pair: Pair) -> NetworkFault | None:
             does = next((does for target, does in _RULE_VERBS.items() if f"-j {target}" in rest), "")
             concerns = f"--dport {pair.port} " in rest or ("dport" not in rest and does != "redirects")
             if packets and does and concerns and not own:
-                node = pair.node(endpoint)
-                return pair.fault(
-                    FaultCause.FIREWALL,
-                    (
-                        f"A firewall rule in {endpoint.name} {does} "
-                        f"{'incoming' if endpoint is pair.b else 'outgoing'} traffic to port {pair.port}."
-                    ),
-                    in_namespace(endpoint, delete_rule(table, chain, rest)),
-                    node,
-                    f"{packets} packets matched it during the test",
-                    node=node,
-                )
+                node, direction = pair.node(endpoint), "incoming" if endpoint is pair.b else "outgoing"
+                message = f"A firewall rule in {endpoint.name} {does} {direction} traffic to port {pair.port}."
+                fix = in_namespace(endpoint, delete_rule(table, chain, rest))
+                detail = f"{packets} packets matched it during the test"
+                return pair.fault(FaultCause.FIREWALL, message, fix, node, detail, node=node)
     return None
 
 
@@ -250,15 +205,9 @@ def check_listener(pair: Pair) -> HopOutcome:
         listener = usable[0]
         return passed(LISTENER, f"{listener.process or 'a process'} listens on {_format_socket(listener)} in {name}")
     if listeners:
-        fault = pair.fault(
-            FaultCause.LISTENS_ON_LOOPBACK,
-            f"{listeners[0].process or 'The process'} in {name} listens on {_format_socket(listeners[0])} only.",
-            "",
-            node,
-            "it accepts no connections from outside the container: it must listen on 0.0.0.0",
-            node=node,
-        )
-        return failed(LISTENER, fault)
+        message = f"{listeners[0].process or 'The process'} in {name} listens on {_format_socket(listeners[0])} only."
+        hint = "it accepts no connections from outside the container: it must listen on 0.0.0.0"
+        return pair.fail(LISTENER, FaultCause.LISTENS_ON_LOOPBACK, message, "", node, hint, node=node)
     others = sorted(
         {(one.protocol != pair.evidence.protocol, one.port) for one in target.sockets if one.state == "listening"}
     )
@@ -266,22 +215,15 @@ def check_listener(pair: Pair) -> HopOutcome:
         ports = [str(port) for other, port in others if not other]
         if (True, pair.port) in others:
             ports = [f"{'UDP' if pair.evidence.protocol == 'tcp' else 'TCP'} {pair.port}", *ports]
-        fault = pair.fault(
-            FaultCause.WRONG_PORT,
-            (
-                f"Nothing listens on {pair.evidence.protocol.upper()} port {pair.port} in {name}, "
-                f"only on {listing(ports)}."
-            ),
-            _republish(pair, others[0][1]) if not others[0][0] else "",
-            "",
-            node=node,
-        )
-        return failed(LISTENER, fault)
+        protocol = pair.evidence.protocol.upper()
+        message = f"Nothing listens on {protocol} port {pair.port} in {name}, only on {listing(ports)}."
+        fix = _republish(pair, others[0][1]) if not others[0][0] else ""
+        return pair.fail(LISTENER, FaultCause.WRONG_PORT, message, fix, node=node)
     age_note = f"; it started {target.seconds:.0f} s ago" if target.seconds < 60 else ""
     what = f"on port {pair.port} " if pair.port else ""
     message = f"Nothing listens {what}in {name}{age_note}."
     fix = command_line("docker logs", pair.b.id[:12])
-    return failed(LISTENER, pair.fault(FaultCause.NOT_LISTENING, message, fix, node, node=node))
+    return pair.fail(LISTENER, FaultCause.NOT_LISTENING, message, fix, node, node=node)
 
 
 def _frozen_fault(pair: Pair) -> NetworkFault:
@@ -327,9 +269,7 @@ def _republish(pair: Pair, port: int) -> str:
     string if ``pair.port`` is not published.
     """
     service = pair.target.service
-    published_port = (
-        next((one for one in service.ports if one.target == pair.port), None) if service is not None else None
-    )
+    published_port = next((one for one in service.ports if one.target == pair.port), None) if service else None
     if service is None or published_port is None or not published_port.published:
         return ""
     new = f"published={published_port.published},target={port}"

@@ -162,19 +162,15 @@ class Watchers:
             linked.set()
             if self._sync_timer is None:
                 self._sync_timer = self._loop.call_later(
-                    _WAIT_PER_NODE * len(self._store.snapshot.nodes), self._on_sync_timer
+                    _WAIT_PER_NODE * len(self._store.snapshot.nodes), self._sync_nodes
                 )
-
-    def _on_sync_timer(self) -> None:
-        self._sync_timer = None
-        self._sync_nodes()
 
     def _sync_nodes(self) -> None:
         """Starts collecting metrics from the node that dnet-tui is connected to, and from every node that responds.
 
         Stops collecting from nodes that have left the swarm.
         """
-        snapshot = self._store.snapshot
+        snapshot, self._sync_timer = self._store.snapshot, None
         if snapshot.engine is None:
             return
         readable = monitored_nodes(snapshot)

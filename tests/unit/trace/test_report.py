@@ -88,8 +88,10 @@ def evidence_for(source: str, target: str, port: int = 80, result: str = "open")
         b,
         (port,),
         lookups={(source, target): responses.LookupResult(name=target, result="ok", addresses=tuple(hosts[:1]))},
-        connected={(source, host, port): responses.ConnectResult(host=host, port=port, result=result) for host in hosts}
-        | {(source, host, 7946): responses.ConnectResult(host=host, port=7946, result="open") for host in hosts},
+        connected={
+            (source, host, port): responses.ConnectResult(host=host, port=port, result=result) for host in hosts
+        },
+        port_checks={("one", "two", "7946 tcp"): "ok"},
         pinged={(source, host, SMALL): responses.PingResult(host=host, size=SMALL, result="ok") for host in hosts}
         | {(source, host, 0): responses.PingResult(host=host, size=1450, result="ok") for host in hosts},
     )
@@ -109,16 +111,15 @@ def test_unresponsive_node_is_the_root_cause() -> None:
     # GIVEN a node that was cut off, which the swarm still takes for ready
     evidence = evidence_for("web", "db", result="timed out")
     view = replace(evidence.view, nodes={"one": responses.NodeNetState()}, networks={("one", "back"): NETWORKS[0]})
-    dead = responses.ConnectResult(host="10.9.0.1", port=7946, result="timed out")
+    dead = {("one", "two", "7946 tcp"): "lost"}
     failed_lookups = {("web", "db"): responses.LookupResult(name="db", result="no such name")}
-    connected = {**evidence.connected, ("one", "10.9.0.1", 7946): dead}
-    reached = report(replace(evidence, view=view, connected=connected))
+    reached = report(replace(evidence, view=view, port_checks=dead))
     assert cause(reached) is not FaultCause.NODE_DOWN  # its container answers a ping: only the port is closed
     silent = {
         key: responses.PingResult(host=item.host, size=item.size, result="timed out")
         for key, item in evidence.pinged.items()
     }
-    trace = report(replace(evidence, view=view, connected=connected, lookups=failed_lookups, pinged=silent))
+    trace = report(replace(evidence, view=view, port_checks=dead, lookups=failed_lookups, pinged=silent))
     assert cause(trace) is FaultCause.NODE_DOWN
     assert [hop.name for hop in trace.first.hops if hop.result == "fail"] == ["node"]
 
@@ -135,11 +136,15 @@ def test_unreachable_advertise_address_is_found_on_either_end(wrong: str) -> Non
         for key, item in evidence.pinged.items()
     }
     stranger = {(caller, advertised, SMALL): responses.PingResult(host=advertised, size=SMALL, result="ok")}
-    refused = {(caller, advertised, 7946): responses.ConnectResult(host=advertised, port=7946, result="refused")}
-    trace = report(
-        replace(evidence, view=view, pinged={**silent, **stranger}, connected={**evidence.connected, **refused})
-    )
+    refused = {(caller, wrong, "7946 tcp"): "refused"}
+    trace = report(replace(evidence, view=view, pinged={**silent, **stranger}, port_checks=refused))
     assert (cause(trace), trace.fault.fix_on if trace.fault else "") == (FaultCause.NODE_ADDRESS, wrong)
+
+
+@pytest.mark.parametrize(("result", "shown"), [("lost", "TCP 7946: timed out"), ("refused", "TCP 7946: refused")])
+def test_blocked_gossip_port_is_found_while_the_overlay_works(result: str, shown: str) -> None:
+    trace = report(replace(evidence_for("web", "db"), port_checks={("one", "two", "7946 tcp"): result}))
+    assert (cause(trace), trace.fault.evidence) == (FaultCause.GOSSIP_BLOCKED, (shown,))
 
 
 def test_default_bridge_has_no_dns() -> None:
