@@ -74,7 +74,7 @@ def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
     if call is None or call in ("ok", "refused") or (ping is not None and ping.result == "ok"):
         return down
     detail = f"{address}, port {GOSSIP_PORT}: {call} from {a}"
-    can_reach = [view.name(caller) for caller, result in calls.items() if result == "ok"]
+    can_reach = sorted(view.name(caller) for caller, result in calls.items() if result == "ok")
     if ping is None or not (can_reach or id in view.nodes):
         responds_to_us = id in view.nodes or any(node == id for node, _ in view.networks)
         if down or responds_to_us:
