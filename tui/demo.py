@@ -46,7 +46,7 @@ class DemoTransport(SocketLink):
 
         ``command`` selects the script: one reports resource usage, and one diagnoses network problems.
         """
-        from backends.fake.probe import FakeInside
+        from backends.fake.probe_program import FakeInside
         from backends.fake.watcher import FakeWatcher
         from backends.watcher.program import command as reads_load
 

@@ -43,19 +43,20 @@ class Api:
 
 
 Handler = Callable[..., Any]
-_ROUTES: list[tuple[str, re.Pattern[str], str, Handler, bool]] = []
+#: (pattern, handler, whether it needs a manager) by (method, path template).
+_ROUTES: dict[tuple[str, str], tuple[re.Pattern[str], Handler, bool]] = {}
 
 
 def route(method: str, path: str, *, manager: bool = False) -> Callable[[Handler], Handler]:
     """Returns a decorator that registers an HTTP request handler for ``method`` and ``path``.
 
     A placeholder such as ``{id}`` matches one path segment; ``{image}`` may also contain ``/``. With ``manager``,
-    requests are rejected unless the engine is a manager with quorum.
+    requests are rejected unless the engine is a manager with quorum. A later handler replaces an earlier one.
     """
     pattern = re.compile("^" + re.sub(r"\{image\}", "(.+)", re.sub(r"\{(?!image)\w+\}", "([^/]+)", path)) + "$")
 
     def register(handler: Handler) -> Handler:
-        _ROUTES.append((method, pattern, path, handler, manager))
+        _ROUTES[method, path] = (pattern, handler, manager)
         return handler
 
     return register
@@ -80,7 +81,7 @@ def resolve(request: HttpRequest) -> tuple[str, Callable[[Api], Awaitable[Reply]
     Returns (path template, handler). Request statistics are grouped by the template, such as ``/containers/{id}/json``.
     """
     path_exists = False
-    for method, pattern, path, handler, manager in _ROUTES:
+    for (method, path), (pattern, handler, manager) in _ROUTES.items():
         match = pattern.match(request.path)
         if not match:
             continue

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Callable
+from collections.abc import AsyncGenerator, Callable
 
 from backends.fake.engine_json import Obj
 
@@ -12,51 +12,27 @@ from backends.fake.engine_json import Obj
 REPLAY = 256
 
 
-class Subscription:
-    """Queue of the events published since one client subscribed."""
-
-    def __init__(self) -> None:
-        self._queue: list[Obj] = []
-        self._waiting: asyncio.Future[None] | None = None
-
-    def push(self, event: Obj) -> None:
-        self._queue.append(event)
-        if self._waiting is not None and not self._waiting.done():
-            self._waiting.set_result(None)
-
-    async def take(self) -> list[Obj]:
-        """Waits for events and returns all that were queued since the last call."""
-        while not self._queue:
-            self._waiting = asyncio.get_running_loop().create_future()
-            await self._waiting
-        taken, self._queue = self._queue, []
-        return taken
-
-
 class Bus:
     """Delivers one simulated engine's Docker events to subscribers, and buffers the latest for ``since`` queries."""
 
     def __init__(self) -> None:
         self.buffer: deque[Obj] = deque(maxlen=REPLAY)
-        self._listeners: list[Subscription] = []
         self.taps: list[Callable[[Obj], None]] = []
-        """Callbacks invoked synchronously with every event; for tests and scripts."""
+        """Callbacks invoked synchronously with every event."""
 
     def publish(self, event: Obj) -> None:
         self.buffer.append(event)
-        for listener in self._listeners:
-            listener.push(event)
         for tap in self.taps:
             tap(event)
 
-    def replay(self, since_nano: int) -> list[Obj]:
-        """Returns the buffered events from ``since_nano`` on (inclusive), as the real engine does."""
-        return [e for e in self.buffer if e["timeNano"] >= since_nano]
-
-    def subscribe(self) -> Subscription:
-        subscription = Subscription()
-        self._listeners.append(subscription)
-        return subscription
-
-    def unsubscribe(self, subscription: Subscription) -> None:
-        self._listeners.remove(subscription)
+    async def follow(self, since: int) -> AsyncGenerator[list[Obj], None]:
+        """Yields events in batches. Unless ``since`` is 0, starts with the buffered ones from that nanosecond on."""
+        queue = asyncio.Queue[Obj]()
+        self.taps.append(queue.put_nowait)
+        try:
+            yield [event for event in self.buffer if since and event["timeNano"] >= since]
+            while True:
+                first = await queue.get()
+                yield [first, *(queue.get_nowait() for _ in range(queue.qsize()))]
+        finally:
+            self.taps.remove(queue.put_nowait)

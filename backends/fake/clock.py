@@ -22,18 +22,15 @@ class Schedule:
         self.now = 0.0
         self._heap: list[tuple[float, int, Callable[[], None]]] = []
         self._order = itertools.count()
-        self._changed: asyncio.Event | None = None
+        self._changed = asyncio.Event()
 
     def after(self, delay: float, step: Callable[[], None]) -> None:
         heapq.heappush(self._heap, (self.now + max(0.0, delay), next(self._order), step))
-        if self._changed is not None:
-            self._changed.set()
+        self._changed.set()
 
     def advance(self, seconds: float) -> None:
         """Moves the simulated time forward and runs the callbacks that become due, in order."""
-        self._run_until(self.now + seconds)
-
-    def _run_until(self, until: float) -> None:
+        until = self.now + seconds
         while self._heap and self._heap[0][0] <= until:
             due, _, step = heapq.heappop(self._heap)
             self.now = max(self.now, due)
@@ -44,19 +41,16 @@ class Schedule:
         """Runs the scheduled callbacks in real time until cancelled."""
         loop = asyncio.get_running_loop()
         offset = loop.time() - self.now
-        self._changed = asyncio.Event()
-        try:
-            while True:
-                try:
-                    self._run_until(loop.time() - offset)
-                except Exception:
-                    # A failing step must not stop the simulation. Tests use ``advance``, which lets it propagate.
-                    _LOG.exception("a simulation step failed")
-                    continue
-                self._changed.clear()
-                wait = self._heap[0][0] - (loop.time() - offset) if self._heap else None
-                with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(wait):
-                        await self._changed.wait()
-        finally:
-            self._changed = None
+        self._changed = asyncio.Event()  # an event belongs to one loop
+        while True:
+            try:
+                self.advance(loop.time() - offset - self.now)
+            except Exception:
+                # A failing step must not stop the simulation. Tests use ``advance``, which lets it propagate.
+                _LOG.exception("a simulation step failed")
+                continue
+            self._changed.clear()
+            wait = self._heap[0][0] - (loop.time() - offset) if self._heap else None
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(wait):
+                    await self._changed.wait()

@@ -25,10 +25,8 @@ def start(world: World, host: FakeHost, container: Obj) -> None:
         StartedAt=world.stamp(),
         FinishedAt=ZERO,
     )
-    container["NetworkSettings"]["SandboxID"] = hex_id(f"sandbox/{container['Id']}/{world.index}")
-    container["NetworkSettings"]["SandboxKey"] = (
-        f"/var/run/docker/netns/{container['NetworkSettings']['SandboxID'][:12]}"
-    )
+    sandbox = hex_id(f"sandbox/{container['Id']}/{world.index}")
+    container["NetworkSettings"].update(SandboxID=sandbox, SandboxKey=f"/var/run/docker/netns/{sandbox[:12]}")
     if "Health" in state:
         state["Health"] = {"Status": "starting", "FailingStreak": 0, "Log": []}
     world.emit_container(host, container, "start")
@@ -54,9 +52,7 @@ def kill(world: World, host: FakeHost, container: Obj, signal: str = "SIGKILL") 
         raise HttpError(
             409, f"cannot kill container: {container['Id'][:12]}: container {container['Id']} is not running"
         )
-    number = {"SIGKILL": 9, "KILL": 9, "9": 9, "SIGTERM": 15, "TERM": 15, "15": 15, "SIGINT": 2, "INT": 2}.get(
-        signal, 0
-    )
+    number = {"KILL": 9, "9": 9, "TERM": 15, "15": 15, "INT": 2}.get(signal.removeprefix("SIG"), 0)
     world.emit_container(host, container, "kill", signal=str(number or signal))
     if number:
         die(world, host, container, 128 + number if number == 9 else 0)
@@ -145,9 +141,7 @@ def connect(world: World, host: FakeHost, network: Obj, container: Obj, settings
     if overlay and address:
         add_attachment(world, container["Id"], network["Id"], host.name, address)
     if container["State"]["Running"]:
-        world.emit(
-            host, "network", "connect", network["Id"], container=container["Id"], name=name, type=network["Driver"]
-        )
+        _emit_network_event(world, host, network, container, "connect")
     world.touch("container", container["Id"])
 
 
@@ -160,9 +154,7 @@ def disconnect(world: World, host: FakeHost, network: Obj, container: Obj) -> No
         nets = [a["Network"]["ID"] for a in task.get("NetworksAttachments") or ()]
         if _attaches(task, container["Id"]) and network["Id"] in nets:
             world.drop_task(key)
-    world.emit(
-        host, "network", "disconnect", network["Id"], container=container["Id"], name=name, type=network["Driver"]
-    )
+    _emit_network_event(world, host, network, container, "disconnect")
     world.touch("container", container["Id"])
 
 
@@ -190,9 +182,11 @@ def address_on(world: World, host: FakeHost, network: Obj, requested: str = "") 
 
 
 def _emit_network_events(world: World, host: FakeHost, container: Obj, action: str) -> None:
-    drivers = {n["Name"]: n["Driver"] for table in (world.networks, host.networks) for n in table.values()}
-    for name, endpoint in container["NetworkSettings"]["Networks"].items():
-        if name in drivers:
-            world.emit(
-                host, "network", action, endpoint["NetworkID"], container=container["Id"], name=name, type=drivers[name]
-            )
+    for endpoint in container["NetworkSettings"]["Networks"].values():
+        if network := world.networks.get(endpoint["NetworkID"]) or host.networks.get(endpoint["NetworkID"]):
+            _emit_network_event(world, host, network, container, action)
+
+
+def _emit_network_event(world: World, host: FakeHost, network: Obj, container: Obj, action: str) -> None:
+    attributes = {"container": container["Id"], "name": network["Name"], "type": network["Driver"]}
+    world.emit(host, "network", action, network["Id"], **attributes)

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from backends.fake.engine_json import Obj
-from backends.fake.make.service import service_networks
+from backends.fake.make.service import service_networks, virtual_ip
 from backends.fake.world import FakeHost, World
 
 
@@ -73,7 +73,7 @@ class EndpointIndex:
         for network in (one["NetworkID"] for one in container["NetworkSettings"]["Networks"].values()):
             service = self._by_name.get((network, name.removeprefix("tasks.")))
             if service is not None and (targets := self.targets(network, service)):
-                virtual = next((a for (on, a), one in self.virtual.items() if on == network and one is service), "")
+                virtual = virtual_ip(service, network)
                 return [virtual] if virtual and not name.startswith("tasks.") else targets
             for endpoint in self.by_network[network].values():
                 if endpoint.container is not None and name in _names(endpoint.container, network):

@@ -6,8 +6,6 @@ import hashlib
 import json
 from typing import Any
 
-from backends.wire import rfc3339
-
 Obj = dict[str, Any]
 _BASE36 = "0123456789abcdefghijklmnopqrstuvwxyz"
 
@@ -32,27 +30,10 @@ def mac(address: str) -> str:
     return "02:42:" + ":".join(f"{int(part):02x}" for part in address.partition("/")[0].split("."))
 
 
-def parse_time(text: str, now: float) -> float | None:
-    """Parses a Unix timestamp, RFC 3339 or a duration before now (``10m``) into seconds since the epoch."""
-    if not text or text == "0":
-        return None
-    try:
-        return float(text)
-    except ValueError:
-        pass
-    units = {"s": 1, "m": 60, "h": 3600}
-    if text[-1] in units and text[:-1].replace(".", "").isdigit():
-        return now - float(text[:-1]) * units[text[-1]]
-    return rfc3339.parse(text)
-
-
-def parse_time_ns(text: str, now: float) -> int | None:
-    """Like ``parse_time``, but returns integer nanoseconds, so that a Unix timestamp loses no precision."""
-    whole, _, fraction = text.partition(".")
-    if whole.isdigit() and (fraction.isdigit() or not fraction):
-        return int(whole) * 1_000_000_000 + int((fraction + "000000000")[:9]) or None
-    at = parse_time(text, now)
-    return None if at is None else int(at * 1e9)
+def nanoseconds(timestamp: str) -> int:
+    """Parses a Unix timestamp such as ``1795530727.5`` without losing precision; 0 if it is empty."""
+    whole, _, fraction = timestamp.partition(".")
+    return int(whole + fraction.ljust(9, "0")[:9])
 
 
 def strip_empty(value: object) -> object:

@@ -32,20 +32,14 @@ class HttpRequest:
         except ValueError as error:
             raise HttpError(400, f"invalid JSON: {error}") from error
 
-    def flag(self, name: str, default: bool = False) -> bool:
+    def flag(self, name: str) -> bool:
         """Parses a boolean query value like Go's ``httputils.BoolValue``."""
-        value = self.query.get(name)
-        if value is None:
-            return default
-        return value.strip().lower() not in ("", "0", "no", "false", "none")
+        return self.query.get(name, "").strip().lower() not in ("", "0", "no", "false", "none")
 
     def filters(self) -> dict[str, list[str]]:
         """Parses ``filters=``, whose values may be lists or ``{value: true}`` maps. Raises ``HttpError``."""
-        text = self.query.get("filters", "")
-        if not text:
-            return {}
         try:
-            decoded = json.loads(text)
+            decoded = json.loads(self.query.get("filters") or "{}")
             return {key: [str(v) for v in values] for key, values in decoded.items()}
         except (ValueError, AttributeError, TypeError) as error:
             raise HttpError(400, f"invalid filter: {error}") from error
@@ -129,11 +123,7 @@ async def _chunks(reader: asyncio.StreamReader) -> bytes:
 
 def head(status: int, headers: dict[str, str]) -> bytes:
     """Encodes an HTTP status line and headers."""
-    try:
-        phrase = HTTPStatus(status).phrase
-    except ValueError:
-        phrase = "Status"
-    lines = [f"HTTP/1.1 {status} {phrase}", *(f"{k}: {v}" for k, v in headers.items())]
+    lines = [f"HTTP/1.1 {status} {HTTPStatus(status).phrase}", *(f"{k}: {v}" for k, v in headers.items())]
     return ("\r\n".join(lines) + "\r\n\r\n").encode("latin-1", "replace")
 
 

@@ -5,17 +5,17 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import re
+import time
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from backends.access.names import parse_hop
-from backends.api import Completed, Engine, NodeLink
+from backends.api import Completed, Engine
 from backends.cluster_api import Cluster, JoinTarget, Machine
-from backends.contexts import EndpointSpec
+from backends.engine.client import SdkEngine
 from backends.errors import NotFound, Unreachable
 from backends.fake.engine_json import Obj
 from backends.fake.program import FakeProgram
-from backends.model import Snapshot
-from backends.transport.base import transport_for
 from backends.transport.local import SocketLink
 
 #: (from, to, protocol, port) of blocked traffic; empty matches all.
@@ -38,6 +38,7 @@ class FakeNet:
         )
 
 
+@dataclass(eq=False)
 class FakeMachine:
     """Simulated host that answers the shell commands which check a machine before it joins the swarm.
 
@@ -46,25 +47,24 @@ class FakeMachine:
 
     sudo = False
 
-    def __init__(
-        self, name: str, address: str, net: FakeNet, clock: Callable[[], float], *, tools: str = "python3 bash",
-        ahead: float = 0.004, missing: str = "",
-    ) -> None:  # fmt: skip
-        self.name, self.address, self.net = name, address, net
-        self._clock, self._tools, self._ahead, self._missing = clock, tools.split(), ahead, missing
+    name: str
+    address: str
+    net: FakeNet
+    clock: Callable[[], float] = time.time
+    tools: str = "python3 bash"
+    ahead: float = 0.004
+    """Seconds by which the host's clock is ahead."""
 
     async def run(self, command: str, *, limit: float = 30.0) -> Completed:
         if command.startswith("date"):
-            return Completed(0, f"{self._clock() + self._ahead:.6f}\n".encode(), b"")
+            return Completed(0, f"{self.clock() + self.ahead:.6f}\n".encode(), b"")
         if not command.startswith("sh -c"):
             return Completed(0, b"", b"")
-        lines = ["bash=/usr/bin/bash"] if "bash" in self._tools else []
-        lines += [f"missing={name}" for name in self._missing.split()]
-        lines.append(f"uplink={self.address}")
-        return Completed(0, ("\n".join(lines) + "\n").encode(), b"")
+        bash = "bash=/usr/bin/bash\n" if "bash" in self.tools else ""
+        return Completed(0, f"{bash}uplink={self.address}\n".encode(), b"")
 
     async def start(self, command: str) -> FakePortTest:
-        return FakePortTest(self, "python" if "python3" in self._tools else "")
+        return FakePortTest(self, "python" if "python3" in self.tools else "")
 
 
 class FakePortTest(FakeProgram):
@@ -110,11 +110,10 @@ class FakeJoinCandidate:
 
     reach = None
 
-    def __init__(self, text: str, machine: FakeMachine, manager: Engine, engine_for: Callable[[NodeLink], Engine]):
+    def __init__(self, text: str, machine: FakeMachine, manager: Engine) -> None:
         self.login = text
         self._machine = machine
-        self._transport = _CandidateTransport(manager, machine)
-        self.engine = engine_for(self._transport)
+        self.engine: Engine = SdkEngine(_CandidateTransport(manager, machine))
         self._open = False
 
     async def open(self, *, again: bool = False) -> Machine:
@@ -135,7 +134,6 @@ class _CandidateTransport(SocketLink):
     def __init__(self, manager: Engine, machine: FakeMachine) -> None:
         self._manager, self._machine = manager, machine
         self.endpoint = f"ssh://{machine.address}"
-        self._inner: NodeLink | None = None
 
     async def open(self) -> None:
         path = f"/_fake/machine?name={self._machine.name}&address={self._machine.address}"
@@ -143,14 +141,7 @@ class _CandidateTransport(SocketLink):
             response = await self._manager.call("POST", path)
         except NotFound as error:
             raise Unreachable(f"{self._machine.address} does not respond.") from error
-        socket = str(response.get("socket", "")) if isinstance(response, dict) else ""
-        self._inner = transport_for(EndpointSpec(f"unix://{socket}", origin="the demo"))
-        await self._inner.open()
-        self.socket_path = self._inner.socket_path
-
-    async def close(self) -> None:
-        if self._inner is not None:
-            await self._inner.close()
+        self.socket_path = str(response["socket"]) if isinstance(response, dict) else ""
 
 
 class FakeHostConnector:
@@ -160,14 +151,8 @@ class FakeHostConnector:
     host whose address ends in ``.28`` has the same name as another node and drops incoming UDP.
     """
 
-    def __init__(
-        self,
-        engine: Engine,
-        engine_for: Callable[[NodeLink], Engine],
-        snapshot: Callable[[], Snapshot],
-        clock: Callable[[], float],
-    ) -> None:
-        self._engine, self._engine_for, self._snapshot, self._clock = engine, engine_for, snapshot, clock
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
         self.net = FakeNet()
         self._candidate_count = 0
 
@@ -180,7 +165,7 @@ class FakeHostConnector:
             ) from error
         if target.host == "nowhere":
             raise Unreachable("The name nowhere cannot be resolved.", hint="Enter its IP address.")
-        names = {node.hostname for node in self._snapshot().nodes.values()}
+        names = {node.hostname for node in self._cluster.snapshot.nodes.values()}
         self._candidate_count += 1
         by_address = bool(re.fullmatch(r"[\d.]+", target.host))
         address = target.host if by_address else f"10.20.1.{100 + self._candidate_count}"
@@ -191,29 +176,19 @@ class FakeHostConnector:
         if address.endswith(".28"):
             name = "worker-3"
             self.net.blocked |= {("", address, "udp", 7946), ("", address, "udp", 4789)}
-        return FakeJoinCandidate(
-            text, FakeMachine(name, address, self.net, self._clock), self._engine, self._engine_for
-        )
+        return FakeJoinCandidate(text, FakeMachine(name, address, self.net), self._cluster.engine)
 
     def machine(self, node_id: str) -> Machine | str:
         """Returns a node's simulated machine. For worker-4, returns an error message to simulate a changed host key."""
-        node = self._snapshot().nodes.get(node_id)
+        node = self._cluster.snapshot.nodes.get(node_id)
         if node is None:
-            return FakeMachine("box", "192.168.7.21", self.net, self._clock)
+            return FakeMachine("box", "192.168.7.21", self.net)
         if node.name == "worker-4":
             return "its host key has changed"
-        return FakeMachine(node.name, node.address, self.net, self._clock, ahead=0.0)
+        return FakeMachine(node.name, node.address, self.net, ahead=0.0)
 
     def remember(self, hostname: str, text: str) -> None:
         """Does nothing: simulated nodes have no SSH login to save."""
 
     def known_hosts(self) -> tuple[str, ...]:
         return ("worker-6", "worker-7", "edge-9", "db-old")
-
-
-def demo_host_connector(cluster: Cluster) -> FakeHostConnector:
-    import time
-
-    from backends.engine.client import SdkEngine
-
-    return FakeHostConnector(cluster.engine, SdkEngine, lambda: cluster.snapshot, time.time)

@@ -15,12 +15,8 @@ _URL_PATHS = ("/", "/courses", "/index.php", "/healthz", "/static/app.css", "/st
 
 @dataclass(frozen=True)
 class Line:
-    """One line of a simulated container's log.
+    """One line of a simulated container's log. ``text`` never includes the final newline."""
 
-    ``number`` is its index among all lines since the container started. ``text`` never includes the final newline.
-    """
-
-    number: int
     time: float
     stream: int
     """1 is stdout, 2 is stderr."""
@@ -38,10 +34,8 @@ def _api(r: random.Random, n: int) -> tuple[int, str]:
     if dice < 0.08:
         return 1, f"WARN  pool {r.randint(15, 20)} of 20 in use"
     if dice < 0.1:
-        return (
-            1,
-            f"WARN  slow query {r.randint(400, 900)}ms: select * from orders where customer = $1 order by placed desc",
-        )
+        query = "select * from orders where customer = $1 order by placed desc"
+        return 1, f"WARN  slow query {r.randint(400, 900)}ms: {query}"
     if dice < 0.35:
         return 1, f"INFO  GET /api/items?q={r.choice(_WORDS)} 200 {r.randint(30, 60)}ms"
     if dice < 0.55:
@@ -54,22 +48,15 @@ def _api(r: random.Random, n: int) -> tuple[int, str]:
 def _apache(r: random.Random, n: int) -> tuple[int, str]:
     status = 200 if r.random() > 0.04 else r.choice((404, 500))
     if status == 500:
-        return (
-            2,
-            "[php:error] PHP Warning: mysqli::__construct(): (HY000/2002): Connection timed out in index.php on line 7",
-        )
+        warning = "mysqli::__construct(): (HY000/2002): Connection timed out in index.php on line 7"
+        return 2, f"[php:error] PHP Warning: {warning}"
     size = r.randint(180, 9000)
     return 1, f'10.0.0.{r.randint(2, 9)} "GET {r.choice(_URL_PATHS)} HTTP/1.1" {status} {size} "-" "Mozilla/5.0"'
 
 
 def _nginx(r: random.Random, n: int) -> tuple[int, str]:
-    return (
-        1,
-        (
-            f'10.0.13.{r.randint(2, 9)} - "GET {r.choice(_URL_PATHS)} HTTP/2.0" 200 {r.randint(180, 90000)} '
-            f"{r.random():.3f}"
-        ),
-    )
+    request = f'10.0.13.{r.randint(2, 9)} - "GET {r.choice(_URL_PATHS)} HTTP/2.0"'
+    return 1, f"{request} 200 {r.randint(180, 90000)} {r.random():.3f}"
 
 
 def _mysql(r: random.Random, n: int) -> tuple[int, str]:
@@ -151,12 +138,12 @@ class Log:
             until = min(until, self.end)
         return max(0, int((until - self.start) / self.pace)) if until > self.start else 0
 
-    def line(self, number: int, at: float | None = None) -> Line:
-        """Generates line ``number`` (0-based) of the simulated container's log. ``at`` overrides its timestamp."""
+    def line(self, number: int) -> Line:
+        """Generates line ``number`` (0-based) of the simulated container's log."""
         r = random.Random(f"{self._container['Id']}/{number}")
         stream, text = self._make(r, number)
         last = self._failed and self.end is not None and number == self.count(self.end) - 1
-        return Line(number, self.start + (number + 1) * self.pace if at is None else at, stream, text, not last)
+        return Line(self.start + (number + 1) * self.pace, stream, text, not last)
 
     def lines(self, since: float, until: float, tail: int | None) -> list[Line]:
         """Returns the lines between two times, or only the last ``tail`` of them."""

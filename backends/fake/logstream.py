@@ -9,10 +9,10 @@ from collections.abc import AsyncIterator, Callable, Iterable
 from dataclasses import dataclass
 
 from backends.fake.api import Api
-from backends.fake.engine_json import Obj, parse_time
+from backends.fake.engine_json import Obj
 from backends.fake.http import HttpError, HttpRequest, Stream
 from backends.fake.loglines import Line, Log
-from backends.fake.world import World
+from backends.fake.world import FakeHost, World
 from backends.wire import rfc3339
 
 
@@ -39,20 +39,13 @@ def of_tasks(world: World, tasks: Callable[[], Iterable[Obj]]) -> FindSources:
     A container must still exist, be on a ready node and have a log driver other than ``none``.
     """
 
+    def source(task: Obj, host: FakeHost, container: Obj) -> LogSource:
+        ids = {"node": host.node_id, "service": task["ServiceID"], "task": task["ID"]}
+        return LogSource(container, ",".join(f"com.docker.swarm.{k}.id={id}" for k, id in ids.items()), host.node_id)
+
     def find() -> list[LogSource]:
-        result = []
-        for task in tasks():
-            host = world.host_of(task.get("NodeID", ""))
-            key = task["Status"].get("ContainerStatus", {}).get("ContainerID", "")
-            if host is None or key not in host.containers or not _is_ready(world, host.node_id):
-                continue
-            details = (
-                f"com.docker.swarm.node.id={host.node_id},com.docker.swarm.service.id={task['ServiceID']},"
-                f"com.docker.swarm.task.id={task['ID']}"
-            )
-            if readable(host.containers[key]):
-                result.append(LogSource(host.containers[key], details, host.node_id))
-        return result
+        sources = (source(task, *found) for task in tasks() if (found := world.container_of(task)))
+        return [one for one in sources if _is_ready(world, one.node_id) and readable(one.container)]
 
     return find
 
@@ -110,9 +103,8 @@ def open_log(
     )
     if not (log_format.stdout or log_format.stderr):
         raise HttpError(400, "Bad parameters: you must choose at least one stream")
-    now = api.world.now()
-    since = parse_time(request.query.get("since", ""), now) or 0.0
-    until = parse_time(request.query.get("until", ""), now) or now
+    since = float(request.query.get("since") or 0)
+    until = float(request.query.get("until") or 0) or api.world.now()
     tail_text = request.query.get("tail", "all")
     tail = int(tail_text) if tail_text.isdigit() else None
     kind = "application/vnd.docker.raw-stream" if tty else "application/vnd.docker.multiplexed-stream"

@@ -48,20 +48,6 @@ def overlay_stages(world: World, source: FakeHost, target: FakeHost, network: Ob
     return DELIVERED if network["Driver"] != "overlay" else delivery_stages(world, source, target, port, size)
 
 
-def lost(source: str, target: str, port: str = "", above: int = 0) -> NetworkFault:
-    """Returns a simulated fault that drops packets from the node ``source`` to the node ``target``.
-
-    If ``port`` is given, only packets to that port are dropped. If ``above`` is given, only packets larger than that
-    many bytes are dropped.
-    """
-
-    def change(do: str, host: str, response: Obj) -> None:
-        if do == "packet" and (host, response["to"]) == (source, target) and port in ("", response["port"]):
-            response["way"] = response["way"] if response["size"] <= above else ()
-
-    return change
-
-
 def dropped(source: str, address: str, target: str, port: int) -> NetworkFault:
     """Simulates a firewall on the node ``target`` that drops UDP packets from the node ``source`` to ``port``.
 

@@ -73,18 +73,8 @@ def captured(world: World, container_id: str, since: float, until: float) -> Ite
             outgoing, endpoints = by_client == is_client, ((row.local, row.port), (row.remote, row.remote_port))
             sequence, other = (client_seq, server_seq) if by_client else (server_seq, client_seq)
             if (row.state == 1 or (row.state == 2 and flags == SYN)) and since < at <= until:
-                yield (
-                    at,
-                    int(not outgoing),
-                    tcp(
-                        *(endpoints if outgoing else endpoints[::-1]),
-                        flags,
-                        sequence,
-                        body,
-                        other,
-                        int(at * 1000) & 0xFFFF,
-                    ),
-                )
+                source, target = endpoints if outgoing else endpoints[::-1]
+                yield at, int(not outgoing), tcp(source, target, flags, sequence, body, other, int(at * 1000) & 0xFFFF)
             step = len(body) + bool(flags & (SYN | FIN))
             client_seq, server_seq = (client_seq + step, server_seq) if by_client else (client_seq, server_seq + step)
 

@@ -1,15 +1,13 @@
-"""Simulation of the network probe, the diagnostic script that dnet-tui runs on a node (see ``backends.probe``)."""
+"""Responses of the simulated network probe, the script that dnet-tui runs on a node (see ``backends.probe``)."""
 
 from __future__ import annotations
 
-import asyncio
 import logging
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from ipaddress import ip_interface
-from typing import TYPE_CHECKING, TypeVar
 
 from backends.fake.endpoints import FakeEndpoint, endpoint_index
 from backends.fake.engine_json import Obj, mac
@@ -27,20 +25,11 @@ from backends.fake.kernel import (
     rules,
 )
 from backends.fake.network_faults import DELIVERED, apply_faults, arrives, delivery_stages, overlay_stages
-from backends.fake.packets import encode_capture
-from backends.fake.program import FakeProgram
-from backends.fake.sockets import OUTSIDE, OUTSIDE_NAME, connections
+from backends.fake.sockets import OUTSIDE, OUTSIDE_NAME, FakeConnection, connections
 from backends.fake.world import FakeHost, World
 from backends.wire import rfc3339
 
-if TYPE_CHECKING:
-    from backends.fake.server import FakeServer
-    from backends.fake.threaded import ThreadedFakeServer
-
 _LOG = logging.getLogger(__name__)
-_T = TypeVar("_T")
-#: Fraction of a timeout that the simulation actually waits.
-_TIME_SCALE = 0.25
 _DOCKER_DNS = "127.0.0.11"
 _CONNECTING, _CLOSED = 2, 6
 _STATES = {1: "open", _CONNECTING: "connecting", _CLOSED: "closed"}
@@ -59,73 +48,13 @@ class Sniffer:
     """Time of the last packet to or from the node; 0 if there was none."""
 
 
-class FakeInside(FakeProgram):
-    """Simulates the network probe, the program that dnet-tui runs on a node to inspect and test its networking."""
-
-    def __init__(self, server: ThreadedFakeServer, node_id: str) -> None:
-        super().__init__()
-        self._server, self._node_id = server, node_id
-        self._held: dict[str, float] = {}
-
-    async def respond(self, request: Obj) -> Obj:
-        if request["do"] == "sniff":
-            return await self._sniff(request)
-        if request["do"] == "capture":
-            return await self._capture(request)
-        if request["do"] == "hold":
-            self._held[request["name"]] = time.monotonic() + request["seconds"]
-            return {}
-        response = await self._call_server(lambda server: handle_request(server.world, self._node_id, request))
-        await asyncio.sleep(response.pop("takes", 0.0) * _TIME_SCALE)
-        return response
-
-    async def _sniff(self, request: Obj) -> Obj:
-        """Counts the simulated node's overlay packets until the traffic stops or the requested time is up."""
-
-        def sniffers(server: FakeServer) -> list[Sniffer]:
-            return server.world.sniffers[_host(server.world, self._node_id).name]
-
-        sniffer, deadline = Sniffer(request.get("marks", 0)), time.monotonic() + request["limit"]
-        await self._call_server(lambda server: sniffers(server).append(sniffer))
-        self.send({"id": request["id"], "more": True})
-        while time.monotonic() < deadline:
-            await asyncio.sleep(0.05)
-            quiet = (
-                sniffer.last and not sniffer.marks and time.monotonic() > sniffer.last + request["limit"] * _TIME_SCALE
-            )
-            if quiet or (sniffer.marks and sum(stage == "passed" for stage, *_ in sniffer.captured) >= sniffer.marks):
-                break
-        await self._call_server(lambda server: sniffers(server).remove(sniffer))
-        return {"packets": [[*key, count] for key, count in sniffer.captured.items()]}
-
-    async def _capture(self, request: Obj) -> Obj:
-        """Simulates a packet capture: streams fake packets until a deadline passes.
-
-        The client keeps the capture running by sending ``hold`` requests, each of which sets a new deadline.
-        """
-        last = time.time()
-        while time.monotonic() < self._held[request["name"]]:
-            last = await self._send_packets(request, last)
-            await asyncio.sleep(0.1)
-        return {}
-
-    async def _send_packets(self, request: Obj, since: float) -> float:
-        now = time.time()
-        packets = await self._call_server(lambda server: encode_capture(server.world, request, since, now))
-        self.send({"id": request["id"], "more": True, "now": now, "packets": packets})
-        return now
-
-    async def _call_server(self, function: Callable[[FakeServer], _T]) -> _T:
-        return await asyncio.to_thread(self._server.call, function)
-
-
 def handle_request(world: World, node_id: str, request: Obj) -> Obj:
     """Simulates one response of the probe, the script that inspects a node's networking.
 
     The real probe is ``backends/on_node/probe.py``. The response's ``takes`` field is the simulated duration in
     seconds.
     """
-    host = _host(world, node_id)
+    host = world.machine_of(node_id)
     try:
         response = _HANDLERS[request["do"]](_Namespace.find(world, host, request.get("at", "")), request)
         return apply_faults(world, request["do"], host, response)
@@ -135,10 +64,6 @@ def handle_request(world: World, node_id: str, request: Obj) -> Obj:
         # A bug in the simulation must look like a probe error instead of leaving the request pending.
         _LOG.exception("%s", request)
         return {"problem": f"{type(error).__name__}: {error}"}
-
-
-def _host(world: World, node_id: str) -> FakeHost:
-    return world.host_of(node_id) or next(iter(world.hosts.values()))
 
 
 @dataclass(frozen=True)
@@ -177,6 +102,11 @@ class _Namespace:
                 eth1 = Nic("eth1", 17, address=f"{MESH}/16", gateway="172.18.0.1", peer=18)
                 return cls(world, host, None, network, [LOOPBACK, eth0, *([eth1] if network["Ingress"] else ())])
         raise OSError("this node is not on that network")
+
+    @property
+    def connections(self) -> list[FakeConnection]:
+        """The container's TCP connections; none in other namespaces."""
+        return connections(self.world, self.world.now()).get(self.container["Id"], []) if self.container else []
 
     def reach(self, address: str) -> tuple[Nic | None, FakeEndpoint | None]:
         """Simulates routing a packet from this network namespace to the IP ``address``.
@@ -256,7 +186,7 @@ def _container(namespace: _Namespace, request: Obj) -> Obj:
         if name.lower().endswith("_proxy") or any(w in value for w in search_terms)
     }
     overlay = any(item.network in namespace.world.networks for item in namespace.interfaces)
-    rows = connections(namespace.world, namespace.world.now()).get(container["Id"], ())
+    rows = namespace.connections
     near = {
         conn.remote: nic.network
         for conn in rows
@@ -269,7 +199,7 @@ def _container(namespace: _Namespace, request: Obj) -> Obj:
         "servers": [_DOCKER_DNS if overlay else "10.20.0.2"],
         "domains": [],
         "environment": shown,
-        "sockets": [*listeners(namespace.world, namespace.host, container), *_connections(namespace)],
+        "sockets": [*listeners(namespace.world, namespace.host, container), *_sockets(container, rows)],
         "stopped": container["State"]["Paused"],
         "seconds": namespace.world.now() - (rfc3339.parse(container["State"]["StartedAt"]) or 0.0),
         "neighbours": {item: mac(item) if index.has(on, item) else "" for item, on in near.items()},
@@ -278,14 +208,12 @@ def _container(namespace: _Namespace, request: Obj) -> Obj:
     }
 
 
-def _connections(namespace: _Namespace) -> Iterator[Obj]:
-    assert namespace.container is not None
-    rows = connections(namespace.world, namespace.world.now()).get(namespace.container["Id"], ())
+def _sockets(container: Obj, rows: list[FakeConnection]) -> Iterator[Obj]:
     counts = Counter((one.local, one.remote, one.remote_port, _STATES[one.state]) for one in rows)
     for (local, remote, port, state), count in counts.items():
         yield {"protocol": "tcp", "local": local, "port": 0, "remote": remote, "remote_port": port} | {
             "state": state,
-            "process": process_of(namespace.container) if state != "closed" else "",
+            "process": process_of(container) if state != "closed" else "",
             "waiting": 0,
             "count": count,
         }
@@ -393,11 +321,8 @@ def _connect(namespace: _Namespace, request: Obj) -> Obj:
             listening = is_open(namespace.world, endpoint, protocol, port, inside=nic is LOOPBACK)
             if listening and protocol == "udp":
                 continue  # an empty datagram gets no reply
-            if (
-                listening
-                and endpoint.address == endpoint.host.address
-                and not _mesh_delivers(namespace.world, endpoint.host, protocol, port)
-            ):
+            on_node = endpoint.address == endpoint.host.address
+            if listening and on_node and not _mesh_delivers(namespace.world, endpoint.host, protocol, port):
                 continue
             result.update(result="open" if listening else "refused", ms=_ms(namespace, endpoint))
     return {"connected": results, "takes": max((one["ms"] / 1000 for one in results), default=0.0)}
@@ -412,11 +337,7 @@ def _mesh_delivers(world: World, entry: FakeHost, protocol: str, port: int) -> b
         ):
             mesh = _Namespace.find(world, entry, "ingress_sbox")
             nic, endpoint = mesh.reach(address)
-            return (
-                nic is not None
-                and endpoint is not None
-                and mesh.round_trip(nic, endpoint, protocol, f"{port} {protocol}")
-            )
+            return bool(nic and endpoint and mesh.round_trip(nic, endpoint, protocol, f"{port} {protocol}"))
     return True
 
 
@@ -450,18 +371,12 @@ def pings(world: World, host: FakeHost, container: Obj, address: str) -> bool:
 
 
 def _resolve(namespace: _Namespace, request: Obj) -> Obj:
-    results = []
+    results, container = [], namespace.container
     for name in request["names"]:
         result = {"name": name, "addresses": [], "by": "", "full": name, "result": "no such name", "ms": 0.7}
         results.append(result)
-        addresses = (
-            endpoint_index(namespace.world).resolve(namespace.container, name)
-            if namespace.container is not None
-            else []
-        )
-        if name == "localhost" or (
-            namespace.container is not None and name == namespace.container["Config"]["Hostname"]
-        ):
+        addresses = endpoint_index(namespace.world).resolve(container, name) if container else []
+        if name == "localhost" or (container and name == container["Config"]["Hostname"]):
             result |= {"addresses": ["127.0.0.1"] if name == "localhost" else addresses, "by": "hosts", "result": "ok"}
         elif addresses or name == OUTSIDE_NAME:
             result |= {"addresses": addresses or [OUTSIDE], "by": request.get("server") or _DOCKER_DNS, "result": "ok"}
@@ -470,12 +385,8 @@ def _resolve(namespace: _Namespace, request: Obj) -> Obj:
 
 def _dials(namespace: _Namespace, request: Obj) -> Obj:
     """Simulates watching which addresses and ports a container tries to connect to."""
-    container, listens = (
-        namespace.container,
-        {one["port"] for one in listeners(namespace.world, namespace.host, namespace.container)},
-    )
-    rows = connections(namespace.world, namespace.world.now()).get(container["Id"], ()) if container is not None else ()
-    rows = [one for one in rows if one.port not in listens and one.state in (_CLOSED, _CONNECTING)]
+    listens = {one["port"] for one in listeners(namespace.world, namespace.host, namespace.container)}
+    rows = [one for one in namespace.connections if one.port not in listens and one.state in (_CLOSED, _CONNECTING)]
     called = Counter((one.remote, one.remote_port, one.state == _CLOSED) for one in rows)
     dials = []
     for (remote, port, open_), count in called.items():
@@ -485,11 +396,8 @@ def _dials(namespace: _Namespace, request: Obj) -> Obj:
 
 
 def _rules(namespace: _Namespace, request: Obj) -> Obj:
-    return {
-        "rules": list(rules(namespace.world, namespace.host))
-        if namespace.container is None and namespace.network is None
-        else []
-    }
+    of_node = namespace.container is None and namespace.network is None
+    return {"rules": list(rules(namespace.world, namespace.host)) if of_node else []}
 
 
 _HANDLERS: dict[str, Callable[[_Namespace, Obj], Obj]] = {

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from backends.fake.engine_json import Obj, encode, hex_id, mac
+from backends.fake.engine_json import Obj, hex_id, mac
 from backends.fake.http import HttpResponse
+from backends.fake.make.service import virtual_ip
+from backends.fake.make.task import address_of, task_name
 from backends.fake.world import FakeHost, World
 from backends.wire import rfc3339
 
@@ -103,11 +105,6 @@ def service_row(world: World, service: Obj, *, counts: bool) -> Obj:
     return {**service, "ServiceStatus": service_status}
 
 
-def network_row(network: Obj) -> Obj:
-    """Returns a network's entry in ``GET /networks``, where ``Containers`` is always empty."""
-    return {**network, "Containers": {}}
-
-
 def network_inspect(world: World, host: FakeHost, network: Obj, *, verbose: bool) -> Obj:
     """Returns the response to ``GET /networks/ID`` from the engine of ``host``."""
     key, name = network["Id"], network["Name"]
@@ -122,7 +119,6 @@ def network_inspect(world: World, host: FakeHost, network: Obj, *, verbose: bool
                 "IPv4Address": f"{endpoint['IPAddress']}/{endpoint['IPPrefixLen']}" if endpoint["IPAddress"] else "",
                 "IPv6Address": "",
             }
-    containers |= host.stale.get(key, {})
     result = {**network, "Containers": containers}
     balancer = world.balancers.get((key, host.name))
     if network["Driver"] != "overlay" or not balancer:
@@ -141,54 +137,30 @@ def network_inspect(world: World, host: FakeHost, network: Obj, *, verbose: bool
         if (key, h.name) in world.balancers and world.nodes[h.node_id]["Status"]["State"] == "ready"
     ]
     if verbose:
-        result["Services"] = _services_on(world, network)
+        result["Services"] = _services_on(world, key)
     return result
 
 
-def _services_on(world: World, network: Obj) -> Obj:
+def _services_on(world: World, key: str) -> Obj:
     result: Obj = {}
     for service in world.services.values():
-        vips = service["Endpoint"].get("VirtualIPs") or ()
-        vip = next((v["Addr"].partition("/")[0] for v in vips if v["NetworkID"] == network["Id"]), None)
-        tasks = []
-        for task in world.tasks_of(service["ID"]):
-            host = world.host_of(task.get("NodeID", ""))
-            for attachment in task.get("NetworksAttachments") or ():
-                if attachment["Network"]["ID"] == network["Id"] and task["Status"]["State"] == "running" and host:
-                    address = attachment["Addresses"][0].partition("/")[0]
-                    tasks.append(
-                        {
-                            "Name": f"{service['Spec']['Name']}.{task.get('Slot') or host.node_id}.{task['ID']}",
-                            "EndpointID": hex_id(f"endpoint/{task['ID']}/{network['Id']}"),
-                            "EndpointIP": address,
-                            "Info": {"Host IP": host.address},
-                        }
-                    )
+        tasks = [
+            {
+                "Name": task_name(world, task),
+                "EndpointID": hex_id(f"endpoint/{task['ID']}/{key}"),
+                "EndpointIP": address,
+                "Info": {"Host IP": host.address},
+            }
+            for task in world.tasks_of(service["ID"])
+            if task["Status"]["State"] == "running"
+            if (address := address_of(task, key)) and (host := world.host_of(task["NodeID"]))
+        ]
         if tasks:
-            result[service["Spec"]["Name"]] = {"VIP": vip or "", "Ports": [], "LocalLBIndex": 256, "Tasks": tasks}
+            vip = virtual_ip(service, key)
+            result[service["Spec"]["Name"]] = {"VIP": vip, "Ports": [], "LocalLBIndex": 256, "Tasks": tasks}
     return result
 
 
-def rows(
-    world: World,
-    kind: str,
-    objects: Iterable[Obj],
-    key: Callable[[Obj], str],
-    render: Callable[[Obj], Obj] | None = None,
-    *,
-    cache: bool = True,
-) -> HttpResponse:
-    """Returns an HTTP response with ``objects`` as a JSON array.
-
-    With ``cache``, each object's JSON is cached under ``(kind, key(obj))``.
-    """
-    parts = []
-    for obj in objects:
-        cache_key = (kind, key(obj))
-        part = world.rendered.get(cache_key) if cache else None
-        if part is None:
-            part = encode(render(obj) if render else obj)
-            if cache:
-                world.rendered[cache_key] = part
-        parts.append(part)
-    return HttpResponse(200, b"[" + b",".join(parts) + b"]\n")
+def rows(world: World, kind: str, objects: Iterable[Obj], render: Callable[[Obj], Obj] = dict) -> HttpResponse:
+    """Returns a list response, in which ``render`` gives each object's entry."""
+    return HttpResponse(200, b"[" + b",".join(world.encode_row(kind, obj, render) for obj in objects) + b"]\n")

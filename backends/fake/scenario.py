@@ -1,4 +1,4 @@
-"""A running simulation, and the scenes that ``--scene`` accepts. The ``scenes`` package defines their objects."""
+"""A running simulation. The ``scenes`` package defines its objects."""
 
 from __future__ import annotations
 
@@ -30,14 +30,3 @@ class Scene:
         self.orchestrator = Orchestrator(self.world)
         self.rollouts = Rollouts(self.orchestrator)
         self.background.append(self.world.schedule.run)
-
-
-def _demo() -> Scene:
-    from backends.fake.network_faults import DEMO_FAULTS
-    from backends.fake.scenes import demo
-
-    return demo.scene(World(), live=True, faults=DEMO_FAULTS)
-
-
-#: Functions that build a scene, by its name. The tests add their own.
-SCENARIOS: dict[str, Callable[[], Scene]] = {"demo": _demo}

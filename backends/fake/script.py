@@ -45,12 +45,9 @@ class DemoActivity:
 
         self.after(period, again)
 
-    def _service(self, name: str) -> Obj | None:
-        return next((s for s in self.world.services.values() if s["Spec"]["Name"] == name), None)
-
     def crash_loop(self) -> None:
         """Makes the tasks of the simulated service ``shop_worker`` fail about every eight seconds."""
-        service = self._service("shop_worker")
+        service = self.world.get("service", "shop_worker")
         if service is None:
             return
         for task in self.world.tasks_of(service["ID"]):
@@ -62,7 +59,7 @@ class DemoActivity:
 
     def resume_rollout(self) -> None:
         """Continues the rolling update of ``shop_api``, which is in progress at slot 4 when the demo starts."""
-        service = self._service("shop_api")
+        service = self.world.get("service", "shop_api")
         if service is None:
             return
         template = service["Spec"]["TaskTemplate"]
@@ -79,7 +76,7 @@ class DemoActivity:
 
     def restart_rollout(self) -> None:
         """Rolls out the previous spec of ``shop_api`` if no update has run for a minute. Called every second."""
-        service = self._service("shop_api")
+        service = self.world.get("service", "shop_api")
         if service is None or (service.get("UpdateStatus") or {}).get("State") == "updating":
             self._since_rollout = 0
             return
@@ -127,7 +124,7 @@ class DemoActivity:
         self._round += 1
         host = self.world.hosts["manager-1"]
         container = next((c for c in host.containers.values() if c["Name"] == "/toolbox"), None)
-        network = next((n for n in self.world.networks.values() if n["Name"] == "myoverlaynetwork"), None)
+        network = self.world.get("network", "myoverlaynetwork")
         if container is None or network is None or not container["State"]["Running"]:
             return
         if self._round % 2:
@@ -156,7 +153,7 @@ class DemoActivity:
     def temporary_config(self) -> None:
         """Creates a swarm config and removes it 30 seconds later."""
         name = f"shop_nginx_v{3 + self._round}"
-        if any(c["Spec"]["Name"] == name for c in self.world.configs.values()):
+        if self.world.get("config", name):
             return
         config = add_config(self.world, name, "server { listen 8080; }\n", stack="shop")
         self.world.emit_swarm("config", "create", config["ID"], {"name": name})

@@ -9,8 +9,7 @@ import os
 import re
 import shutil
 import tempfile
-from pathlib import Path
-from types import TracebackType
+from collections.abc import Awaitable
 
 from backends.fake.api import Api, resolve
 from backends.fake.http import (
@@ -37,61 +36,39 @@ from backends.fake.routes import (  # noqa: F401  each registers its handlers
     read_swarm,
     streams,
 )
-from backends.fake.scenario import SCENARIOS, Scene
-from backends.fake.world import FakeHost, World
+from backends.fake.scenario import Scene
+from backends.fake.scenes import SCENARIOS
+from backends.fake.world import FakeHost
 
 _LOG = logging.getLogger(__name__)
-_VERSIONED = re.compile(r"^/v(\d+)\.(\d+)(/.*)$")
+_VERSION_PREFIX = re.compile(r"^/v\d+\.\d+(?=/)")
 
 
 class FakeServer:
-    """A simulated Docker engine that listens on a Unix socket.
+    """The simulated Docker engine of ``host``, by default the scene's own, on a Unix socket."""
 
-    Use it as ``async with FakeServer("demo") as server: connect(server.socket_path)``. To simulate another node of the
-    same swarm, create ``FakeServer(server.scene, node=HOSTNAME)``.
-    """
-
-    def __init__(
-        self,
-        scenario: str | Scene = "demo",
-        path: str | Path | None = None,
-        *,
-        node: str = "",
-        engine: FakeHost | None = None,
-    ) -> None:
-        self.scene = SCENARIOS[scenario]() if isinstance(scenario, str) else scenario
-        self.world: World = self.scene.world
-        host = engine or self.world.hosts[node or self.scene.host]
-        self.api = Api(self.world, host, self.scene.orchestrator, self.scene.rollouts, self._start_standalone)
+    def __init__(self, scenario: str | Scene = "demo", *, host: FakeHost | None = None) -> None:
+        self.scene = scene = SCENARIOS[scenario]() if isinstance(scenario, str) else scenario
+        self.world = scene.world
+        host = host or self.world.hosts[scene.host]
+        self.api = Api(self.world, host, scene.orchestrator, scene.rollouts, self._start_standalone)
+        self.socket_path = ""
+        """If empty, ``start`` chooses one in a temporary folder."""
         self._folder: str | None = None
-        self._path = str(path) if path is not None else ""
         self._server: asyncio.AbstractServer | None = None
         self._background: list[asyncio.Task[None]] = []
         self.child_servers: dict[tuple[str, str], FakeServer] = {}
         """Servers started by this one. The key is ``(name, "")`` for a node and ``(name, address)`` for other hosts."""
         self._connections: dict[asyncio.Task[None], asyncio.StreamWriter] = {}
 
-    @property
-    def socket_path(self) -> str:
-        return self._path
-
-    async def __aenter__(self) -> FakeServer:
-        await self.start()
-        return self
-
-    async def __aexit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
-        await self.stop()
-
     async def start(self) -> None:
         """Starts listening, and starts the background tasks of the simulated scenario.
 
         If several servers share a scenario, only the first one starts those tasks.
         """
-        if not self._path:
+        if not self.socket_path:
             self._folder = tempfile.mkdtemp(prefix="dnet-fake-")
-            self._path = os.path.join(self._folder, "engine.sock")
+            self.socket_path = os.path.join(self._folder, "engine.sock")
         await self.listen()
         if not self.scene.alive:
             self.scene.alive = True
@@ -100,8 +77,8 @@ class FakeServer:
     async def listen(self) -> None:
         """Starts accepting connections."""
         with contextlib.suppress(FileNotFoundError):
-            os.unlink(self._path)
-        self._server = await asyncio.start_unix_server(self._serve, self._path, limit=1 << 20)
+            os.unlink(self.socket_path)
+        self._server = await asyncio.start_unix_server(self._serve, self.socket_path, limit=1 << 20)
 
     async def hang_up(self) -> None:
         """Simulates an outage: drops all connections and refuses new ones until ``listen`` is called.
@@ -117,7 +94,7 @@ class FakeServer:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
         with contextlib.suppress(FileNotFoundError):
-            os.unlink(self._path)
+            os.unlink(self.socket_path)
 
     async def stop(self) -> None:
         """Stops the server and removes its socket."""
@@ -141,7 +118,7 @@ class FakeServer:
         Starts that engine on first use. It simulates the same swarm as this server.
         """
         if (node, "") not in self.child_servers:
-            self.child_servers[node, ""] = type(self)(self.scene, node=node)
+            self.child_servers[node, ""] = type(self)(self.scene, host=self.world.hosts[node])
             await self.child_servers[node, ""].start()
         return self.child_servers[node, ""].socket_path
 
@@ -152,10 +129,9 @@ class FakeServer:
         """
         child = self.child_servers.get((name, address))
         if child is None:
-            host = FakeHost(name, address)
-            host.info.update({"NCPU": 4, "MemTotal": 8 * GIB, "_network_plugins": [], "_slow": name == "slow"})
+            host = FakeHost(name, address, info={"NCPU": 4, "MemTotal": 8 * GIB, "_slow": name == "slow"})
             add_builtin_networks(self.world, host, swarm=False)
-            child = self.child_servers[name, address] = type(self)(self.scene, engine=host)
+            child = self.child_servers[name, address] = type(self)(self.scene, host=host)
             await child.start()
         return child.socket_path
 
@@ -182,7 +158,6 @@ class FakeServer:
         if request is None:
             return False
         try:
-            self._strip_version(request)
             reply = await self._reply(request)
         except HttpError as problem:
             reply = json_response({"message": str(problem)}, problem.status)
@@ -200,27 +175,9 @@ class FakeServer:
         return False
 
     async def _reply(self, request: HttpRequest) -> Reply:
+        request.path = _VERSION_PREFIX.sub("", request.path)
         _, call = resolve(request)
         return await call(self.api)
-
-    def _strip_version(self, request: HttpRequest) -> None:
-        match = _VERSIONED.match(request.path)
-        if not match:
-            return
-        requested = (int(match[1]), int(match[2]))
-        version, request.path = f"{match[1]}.{match[2]}", match[3]
-        highest = tuple(int(part) for part in self.api.host.api.split("."))
-        if requested > highest:
-            raise HttpError(
-                400,
-                f"client version {version} is too new. Maximum supported API version is {self.api.host.api}",
-            )
-        if requested < (1, 24):
-            raise HttpError(
-                400,
-                f"client version {version} is too old. Minimum supported API version is 1.24, "
-                "please upgrade your client to a newer version",
-            )
 
     def _headers(self, kind: str) -> dict[str, str]:
         return {
@@ -252,9 +209,9 @@ class FakeServer:
         writer.write(chunk(b""))
         await writer.drain()
 
-    async def _until_disconnect(self, reader: asyncio.StreamReader, work: object) -> None:
+    async def _until_disconnect(self, reader: asyncio.StreamReader, work: Awaitable[None]) -> None:
         """Runs ``work`` until it ends or the client hangs up."""
-        task = asyncio.ensure_future(work)  # type: ignore[call-overload]
+        task = asyncio.ensure_future(work)
         disconnected = asyncio.ensure_future(reader.read(1))
         try:
             await asyncio.wait({task, disconnected}, return_when=asyncio.FIRST_COMPLETED)

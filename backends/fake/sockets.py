@@ -11,6 +11,8 @@ from typing import NamedTuple
 from backends.fake.endpoints import is_up
 from backends.fake.engine_json import Obj
 from backends.fake.make.container import pid_of
+from backends.fake.make.service import virtual_ip
+from backends.fake.make.task import address_of
 from backends.fake.network_faults import DELIVERED, overlay_stages
 from backends.fake.world import World
 from backends.model.load import ID_LENGTH
@@ -152,14 +154,14 @@ def bridge_address(container_id: str) -> str:
 
 def _connections(world: World, flow: _SimulatedFlow, first: int, now: int) -> Iterator[FakeConnection]:
     """Yields simulated TCP sockets for both ends of ``flow``. Client ports are numbered from ``first``."""
-    network = next((key for key, one in world.networks.items() if one["Name"] == flow.network), "")
+    network = (world.get("network", flow.network) or {}).get("Id", "")
     callers, callees = _task_endpoints(world, flow.caller, network), _task_endpoints(world, flow.callee, network)
     if flow.resolves_once:
         past = _replaced(world, flow.callee, network)
         callees = sorted([*past, *(one for one in callees if one.slot not in {old.slot for old in past})], key=_by_slot)
     if (flow.caller and not callers) or (flow.callee and not callees):
         return
-    virtual = "" if flow.direct else _virtual_ip(world, flow.callee, network)
+    virtual = "" if flow.direct else virtual_ip(world.get("service", flow.callee) or {}, network)
     up = [host.name for host in world.hosts.values() if is_up(world, host)]
     balancers = [(host, address) for (key, host), address in world.balancers.items() if key == network and host in up]
     favourite = next((end for end in callees if flow.slot and end.slot == flow.slot), None)
@@ -193,17 +195,12 @@ def _connections(world: World, flow: _SimulatedFlow, first: int, now: int) -> It
 
 def _task_endpoints(world: World, name: str, network: str) -> list[_TaskEndpoint]:
     """Returns a service's running tasks on a network, ordered by slot."""
-    service = next((one for one in world.services.values() if one["Spec"]["Name"] == name), None)
+    service = world.get("service", name)
     endpoints = []
     for task in world.tasks_of(service["ID"]) if service is not None else ():
-        host = world.host_of(task.get("NodeID", ""))
-        container_id = task["Status"].get("ContainerStatus", {}).get("ContainerID", "")
-        if host is None or task["Status"]["State"] != "running" or task["DesiredState"] != "running":
-            continue
-        for attachment in task.get("NetworksAttachments") or ():
-            if attachment["Network"]["ID"] == network and container_id in host.containers:
-                address = attachment["Addresses"][0].partition("/")[0]
-                endpoints.append(_TaskEndpoint(container_id, host.name, task.get("Slot", 0), address))
+        found = world.container_of(task)
+        if found and task["Status"]["State"] == task["DesiredState"] == "running" and (ip := address_of(task, network)):
+            endpoints.append(_TaskEndpoint(found[1]["Id"], found[0].name, task.get("Slot", 0), ip))
     return sorted(endpoints, key=_by_slot)
 
 
@@ -221,23 +218,14 @@ def _reachable(world: World, network: str, caller: str, target: _TaskEndpoint) -
 
 def _replaced(world: World, name: str, network: str) -> list[_TaskEndpoint]:
     """Returns the old task addresses of a service in mid-update, to simulate clients that cached them from DNS."""
-    service = next((one for one in world.services.values() if one["Spec"]["Name"] == name), {})
+    service = world.get("service", name) or {}
     update, taken = service.get("UpdateStatus") or {}, world.taken(network) if service else set()
     by_slot = {}
     for task in world.tasks_of(service["ID"]) if update.get("State") == "updating" else ():
-        if task["Status"]["State"] == "shutdown" and task["Status"]["Timestamp"] >= update["StartedAt"]:
-            for attachment in task.get("NetworksAttachments") or ():
-                address = attachment["Addresses"][0].partition("/")[0]
-                if attachment["Network"]["ID"] == network and address not in taken:
-                    by_slot[task["Slot"]] = _TaskEndpoint("", "", task["Slot"], address)
+        replaced = task["Status"]["State"] == "shutdown" and task["Status"]["Timestamp"] >= update["StartedAt"]
+        if replaced and (address := address_of(task, network)) and address not in taken:
+            by_slot[task["Slot"]] = _TaskEndpoint("", "", task["Slot"], address)
     return list(by_slot.values())
-
-
-def _virtual_ip(world: World, name: str, network: str) -> str:
-    """Returns a service's virtual IP on a network; empty with DNS round robin."""
-    service = next((one for one in world.services.values() if one["Spec"]["Name"] == name), None)
-    addresses = ((service or {}).get("Endpoint") or {}).get("VirtualIPs") or ()
-    return next((one["Addr"].partition("/")[0] for one in addresses if one["NetworkID"] == network), "")
 
 
 def _socket(address: str, port: int) -> str:

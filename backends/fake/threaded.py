@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-import functools
+import contextlib
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, Self, TypeVar
 
-from backends.fake.scenario import Scene
 from backends.fake.server import FakeServer
+from backends.fake.world import World
 
 _T = TypeVar("_T")
 
@@ -21,53 +20,35 @@ class ThreadedFakeServer:
 
     server_class = FakeServer
 
-    def __init__(self, scenario: str | Scene = "demo", path: str | Path | None = None, **options: Any) -> None:
-        self._make = functools.partial(self.server_class, scenario, path, **options)
-        self._ready = threading.Event()
-        self._failure: BaseException | None = None
-        self._server: FakeServer | None = None
-        self._loop: asyncio.AbstractEventLoop | None = None
-        self._end: asyncio.Event | None = None
-        self._thread = threading.Thread(target=self._run, name="fake-engine", daemon=True)
-
-    def _run(self) -> None:
-        try:
-            asyncio.run(self._main())
-        except BaseException as error:
-            self._failure = error
-            self._ready.set()
+    def __init__(self, *args: Any, **options: Any) -> None:
+        """Takes the arguments of ``server_class``."""
+        self.server = self.server_class(*args, **options)
+        """The simulated server, which runs in the other thread. Use ``call`` to read or change its simulation."""
+        self._loop: Future[asyncio.AbstractEventLoop] = Future()
+        self._end = asyncio.Event()
+        self._thread = threading.Thread(target=lambda: asyncio.run(self._main()), name="fake-engine", daemon=True)
 
     async def _main(self) -> None:
-        self._loop = asyncio.get_running_loop()
-        self._end = asyncio.Event()
-        async with self._make() as server:
-            self._server = server
-            self._ready.set()
-            await self._end.wait()
+        try:
+            await self.server.start()
+        except Exception as error:
+            self._loop.set_exception(error)
+            return
+        self._loop.set_result(asyncio.get_running_loop())
+        await self._end.wait()
+        await self.server.stop()
 
-    def start(self) -> ThreadedFakeServer:
+    def start(self) -> Self:
         """Starts the server and waits until it is listening. Re-raises any startup error."""
         self._thread.start()
-        self._ready.wait()
-        if self._failure is not None:
-            raise self._failure
+        self._loop.result()
         return self
 
     def stop(self) -> None:
         """Stops the server and waits for its thread to exit."""
-        if self._loop is not None and self._end is not None and self._thread.is_alive():
-            try:
-                self._loop.call_soon_threadsafe(self._end.set)
-            except RuntimeError:
-                pass
+        with contextlib.suppress(RuntimeError):  # it has already ended
+            self._loop.result().call_soon_threadsafe(self._end.set)
         self._thread.join(timeout=5)
-
-    @property
-    def server(self) -> FakeServer:
-        """The simulated server, which runs in another thread. Use ``call`` to read or change its simulation."""
-        if self._server is None:
-            raise RuntimeError("the server was not started")
-        return self._server
 
     @property
     def socket_path(self) -> str:
@@ -75,16 +56,17 @@ class ThreadedFakeServer:
 
     def engine_of(self, node: str) -> str:
         """Returns the socket path of the simulated engine on the node ``node``."""
-        assert self._loop is not None
-        return asyncio.run_coroutine_threadsafe(self.server.engine_of(node), self._loop).result()
+        return asyncio.run_coroutine_threadsafe(self.server.engine_of(node), self._loop.result()).result()
+
+    async def simulate(self, function: Callable[[World], _T]) -> _T:
+        """Like ``call``, for a function of the simulated swarm and from another event loop."""
+        return await asyncio.to_thread(self.call, lambda server: function(server.world))
 
     def call(self, function: Callable[[FakeServer], _T]) -> _T:
         """Runs ``function(server)`` in the server's thread and returns its result.
 
-        Use this to read or change the simulation safely. Raises ``RuntimeError`` if the server is not running.
+        Use this to read or change the simulation safely. Raises ``RuntimeError`` if the server has ended.
         """
-        if self._loop is None:
-            raise RuntimeError("the server was not started")
         done: Future[_T] = Future()
 
         def run_in_loop() -> None:
@@ -93,7 +75,7 @@ class ThreadedFakeServer:
             except BaseException as error:
                 done.set_exception(error)
 
-        self._loop.call_soon_threadsafe(run_in_loop)
+        self._loop.result().call_soon_threadsafe(run_in_loop)
         while True:
             try:
                 return done.result(timeout=1.0)

@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import time
-from collections.abc import Callable
-from typing import TypeVar
 
 import msgspec
 
 from backends.fake.engine_json import Obj
+from backends.fake.profiles import profile_of
 from backends.fake.program import FakeProgram
-from backends.fake.server import FakeServer
 from backends.fake.sockets import sockets
-from backends.fake.stats import sample
 from backends.fake.threaded import ThreadedFakeServer
+from backends.fake.world import World
 from backends.model.load import ID_LENGTH
 from backends.model.node_reports import (
     ContainerCounters,
@@ -25,10 +24,8 @@ from backends.model.node_reports import (
     WatcherMessage,
     WatchRequest,
 )
-from backends.watcher.by_docker import counters
 
 _GIB = 1 << 30
-_T = TypeVar("_T")
 
 
 class FakeWatcher(FakeProgram):
@@ -56,43 +53,29 @@ class FakeWatcher(FakeProgram):
         if self._round == 1:
             await asyncio.sleep(0.5)
         self._round += 1
-        lines = b""
+        reports = []
         if self._request.load:
-            lines += _line(WatcherMessage(load=await self._call_server(self._load)))
+            reports.append(WatcherMessage(load=await self._server.simulate(self._load)))
         if self._request.traffic:
-            lines += _line(WatcherMessage(traffic=await self._call_server(self._traffic)))
-        return lines
+            reports.append(WatcherMessage(traffic=await self._server.simulate(self._traffic)))
+        return msgspec.json.Encoder().encode_lines(reports)
 
-    async def _call_server(self, function: Callable[[FakeServer], _T]) -> _T:
-        return await asyncio.to_thread(self._server.call, function)
-
-    def _load(self, server: FakeServer) -> LoadReport:
-        world = server.world
-        host = world.host_of(self._node_id) or next(iter(world.hosts.values()))
+    def _load(self, world: World) -> LoadReport:
         # The world's clock may be frozen, but container usage keeps changing.
         at = time.monotonic()
         node = world.nodes.get(self._node_id, {}).get("Description", {}).get("Resources", {})
         cores, memory = int(node.get("NanoCPUs", 8e9) / 1e9), int(node.get("MemoryBytes", 32 * _GIB))
-        running = [box for box in host.containers.values() if box["State"]["Running"]]
-        changed = {
-            container["Id"][:ID_LENGTH]: _counters(counters(sample(world, container, 1, at), 33_500_000_000), container)
-            for container in running
-        }
+        containers = world.machine_of(self._node_id).containers
+        changed = {key[:ID_LENGTH]: usage(one, at) for key, one in containers.items() if one["State"]["Running"]}
         gone = tuple(self._cpu_times.keys() - changed.keys())
         self._busy += sum(one.cpu - self._cpu_times.get(id, one.cpu) for id, one in changed.items())
         self._cpu_times = {id: one.cpu for id, one in changed.items()}
         used = sum(one.memory for one in changed.values()) + 2 * _GIB
-        return LoadReport(
-            time.monotonic(),
-            self._request.load,
-            0.4,
-            NodeCounters(self._busy / 1e9, cores, memory, min(memory, used), 98 * _GIB, 37 * _GIB),
-            changed,
-            gone,
-        )
+        totals = NodeCounters(self._busy / 1e9, cores, memory, min(memory, used), 98 * _GIB, 37 * _GIB)
+        return LoadReport(at, self._request.load, 0.4, totals, changed, gone)
 
-    def _traffic(self, server: FakeServer) -> TrafficReport:
-        current = sockets(server.world, self._node_id, server.world.now())
+    def _traffic(self, world: World) -> TrafficReport:
+        current = sockets(world, self._node_id, world.now())
         changed: dict[str, SocketChanges] = {}
         for id, now in current.items():
             before = self._sockets.get(id, SocketChanges())
@@ -110,11 +93,20 @@ class FakeWatcher(FakeProgram):
         self._request_changed.set()
 
 
-def _counters(values: ContainerCounters, container: dict[str, object]) -> ContainerCounters:
-    limits = container["HostConfig"]
-    assert isinstance(limits, dict)
-    return msgspec.structs.replace(values, cpu_limit=int(limits.get("NanoCpus") or 0) / 1e7)
-
-
-def _line(report: WatcherMessage) -> bytes:
-    return msgspec.json.encode(report) + b"\n"
+def usage(container: Obj, at: float) -> ContainerCounters:
+    """Returns a running container's counters at the time ``at``. They fluctuate around its image's ``Profile``."""
+    profile, phase = profile_of(container["Config"]["Image"]), int(container["Id"][:4], 16)
+    swing, elapsed = math.sin(at / 7 + phase) + math.sin(at / 3.1), at % 1_000_000
+    # The first network carries the most traffic.
+    traffic = sum(elapsed / (n + 1) for n in range(len(container["NetworkSettings"]["Networks"])))
+    return ContainerCounters(
+        cpu=int((at % 10_000_000 + swing) * profile.cpu * 1e7),
+        memory=(profile.memory << 20) + int(math.sin(at / 11 + phase) * (1 << 20)),
+        memory_limit=container["HostConfig"]["Memory"],
+        cpu_limit=container["HostConfig"]["NanoCpus"] / 1e7,
+        received=int(traffic * 12_000),
+        sent=int(traffic * 88_000),
+        read=8_192_000,
+        written=int(elapsed * 2048),
+        processes=1 + len(profile.processes),
+    )

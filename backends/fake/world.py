@@ -16,16 +16,14 @@ from typing import Any
 
 from backends.fake.bus import Bus
 from backends.fake.clock import Schedule
-from backends.fake.engine_json import Obj, swarm_id
+from backends.fake.engine_json import Obj, encode, swarm_id
 from backends.fake.http import HttpError
 from backends.wire import rfc3339
 
-#: (image prefix, exit code, error text) of images whose tasks fail when they start.
-Failing = list[tuple[str, int, str]]
 #: Modifies a host's response to a network probe request.
 NetworkFault = Callable[[str, str, Obj], None]
 #: Task states in which the address has been released, although the task still lists it.
-_TERMINAL_STATES = frozenset({"complete", "shutdown", "failed", "rejected", "remove", "orphaned"})
+ENDED = frozenset({"complete", "shutdown", "failed", "rejected", "remove", "orphaned"})
 
 
 @dataclass(eq=False)
@@ -44,8 +42,6 @@ class FakeHost:
     """Containers as ``GET /containers/ID/json`` returns them."""
     networks: dict[str, Obj] = field(default_factory=dict)
     """The host's local networks."""
-    stale: dict[str, dict[str, Obj]] = field(default_factory=dict)
-    """Stale endpoints left by removed containers, by network and endpoint ID, in network inspect format."""
     volumes: dict[str, Obj] = field(default_factory=dict)
     images: dict[str, Obj] = field(default_factory=dict)
     build_steps: int = 0
@@ -76,13 +72,8 @@ class World:
         self.secrets: dict[str, Obj] = {}
         self.hosts: dict[str, FakeHost] = {}
         self.quorum = True
-        self.failing: Failing = []
-        self.rendered: dict[tuple[str, str], bytes] = {}
-        """Cache of JSON-encoded list rows by kind and ID; invalidated by ``touch``."""
-        self.frozen_rows = False
-        """True if the entries of ``GET /containers/json`` are cached, for benchmarks. Their uptimes then stop
-        advancing.
-        """
+        self.failing: list[tuple[str, int, str]] = []
+        """(image prefix, exit code, error text) of images whose tasks fail when they start."""
         self.balancers: dict[tuple[str, str], str] = {}
         """Load balancer addresses by network ID and host name."""
         self._last_allocated: dict[str, int] = {}
@@ -118,13 +109,19 @@ class World:
     def touch(self, kind: str, key: str) -> None:
         """Invalidates the cached data of an object that was added, changed or removed. ``key`` is its ID."""
         self.changes += 1
-        self.rendered.pop((kind, key), None)
-        if kind == "task":
-            task = self.tasks.get(key)
-            service = task.get("ServiceID", "") if task else ""
-            self.rendered.pop(("counts", service), None)
-        elif kind == "service":
-            self.rendered.pop(("counts", key), None)
+
+    def encode_row(self, kind: str, obj: Obj, render: Callable[[Obj], Obj]) -> bytes:
+        """Returns an object's entry in a list response. Benchmarks override this to cache it until ``touch``."""
+        return encode(render(obj))
+
+    def new_object(self, key: str, age: float = 0.0, updated: float | None = None) -> Obj:
+        """Returns the fields common to swarm objects. The times are seconds ago; ``updated`` defaults to ``age``."""
+        return {
+            "ID": key,
+            "Version": {"Index": self.next_index()},
+            "CreatedAt": self.stamp(age),
+            "UpdatedAt": self.stamp(age if updated is None else updated),
+        }
 
     def changed(self, kind: str, obj: Obj) -> None:
         """Bumps a swarm object's version and update time."""
@@ -133,13 +130,17 @@ class World:
         self.touch(kind, obj["ID"])
 
     def table(self, kind: str) -> dict[str, Obj]:
-        """Returns the swarm objects of a kind: ``node``, ``service``, ``task``, ``config`` or ``secret``."""
+        """Returns the swarm objects of a kind, such as ``node``, ``service`` or ``network``."""
         table: dict[str, Obj] = getattr(self, f"{kind}s")
         return table
 
+    def get(self, kind: str, ref: str) -> Obj | None:
+        """Returns the swarm object with this ID, name or unique ID prefix, if there is one."""
+        return pick(self.table(kind), ref, lambda o: swarm_name(kind, o))
+
     def find(self, kind: str, ref: str) -> Obj:
-        """Finds a swarm object by ID, name or unique ID prefix. Raises ``HttpError`` 404."""
-        obj = pick(self.table(kind), ref, lambda o: swarm_name(kind, o))
+        """Like ``get``, but raises ``HttpError`` 404 if there is no such object."""
+        obj = self.get(kind, ref)
         if obj is None:
             raise HttpError(404, f"{kind} {ref} not found")
         return obj
@@ -160,6 +161,16 @@ class World:
 
     def host_of(self, node_id: str) -> FakeHost | None:
         return next((h for h in self.hosts.values() if h.node_id == node_id), None)
+
+    def machine_of(self, node_id: str) -> FakeHost:
+        """Like ``host_of``, but falls back to the first host, as for an engine that is not in a swarm."""
+        return self.host_of(node_id) or next(iter(self.hosts.values()))
+
+    def container_of(self, task: Obj) -> tuple[FakeHost, Obj] | None:
+        """Returns a task's host and container, if it has a container that still exists."""
+        host = self.host_of(task.get("NodeID", ""))
+        key = task["Status"].get("ContainerStatus", {}).get("ContainerID", "")
+        return (host, host.containers[key]) if host is not None and key in host.containers else None
 
     def tasks_of(self, service_id: str) -> list[Obj]:
         """Returns all tasks of a service, past ones included."""
@@ -186,9 +197,7 @@ class World:
                 if vip["NetworkID"] == network_id:
                     used.add(vip["Addr"].partition("/")[0])
         for task in self.tasks.values():
-            for attachment in (
-                () if task["Status"]["State"] in _TERMINAL_STATES else task.get("NetworksAttachments") or ()
-            ):
+            for attachment in () if task["Status"]["State"] in ENDED else task.get("NetworksAttachments") or ():
                 if attachment["Network"]["ID"] == network_id:
                     used.update(a.partition("/")[0] for a in attachment["Addresses"])
         return used
@@ -213,9 +222,7 @@ class World:
 
     # -- events --------------------------------------------------------------------------------------------
 
-    def _event(
-        self, type_: str, action: str, key: str, attributes: Mapping[str, str], scope: str, ago: float = 0.0
-    ) -> Obj:
+    def _event(self, type_: str, action: str, key: str, attributes: Mapping[str, str], scope: str, ago: float) -> Obj:
         nano = int((self.now() - ago) * 1e9)
         if not ago:
             # Clients tell events apart by timestamp, so each must be unique.
@@ -231,40 +238,18 @@ class World:
 
     def emit(self, host: FakeHost, type_: str, action: str, key: str, **attributes: str) -> None:
         """Emits a local-scope Docker event on the engine of ``host``. ``key`` is the ID of the affected object."""
-        host.bus.publish(_stamped(host, self._event(type_, action, key, attributes, "local")))
+        host.bus.publish(_stamped(host, self._event(type_, action, key, attributes, "local", 0.0)))
 
-    def emit_container(self, host: FakeHost, container: Obj, action: str, **more: str) -> None:
-        """Emits a container event with the image, name and labels, as the engine does."""
-        host.bus.publish(
-            _stamped(
-                host, self._event("container", action, container["Id"], _event_attributes(container) | more, "local")
-            )
-        )
+    def emit_container(self, host: FakeHost, container: Obj, action: str, ago: float = 0.0, **more: str) -> None:
+        """Emits a container event with the image, name and labels, as the engine does. ``ago`` backdates it."""
+        config = container["Config"]
+        attributes = {**config["Labels"], "image": config["Image"], "name": container["Name"].removeprefix("/"), **more}
+        host.bus.publish(_stamped(host, self._event("container", action, container["Id"], attributes, "local", ago)))
         self.touch("container", container["Id"])
 
-    def emit_swarm(self, type_: str, action: str, key: str, attributes: Mapping[str, str]) -> None:
-        """Emits a swarm event on every manager's engine."""
-        self._emit_to_managers(self._event(type_, action, key, attributes, "swarm"))
-
-    def emit_past(self, type_: str, action: str, key: str, ago: float, attributes: Mapping[str, str]) -> None:
-        """Adds a swarm event dated ``ago`` seconds ago. Calls must be in chronological order."""
-        self._emit_to_managers(self._event(type_, action, key, attributes, "swarm", ago))
-
-    def emit_past_container(
-        self, host: FakeHost, container: Obj, action: str, ago: float, more: Mapping[str, str]
-    ) -> None:
-        """Adds a container event that happened ``ago`` seconds ago to the event history of ``host``.
-
-        The history, which ``GET /events?since=`` replays, stays sorted by time.
-        """
-        event = self._event(
-            "container", action, container["Id"], {**_event_attributes(container), **more}, "local", ago
-        )
-        ordered = sorted([*host.bus.buffer, event], key=lambda e: int(e["timeNano"]))
-        host.bus.buffer.clear()
-        host.bus.buffer.extend(ordered)
-
-    def _emit_to_managers(self, event: Obj) -> None:
+    def emit_swarm(self, type_: str, action: str, key: str, attributes: Mapping[str, str], ago: float = 0.0) -> None:
+        """Emits a swarm event on every manager's engine. ``ago`` backdates it."""
+        event = self._event(type_, action, key, attributes, "swarm", ago)
         for host in self.hosts.values():
             node = self.nodes.get(host.node_id)
             if node and node["Spec"]["Role"] == "manager" and node["Status"]["State"] == "ready":
@@ -277,21 +262,13 @@ def _stamped(host: FakeHost, event: Obj) -> Obj:
     return event | {"time": nano // 1_000_000_000, "timeNano": nano} if host.ahead else event
 
 
-def _event_attributes(container: Obj) -> dict[str, str]:
-    return {
-        **container["Config"]["Labels"],
-        "image": container["Config"]["Image"],
-        "name": container["Name"].removeprefix("/"),
-    }
-
-
 def swarm_name(kind: str, obj: Obj) -> str:
-    """Returns a node's hostname, a task's ID, or the spec name of any other swarm object."""
+    """Returns a node's hostname, a task's ID, or the name of any other swarm object."""
     if kind == "node":
         return str(obj["Description"]["Hostname"])
     if kind == "task":
         return str(obj["ID"])
-    return str(obj["Spec"]["Name"])
+    return str(obj["Name"] if kind == "network" else obj["Spec"]["Name"])
 
 
 def pick(table: Mapping[str, Obj], ref: str, name: Callable[[Obj], str]) -> Obj | None:

@@ -6,11 +6,12 @@ import time
 from collections.abc import Callable
 from functools import partial
 
-from backends.fake import scenario
+from backends.fake import scenes
 from backends.fake.network_faults import DEMO_FAULTS
 from backends.fake.scenario import Scene
 from backends.fake.scenes import demo
 from backends.fake.world import World
+from tests.fake import routes  # noqa: F401  it registers the handlers that these scenes need
 from tests.fake.clock import FixedClock
 from tests.fake.scenes import hostile, small, synthetic
 
@@ -37,7 +38,8 @@ def open_scene(
     """
     if name not in SCENARIOS:
         raise ValueError(f"unknown scenario {name!r}; available: {', '.join(SCENARIOS)}")
-    world = World(clock or (FixedClock() if name == "quiet" else time.time), seed)
+    clock = clock or (FixedClock() if name == "quiet" else time.time)
+    world = (synthetic.CachingWorld if name == "synthetic" else World)(clock, seed)
     if name in ("demo", "quiet"):
         return demo.scene(world, live=name == "demo", faults=DEMO_FAULTS)
     if name == "hostile":
@@ -48,4 +50,4 @@ def open_scene(
 
 
 for _name in SCENARIOS:
-    scenario.SCENARIOS.setdefault(_name, partial(open_scene, _name))
+    scenes.SCENARIOS.setdefault(_name, partial(open_scene, _name))

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import re
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from types import TracebackType
+from typing import Self
 
 from backends.fake import server, threaded
 from backends.fake.api import Api, resolve
@@ -45,7 +46,11 @@ class RequestCounters:
 
 
 class FakeServer(server.FakeServer):
-    """``api`` is the engine's highest API version. ``open_scene`` describes the other additional arguments."""
+    """Use it as ``async with FakeServer("demo") as server: connect(server.socket_path)``.
+
+    For another node of the same swarm, create ``FakeServer(server.scene, node=HOSTNAME)``. ``api`` is the engine's
+    highest API version. ``open_scene`` describes the other additional arguments.
+    """
 
     def __init__(
         self,
@@ -58,11 +63,12 @@ class FakeServer(server.FakeServer):
         api: str = "",
         count: int = 100,
         rate: float = 0.0,
-        engine: FakeHost | None = None,
+        host: FakeHost | None = None,
     ) -> None:
         if isinstance(scenario, str):
             scenario = open_scene(scenario, clock=clock, seed=seed, count=count, rate=rate)
-        super().__init__(scenario, path, node=node, engine=engine)
+        super().__init__(scenario, host=scenario.world.hosts[node] if node else host)
+        self.socket_path = str(path or "")
         if api:
             self.api.host.api = api
         self.api.flood = Flood()
@@ -70,6 +76,13 @@ class FakeServer(server.FakeServer):
         self.counters = self.api.counters = RequestCounters()
         self.faults = Faults()
         self._pending_changes: list[asyncio.Task[None]] = []
+
+    async def __aenter__(self) -> Self:
+        await self.start()
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.stop()
 
     async def restart(self, downtime: float = 0.0) -> None:
         """Drops all connections and listens again after ``downtime`` seconds.
@@ -86,7 +99,26 @@ class FakeServer(server.FakeServer):
         await asyncio.gather(*self._pending_changes, return_exceptions=True)
         await super().stop()
 
+    def _strip_version(self, request: HttpRequest) -> None:
+        """Removes the path's version prefix. Raises ``HttpError`` if the engine does not support that version."""
+        match = re.fullmatch(r"/v(\d+\.\d+)(/.*)", request.path, re.DOTALL)
+        if not match:
+            return
+        version, request.path = match.groups()
+        requested, highest = (tuple(map(int, text.split("."))) for text in (version, self.api.host.api))
+        if requested > highest:
+            raise HttpError(
+                400, f"client version {version} is too new. Maximum supported API version is {self.api.host.api}"
+            )
+        if requested < (1, 24):
+            raise HttpError(
+                400,
+                f"client version {version} is too old. Minimum supported API version is 1.24, "
+                "please upgrade your client to a newer version",
+            )
+
     async def _reply(self, request: HttpRequest) -> Reply:
+        self._strip_version(request)
         path, call = resolve(request)
         if not path.startswith("/_fake"):
             self.counters.record(path, request=True)
@@ -160,7 +192,5 @@ class ThreadedFakeServer(threaded.ThreadedFakeServer):
     def __enter__(self) -> ThreadedFakeServer:
         return self.start()
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self.stop()

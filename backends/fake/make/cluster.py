@@ -33,10 +33,7 @@ def add_cluster(world: World, name: str, *, age: float = 41 * 86400.0, autolock:
     """Creates the swarm object of the simulation and returns it. Its root certificate expires in 61 days."""
     trust = _root_certificate(world.now() - age, world.now() + 61 * 86400.0 + 3600)
     swarm: Obj = {
-        "ID": swarm_id(f"cluster/{name}"),
-        "Version": {"Index": world.next_index()},
-        "CreatedAt": world.stamp(age),
-        "UpdatedAt": world.stamp(age / 3),
+        **world.new_object(swarm_id(f"cluster/{name}"), age, age / 3),
         "Spec": {
             "Name": "default",
             "Labels": {},

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import posixpath
+
 from backends.fake.engine_json import Obj, hex_id
 from backends.fake.make.service import service_networks
 from backends.fake.make.task import endpoint_json, task_name
@@ -24,7 +26,6 @@ def add_container(
     exit_code: int = 0,
     error: str = "",
     age: float = 0.0,
-    since: float | None = None,
     labels: dict[str, str] | None = None,
     env: list[str] | None = None,
     command: list[str] | None = None,
@@ -39,14 +40,13 @@ def add_container(
 ) -> Obj:
     """Adds a simulated container to ``host`` and returns its inspect JSON.
 
-    ``age`` is the seconds since its creation and ``since`` the seconds since its last state change. ``resources`` is
-    (CPU limit in nano-CPUs, memory limit in bytes). The values of ``networks`` come from ``endpoint_json``.
+    ``age`` is the seconds since its creation and its last state change. ``resources`` is (CPU limit in nano-CPUs,
+    memory limit in bytes). The values of ``networks`` come from ``endpoint_json``.
     """
     key = key or hex_id(f"{host.name}/{name}/{world.next_index()}")
     profile = profile_of(image)
-    since = age if since is None else since
     running = state in ("running", "paused", "restarting")
-    started = ZERO if state == "created" else world.stamp(since if running else since + 1)
+    started = ZERO if state == "created" else world.stamp(age if running else age + 1)
     path, *args = command or list(profile.command)
     container: Obj = {
         "Id": key,
@@ -64,7 +64,7 @@ def add_container(
             "ExitCode": exit_code,
             "Error": error,
             "StartedAt": started,
-            "FinishedAt": ZERO if running or state == "created" else world.stamp(since),
+            "FinishedAt": ZERO if running or state == "created" else world.stamp(age),
         },
         "Image": "sha256:" + hex_id(f"image/{image.partition('@')[0]}"),
         "ResolvConfPath": f"/var/lib/docker/containers/{key}/resolv.conf",
@@ -172,11 +172,7 @@ def task_container(
         networks[network["Name"]] = endpoint_json(task["ID"], network, attachment["Addresses"][0])
     name = task_name(world, task)
     limits = (task["Spec"].get("Resources") or {}).get("Limits") or {}
-    check = (
-        (container_spec.get("Healthcheck") or {}).get("Test")
-        or list(profile_of(container_spec["Image"]).health)
-        or None
-    )
+    check = (container_spec.get("Healthcheck") or {}).get("Test") or list(profile_of(container_spec["Image"]).health)
     container = add_container(
         world,
         host,
@@ -187,7 +183,6 @@ def task_container(
         exit_code=exit_code,
         error=error,
         age=since,
-        since=since,
         env=container_spec.get("Env"),
         command=[*(container_spec.get("Command") or ()), *(container_spec.get("Args") or ())] or None,
         labels={
@@ -205,8 +200,8 @@ def task_container(
         resources=(limits.get("NanoCPUs", 0), limits.get("MemoryBytes", 0)),
         key=key,
     )
-    if not networks:
-        container["HostConfig"]["NetworkMode"] = "host" if _host_network(world, service) else "default"
+    if not networks and any(n["Target"] == "host" for n in service_networks(service["Spec"])):
+        container["HostConfig"]["NetworkMode"] = "host"
     container["Config"]["Tty"] = bool(container_spec.get("TTY"))
     if driver := task["Spec"].get("LogDriver"):
         container["HostConfig"]["LogConfig"] = {"Type": driver["Name"], "Config": driver.get("Options") or {}}
@@ -218,10 +213,6 @@ def task_container(
     task["Status"]["PortStatus"] = {}
     world.touch("task", task["ID"])
     return container
-
-
-def _host_network(world: World, service: Obj) -> bool:
-    return any(n["Target"] == "host" for n in service_networks(service["Spec"]))
 
 
 def _mounts(container_spec: Obj) -> list[Obj]:
@@ -240,15 +231,9 @@ def _mounts(container_spec: Obj) -> list[Obj]:
             }
             | ({"Name": mount["Source"], "Driver": "local"} if volume else {})
         )
-    for config in container_spec.get("Configs") or ():
-        target = (config.get("File") or {}).get("Name", "")
-        result.append(
-            {"Type": "bind", "Source": "/var/lib/docker/configs", "Destination": target, "Mode": "", "RW": False}
-        )
-    for secret in container_spec.get("Secrets") or ():
-        target = (secret.get("File") or {}).get("Name", "")
-        path = target if target.startswith("/") else f"/run/secrets/{target}"
-        result.append(
-            {"Type": "bind", "Source": "/var/lib/docker/secrets", "Destination": path, "Mode": "", "RW": False}
-        )
+    for kind, folder in (("Configs", ""), ("Secrets", "/run/secrets")):
+        for reference in container_spec.get(kind) or ():
+            path = posixpath.join(folder, (reference.get("File") or {}).get("Name", ""))
+            source = f"/var/lib/docker/{kind.lower()}"
+            result.append({"Type": "bind", "Source": source, "Destination": path, "Mode": "", "RW": False})
     return result

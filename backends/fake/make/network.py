@@ -6,100 +6,64 @@ from backends.fake.engine_json import Obj, hex_id, swarm_id
 from backends.fake.world import FakeHost, World
 
 
-def network_json(
-    key: str,
-    name: str,
-    driver: str,
-    scope: str,
-    *,
-    created: str,
-    subnet: str = "",
-    gateway: str = "",
-    ip_range: str = "",
-    options: dict[str, str] | None = None,
-    labels: dict[str, str] | None = None,
-    internal: bool = False,
-    attachable: bool = False,
-    ingress: bool = False,
-    request: Obj | None = None,
-) -> Obj:
-    """Returns a network's Engine API JSON, without endpoints and peers.
+def store_network(world: World, host: FakeHost | None, key: str, subnet: str, request: Obj, age: float = 0.0) -> str:
+    """Adds a network to ``host``, or to the swarm if that is ``None``, and returns its ID, ``key``.
 
-    ``request`` is the body of the create request, which supplies further subnets and the IPv6 and IPAM settings.
+    ``request`` is the body of ``POST /networks/create``, and ``subnet`` is the network's first subnet, if it has one.
+    An overlay gets the next free VNI.
     """
-    request = request or {}
-    more = [dict(one) for one in ((request.get("IPAM") or {}).get("Config") or [])[1:]]
-    config: Obj = {"Subnet": subnet} | ({"IPRange": ip_range} if ip_range else {})
-    if gateway:
-        config["Gateway"] = gateway
-    return {
-        "Name": name,
+    ipam, options = request.get("IPAM") or {}, dict(request.get("Options") or {})
+    first, *more = ipam.get("Config") or [{}]
+    config = {"Subnet": subnet} | ({"IPRange": first["IPRange"]} if first.get("IPRange") else {})
+    config["Gateway"] = first.get("Gateway") or subnet.partition("/")[0].rpartition(".")[0] + ".1"
+    if request["Driver"] == "overlay":
+        options.setdefault("com.docker.network.driver.overlay.vxlanid_list", str(4096 + len(world.networks)))
+    network = (host or world).networks[key] = {
+        "Name": request["Name"],
         "Id": key,
-        "Created": created,
-        "Scope": scope,
-        "Driver": driver,
+        "Created": world.stamp(age),
+        "Scope": "local" if host else "swarm",
+        "Driver": request["Driver"],
         "EnableIPv4": True,
         "EnableIPv6": bool(request.get("EnableIPv6")),
         "IPAM": {
-            "Driver": (request.get("IPAM") or {}).get("Driver") or "default",
-            "Options": (request.get("IPAM") or {}).get("Options") or None,
+            "Driver": ipam.get("Driver") or "default",
+            "Options": ipam.get("Options") or None,
             "Config": [config, *more] if subnet else [],
         },
-        "Internal": internal,
-        "Attachable": attachable,
-        "Ingress": ingress,
+        "Internal": bool(request.get("Internal")),
+        "Attachable": not host and bool(request.get("Attachable")),
+        "Ingress": not host and bool(request.get("Ingress")),
         "ConfigFrom": request.get("ConfigFrom") or {"Network": ""},
         "ConfigOnly": bool(request.get("ConfigOnly")),
         "Containers": {},
-        "Options": options or {},
-        "Labels": labels or {},
+        "Options": options,
+        "Labels": request.get("Labels") or {},
     }
+    for name in world.hosts if network["Ingress"] else ():
+        allocate_balancer(world, key, name)
+    world.touch("network", key)
+    return key
 
 
 def add_network(
-    world: World,
-    name: str,
-    subnet: str,
-    *,
-    driver: str = "overlay",
-    gateway: str = "",
-    ip_range: str = "",
-    stack: str = "",
-    age: float = 0.0,
-    options: dict[str, str] | None = None,
-    internal: bool = False,
-    attachable: bool = False,
-    ingress: bool = False,
-    key: str = "",
-    request: Obj | None = None,
+    world: World, name: str, subnet: str, *, stack: str = "", age: float = 0.0, key: str = "", **fields: object
 ) -> str:
-    """Adds a swarm-scoped network and returns its ID. An overlay gets the next free VNI."""
-    key = key or swarm_id(f"network/{name}")
-    options = dict(options or {})
-    if driver == "overlay":
-        options.setdefault("com.docker.network.driver.overlay.vxlanid_list", str(4096 + len(world.networks)))
-    labels = {"com.docker.stack.namespace": stack} if stack else {}
-    base = subnet.partition("/")[0].rpartition(".")[0]
-    world.networks[key] = network_json(
-        key,
-        name,
-        driver,
-        "swarm",
-        created=world.stamp(age),
-        subnet=subnet,
-        gateway=gateway or (f"{base}.1" if subnet else ""),
-        ip_range=ip_range,
-        options=options,
-        labels=labels,
-        internal=internal,
-        attachable=attachable,
-        ingress=ingress,
-        request=request,
-    )
-    for host in world.hosts.values() if ingress else ():
-        allocate_balancer(world, key, host.name)
-    world.touch("network", key)
-    return key
+    """Adds a swarm network and returns its ID. ``fields`` are those of the create request, in lower case."""
+    request = {"Name": name, "Driver": "overlay", "Labels": {"com.docker.stack.namespace": stack} if stack else {}}
+    return store_network(world, None, key or swarm_id(f"network/{name}"), subnet, request | _request(fields), age)
+
+
+def add_local_network(
+    world: World, host: FakeHost, name: str, subnet: str = "", *, age: float = 41 * 86400.0, **fields: object
+) -> str:
+    """Like ``add_network``, for a network of one host."""
+    request = {"Name": name, "Driver": "bridge"} | _request(fields)
+    return store_network(world, host, hex_id(f"{host.name}/network/{name}"), subnet, request, age)
+
+
+def _request(fields: Obj) -> Obj:
+    return {"IPAM" if name == "ipam" else name.title(): value for name, value in fields.items()}
 
 
 def allocate_balancer(world: World, network_id: str, node: str) -> None:
@@ -111,35 +75,6 @@ def allocate_balancer(world: World, network_id: str, node: str) -> None:
         address = world.address(network_id)
         if address:
             world.balancers[network_id, node] = address.partition("/")[0]
-
-
-def add_local_network(
-    world: World,
-    host: FakeHost,
-    name: str,
-    subnet: str = "",
-    *,
-    driver: str = "bridge",
-    age: float = 41 * 86400.0,
-    options: dict[str, str] | None = None,
-    labels: dict[str, str] | None = None,
-) -> str:
-    """Adds a host-local network and returns its ID."""
-    key = hex_id(f"{host.name}/network/{name}")
-    base = subnet.partition("/")[0].rpartition(".")[0]
-    host.networks[key] = network_json(
-        key,
-        name,
-        driver,
-        "local",
-        created=world.stamp(age),
-        subnet=subnet,
-        gateway=f"{base}.1" if subnet else "",
-        options=options,
-        labels=labels,
-    )
-    world.touch("network", key)
-    return key
 
 
 def add_builtin_networks(world: World, host: FakeHost, *, swarm: bool = True) -> None:

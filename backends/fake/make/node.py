@@ -39,10 +39,7 @@ def add_node(
     node_id = key or swarm_id(f"node/{hostname}")
     manager = role == "manager"
     node: Obj = {
-        "ID": node_id,
-        "Version": {"Index": world.next_index()},
-        "CreatedAt": world.stamp(age),
-        "UpdatedAt": world.stamp(age / 2),
+        **world.new_object(node_id, age, age / 2),
         "Spec": {"Labels": labels or {}, "Role": role, "Availability": availability},
         "Description": {
             "Hostname": hostname,
@@ -104,9 +101,7 @@ def engine_info(world: World, host: FakeHost) -> Obj:
         "DriverStatus": [["Backing Filesystem", "extfs"], ["Supports d_type", "true"], ["Using metacopy", "false"]],
         "Plugins": {
             "Volume": ["local"],
-            "Network": sorted(
-                ["bridge", "host", "ipvlan", "macvlan", "null", "overlay", *host.info["_network_plugins"]]
-            ),
+            "Network": sorted([n for t, n in _PLUGINS if t == "Network"] + host.info.get("_network_plugins", [])),
             "Authorization": None,
             "Log": [n for t, n in _PLUGINS if t == "Log"],
         },

@@ -2,33 +2,25 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from backends.fake.engine_json import Obj, swarm_id
 from backends.fake.world import World
 
 SECOND = 1_000_000_000
 
 
-def port(published: int, target: int, mode: str = "ingress", protocol: str = "tcp") -> Obj:
-    return {"Protocol": protocol, "TargetPort": target, "PublishedPort": published, "PublishMode": mode}
+def port(published: int, target: int, mode: str = "ingress") -> Obj:
+    return {"Protocol": "tcp", "TargetPort": target, "PublishedPort": published, "PublishMode": mode}
 
 
 def rollout(
-    parallelism: int = 1,
-    delay: float = 0.0,
-    on_failure: str = "pause",
-    *,
-    monitor: float = 5.0,
-    ratio: float = 0.0,
-    order: str = "stop-first",
+    parallelism: int = 1, delay: float = 0.0, on_failure: str = "pause", ratio: float = 0.0, order: str = "stop-first"
 ) -> Obj:
     """Returns an update or rollback config; times in seconds."""
     return {
         "Parallelism": parallelism,
         "Delay": int(delay * SECOND),
         "FailureAction": on_failure,
-        "Monitor": int(monitor * SECOND),
+        "Monitor": 5 * SECOND,
         "MaxFailureRatio": ratio,
         "Order": order,
     }
@@ -59,33 +51,19 @@ def spec(
     health: Obj | None = None,
     labels: dict[str, str] | None = None,
     log_driver: str = "",
-    **container: Any,
 ) -> Obj:
-    """Returns a service spec.
-
-    ``limits`` and ``reserves`` are (CPU cores, memory in MiB). Extra keyword arguments go into the ``ContainerSpec``.
-    """
+    """Returns a service spec. ``limits`` and ``reserves`` are (CPU cores, memory in MiB)."""
     stack_labels = {"com.docker.stack.namespace": stack} if stack else {}
     image_label = {"com.docker.stack.image": image.partition("@")[0]} if stack else {}
-    container_spec: Obj = {
+    container_spec = {
         "Image": image,
-        "Labels": dict(stack_labels),
+        "Labels": {**stack_labels},
         "Init": False,
         "DNSConfig": {},
         "Isolation": "default",
-        **container,
     }
-    for key, value in (
-        ("Env", env),
-        ("Command", command),
-        ("Args", args),
-        ("Mounts", mounts),
-        ("Configs", configs),
-        ("Secrets", secrets),
-        ("Healthcheck", health),
-    ):
-        if value:
-            container_spec[key] = value
+    optional = {"Env": env, "Command": command, "Args": args, "Mounts": mounts, "Configs": configs, "Secrets": secrets}
+    container_spec |= {key: value for key, value in {**optional, "Healthcheck": health}.items() if value}
     task: Obj = {
         "ContainerSpec": container_spec,
         "Resources": {"Limits": _amount(limits), "Reservations": _amount(reserves)},
@@ -132,14 +110,7 @@ def add_service(
     ``age`` and ``updated`` are the seconds since its creation and its last update.
     """
     key = key or swarm_id(f"service/{service_spec['Name']}/{len(world.services)}")
-    service: Obj = {
-        "ID": key,
-        "Version": {"Index": world.next_index()},
-        "CreatedAt": world.stamp(age),
-        "UpdatedAt": world.stamp(age if updated is None else updated),
-        "Spec": service_spec,
-        "Endpoint": {"Spec": {}},
-    }
+    service = world.new_object(key, age, updated) | {"Spec": service_spec, "Endpoint": {"Spec": {}}}
     world.services[key] = service
     refresh_endpoint(world, service)
     world.touch("service", key)
@@ -148,8 +119,7 @@ def add_service(
 
 def refresh_endpoint(world: World, service: Obj) -> None:
     """Updates a service's ``Endpoint`` from its spec, allocating published ports and missing virtual IPs."""
-    service_spec = service["Spec"]
-    endpoint_spec = service_spec.get("EndpointSpec") or {}
+    endpoint_spec = service["Spec"].get("EndpointSpec") or {}
     old = {v["NetworkID"]: v for v in service["Endpoint"].get("VirtualIPs") or ()}
     ports = [dict(p) for p in endpoint_spec.get("Ports") or ()]
     for entry in ports:
@@ -159,22 +129,26 @@ def refresh_endpoint(world: World, service: Obj) -> None:
     service["Endpoint"] = {"Spec": endpoint_spec} | ({"Ports": ports} if ports else {})
     if endpoint_spec.get("Mode") == "dnsrr":
         return
-    targets = [n["Target"] for n in service_networks(service_spec)]
-    if any(p["PublishMode"] == "ingress" for p in ports):
-        targets.insert(0, next((k for k, n in world.networks.items() if n["Ingress"]), ""))
-    vips = []
-    for target in targets:
-        network = world.networks.get(target)
-        if network is None or network["Driver"] != "overlay":
+    for target in attached_networks(world, service):
+        if world.networks[target]["Driver"] != "overlay":
             continue
         address = world.address(target)
-        if target in old:
-            vips.append(old[target])
-        elif address:
-            vips.append({"NetworkID": target, "Addr": address})
-            service["Endpoint"]["VirtualIPs"] = vips
-    if vips:
-        service["Endpoint"]["VirtualIPs"] = vips
+        if vip := old.get(target) or (address and {"NetworkID": target, "Addr": address}):
+            service["Endpoint"].setdefault("VirtualIPs", []).append(vip)
+
+
+def attached_networks(world: World, service: Obj) -> list[str]:
+    """Returns the IDs of the swarm networks that a service's tasks are on, with the ingress network first."""
+    targets = [n["Target"] for n in service_networks(service["Spec"])]
+    if any(p.get("PublishMode") == "ingress" for p in service["Endpoint"].get("Ports") or ()):
+        targets.insert(0, next((k for k, n in world.networks.items() if n["Ingress"]), ""))
+    return [target for target in targets if target in world.networks]
+
+
+def virtual_ip(service: Obj, network_id: str) -> str:
+    """Returns a service's virtual IP on a network; empty if it has none, as with DNS round robin."""
+    addresses = service.get("Endpoint", {}).get("VirtualIPs") or ()
+    return next((one["Addr"].partition("/")[0] for one in addresses if one["NetworkID"] == network_id), "")
 
 
 def service_networks(service_spec: Obj) -> list[Obj]:

@@ -81,17 +81,8 @@ def _add_stored(
     world: World, kind: str, name: str, stack: str, age: float, labels: dict[str, str] | None, more: Obj
 ) -> Obj:
     key = swarm_id(f"{kind}/{name}")
-    stored: Obj = {
-        "ID": key,
-        "Version": {"Index": world.next_index()},
-        "CreatedAt": world.stamp(age),
-        "UpdatedAt": world.stamp(age),
-        "Spec": {
-            "Name": name,
-            "Labels": {**({"com.docker.stack.namespace": stack} if stack else {}), **(labels or {})},
-            **more,
-        },
-    }
+    labels = ({"com.docker.stack.namespace": stack} if stack else {}) | (labels or {})
+    stored = world.new_object(key, age) | {"Spec": {"Name": name, "Labels": labels, **more}}
     world.table(kind)[key] = stored
     world.touch(kind, key)
     return stored

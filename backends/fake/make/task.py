@@ -6,7 +6,7 @@ import copy
 
 from backends.fake.engine_json import Obj, hex_id, mac
 from backends.fake.make.network import allocate_balancer
-from backends.fake.make.service import service_networks
+from backends.fake.make.service import attached_networks
 from backends.fake.world import World
 
 #: swarmkit's ``Status.Message`` of each state.
@@ -51,10 +51,7 @@ def add_task(
     key = key or world.new_id(f"task/{service['Spec']['Name']}/{slot}")
     host = world.hosts.get(node)
     task: Obj = {
-        "ID": key,
-        "Version": {"Index": world.next_index()},
-        "CreatedAt": world.stamp(age),
-        "UpdatedAt": world.stamp(age if since is None else since),
+        **world.new_object(key, age, since),
         "Labels": {},
         "Spec": copy.deepcopy(spec or service["Spec"]["TaskTemplate"]),
         "ServiceID": service["ID"],
@@ -78,20 +75,19 @@ def attach(world: World, service: Obj, node: str, fixed: dict[str, str]) -> list
 
     ``fixed`` maps network IDs to requested addresses.
     """
-    service_spec = service["Spec"]
-    targets = [n["Target"] for n in service_networks(service_spec)]
-    if any(p.get("PublishMode") == "ingress" for p in service["Endpoint"].get("Ports") or ()):
-        targets.insert(0, next((k for k, n in world.networks.items() if n["Ingress"]), ""))
     result = []
-    for target in targets:
-        network = world.networks.get(target)
-        if network is None:
-            continue
+    for target in attached_networks(world, service):
         allocate_balancer(world, target, node)
         address = world.address(target, fixed.get(target, ""))
         if address:
-            result.append({"Network": network_of_task(network), "Addresses": [address]})
+            result.append({"Network": network_of_task(world.networks[target]), "Addresses": [address]})
     return result
+
+
+def address_of(task: Obj, network_id: str) -> str:
+    """Returns a task's IP address on a network; empty if it has none."""
+    attachments = (one for one in task.get("NetworksAttachments") or () if one["Network"]["ID"] == network_id)
+    return next((one["Addresses"][0].partition("/")[0] for one in attachments), "")
 
 
 def network_of_task(network: Obj) -> Obj:
@@ -140,10 +136,7 @@ def add_attachment(world: World, container_id: str, network_id: str, node: str, 
     host = world.hosts[node]
     allocate_balancer(world, network_id, node)
     task = {
-        "ID": key,
-        "Version": {"Index": world.next_index()},
-        "CreatedAt": world.stamp(),
-        "UpdatedAt": world.stamp(),
+        **world.new_object(key),
         "Labels": {},
         "Spec": {"NetworkAttachmentSpec": {"ContainerID": container_id}, "ForceUpdate": 0, "Runtime": "attachment"},
         "NodeID": host.node_id,

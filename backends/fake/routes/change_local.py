@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
-import itertools
-
 from backends.fake import container_ops
 from backends.fake.api import Api, route
-from backends.fake.engine_json import Obj, hex_id
+from backends.fake.engine_json import hex_id
 from backends.fake.http import HttpError, HttpRequest, HttpResponse, json_response
-from backends.fake.make.network import add_network, network_json
+from backends.fake.make.network import store_network
+from backends.fake.make.service import service_networks
 from backends.fake.make.storage import add_volume
 
 
@@ -62,17 +60,6 @@ def unpause(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     return HttpResponse(204)
 
 
-@route("POST", "/containers/{id}/wait")
-async def wait(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    """Responds once the container has stopped or been removed."""
-    container = api.world.find_container(api.host, ref)
-    for pause in itertools.repeat(0.1):
-        if not container["State"]["Running"] or container["Id"] not in api.host.containers:
-            break
-        await asyncio.sleep(pause)
-    return json_response({"StatusCode": container["State"]["ExitCode"]})
-
-
 @route("POST", "/containers/{id}/update")
 def update(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     """Updates a container's resource limits and restart policy. As in Docker, empty values mean unchanged."""
@@ -116,8 +103,9 @@ def create_network(api: Api, request: HttpRequest) -> HttpResponse:
     """Creates a local network on this host, or a swarm network if the driver is overlay or the scope is swarm."""
     body = request.json()
     name, driver = body.get("Name", ""), body.get("Driver") or "bridge"
+    body |= {"Name": name, "Driver": driver}
     world, host = api.world, api.host
-    config: Obj = ((body.get("IPAM") or {}).get("Config") or [{}])[0]
+    subnet = ((body.get("IPAM") or {}).get("Config") or [{}])[0].get("Subnet")
     if driver not in ("bridge", "overlay", "macvlan", "ipvlan", *host.info.get("_network_plugins", ())):
         raise HttpError(404, f'plugin "{driver}" not found')
     if any(n["Name"] == name for n in [*world.networks.values(), *host.networks.values()]):
@@ -130,40 +118,13 @@ def create_network(api: Api, request: HttpRequest) -> HttpResponse:
                 "Cannot create a multi-host network from a worker node. Please create the network from a manager node.",
             )
         api.require_manager()
-        key = add_network(
-            world,
-            name,
-            config.get("Subnet") or _free_subnet(api, "10.0.{}.0/24"),
-            driver=driver,
-            gateway=config.get("Gateway", ""),
-            ip_range=config.get("IPRange", ""),
-            options=body.get("Options"),
-            internal=bool(body.get("Internal")),
-            attachable=bool(body.get("Attachable")),
-            ingress=bool(body.get("Ingress")),
-            request=body,
-            key=world.new_id(f"network/{name}"),
-        )
-        world.networks[key]["Labels"] = body.get("Labels") or {}
+        key = world.new_id(f"network/{name}")
+        store_network(world, None, key, subnet or _free_subnet(api, "10.0.{}.0/24"), body)
         world.emit_swarm("network", "create", key, {"name": name})
-        return json_response({"Id": key, "Warning": ""}, 201)
-    key = hex_id(f"{host.name}/network/{name}/{world.next_index()}")
-    subnet = config.get("Subnet") or _free_subnet(api, "172.{}.0.0/16")
-    host.networks[key] = network_json(
-        key,
-        name,
-        driver,
-        "local",
-        created=world.stamp(),
-        subnet=subnet,
-        gateway=config.get("Gateway") or subnet.partition("/")[0].rpartition(".")[0] + ".1",
-        ip_range=config.get("IPRange", ""),
-        options=body.get("Options"),
-        labels=body.get("Labels"),
-        internal=bool(body.get("Internal")),
-        request=body,
-    )
-    world.emit(host, "network", "create", key, name=name, type=driver)
+    else:
+        key = hex_id(f"{host.name}/network/{name}/{world.next_index()}")
+        store_network(world, host, key, subnet or _free_subnet(api, "172.{}.0.0/16"), body)
+        world.emit(host, "network", "create", key, name=name, type=driver)
     return json_response({"Id": key, "Warning": ""}, 201)
 
 
@@ -180,12 +141,7 @@ def remove_network(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     name, key = network["Name"], network["Id"]
     if name in ("bridge", "host", "none"):
         raise HttpError(403, f"{name} is a pre-defined network and cannot be removed")
-    users = [
-        s["Spec"]["Name"]
-        for s in world.services.values()
-        if any(n["Target"] == key for n in s["Spec"]["TaskTemplate"].get("Networks") or ())
-    ]
-    if users:
+    if any(n["Target"] == key for s in world.services.values() for n in service_networks(s["Spec"])):
         task = next((t["ID"] for t in world.tasks.values() if t.get("NetworksAttachments")), "")
         raise HttpError(400, f"rpc error: code = FailedPrecondition desc = network {key} is in use by task {task}")
     if any(name in c["NetworkSettings"]["Networks"] and c["State"]["Running"] for c in host.containers.values()):
@@ -211,17 +167,9 @@ def connect(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("POST", "/networks/{id}/disconnect")
 def disconnect(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    """Disconnects a container. With ``Force``, also removes the stale endpoint of a removed container."""
-    body = request.json()
     network = api.world.find_network(api.host, ref)
-    name = str(body.get("Container", ""))
-    stale = api.host.stale.get(network["Id"], {})
-    left = next((key for key, end in stale.items() if name in (key, end["Name"])), None)
-    if left is not None and body.get("Force"):
-        del stale[left]
-        api.world.emit(api.host, "network", "disconnect", network["Id"], container=left, name=network["Name"])
-        return HttpResponse()
-    container_ops.disconnect(api.world, api.host, network, api.world.find_container(api.host, name))
+    container = api.world.find_container(api.host, request.json().get("Container", ""))
+    container_ops.disconnect(api.world, api.host, network, container)
     return HttpResponse()
 
 

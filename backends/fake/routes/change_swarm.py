@@ -69,7 +69,8 @@ def remove_node(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("POST", "/swarm/init")
 def init(api: Api, request: HttpRequest) -> HttpResponse:
-    return json_response(cluster.init_swarm(api.world, api.host, request.json()))
+    """Always fails: the demo has one swarm, which outlives the nodes that leave it."""
+    raise HttpError(503, cluster.ALREADY_MEMBER)
 
 
 @route("POST", "/swarm/join")
@@ -86,8 +87,7 @@ def leave(api: Api, request: HttpRequest) -> HttpResponse:
 
 @route("POST", "/swarm/unlock")
 def unlock(api: Api, request: HttpRequest) -> HttpResponse:
-    cluster.unlock_swarm(api.world, api.host, request.json())
-    return HttpResponse()
+    raise HttpError(409, "swarm is not locked")
 
 
 @route("POST", "/swarm/update", manager=True)
@@ -157,7 +157,4 @@ async def machine(api: Api, request: HttpRequest) -> HttpResponse:
 
     The query parameters ``name`` and ``address`` describe the host.
     """
-    name, address = request.query.get("name", ""), request.query.get("address", "")
-    if not name:
-        raise HttpError(400, "a machine needs a name")
-    return json_response({"socket": await api.start_standalone(name, address)})
+    return json_response({"socket": await api.start_standalone(request.query["name"], request.query["address"])})

@@ -31,11 +31,9 @@ class Execution:
     user: str = ""
     workdir: str = ""
     env: list[str] = field(default_factory=list)
-    privileged: bool = False
     stdin: bool = False
     running: bool = False
     exit_code: int | None = None
-    pid: int = 0
     size: tuple[int, int] = (80, 24)
     task: asyncio.Task[int] | None = None
 
@@ -46,28 +44,6 @@ class Execution:
             self.exit_code = code
             if self.task is not None:
                 self.task.cancel()
-
-    def json(self) -> Obj:
-        """Returns the response to ``GET /exec/ID/json``."""
-        return {
-            "ID": self.id,
-            "Running": self.running,
-            "ExitCode": self.exit_code,
-            "ProcessConfig": {
-                "tty": self.tty,
-                "entrypoint": self.argv[0] if self.argv else "",
-                "arguments": self.argv[1:],
-                "privileged": self.privileged,
-                "user": self.user,
-            },
-            "OpenStdin": self.stdin,
-            "OpenStderr": True,
-            "OpenStdout": True,
-            "CanRemove": False,
-            "ContainerID": self.container_id,
-            "DetachKeys": "",
-            "Pid": self.pid,
-        }
 
 
 class Pipe:
@@ -223,7 +199,6 @@ def create(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
         user=body.get("User") or "",
         workdir=body.get("WorkingDir") or "",
         env=list(body.get("Env") or ()),
-        privileged=bool(body.get("Privileged")),
         stdin=bool(body.get("AttachStdin")),
         size=(size[1], size[0]) if size else (80, 24),
     )
@@ -250,26 +225,17 @@ def _find(api: Api, ref: str) -> Execution:
 def start(api: Api, request: HttpRequest, ref: str) -> Hijack:
     """Starts an exec and hijacks the HTTP connection for its input and output."""
     execution = _find(api, ref)
-    body = request.json()
     container = api.world.find_container(api.host, execution.container_id)
     _require_running(container)
     if execution.exit_code is not None or execution.running:
         raise HttpError(409, f"exec command {execution.id} has already run")
-    if body.get("ConsoleSize"):
-        execution.size = (body["ConsoleSize"][1], body["ConsoleSize"][0])
-    upgrade = "upgrade" in request.headers.get("connection", "").lower()
-    media = "raw-stream" if execution.tty else "multiplexed-stream"
-    kind = {"Content-Type": f"application/vnd.docker.{media}"}
-    response_head = (
-        head(101, {**kind, "Connection": "Upgrade", "Upgrade": "tcp"}).replace(b"Switching Protocols", b"UPGRADED")
-        if upgrade
-        else head(200, kind)
-    )
+    media = "application/vnd.docker." + ("raw-stream" if execution.tty else "multiplexed-stream")
+    headers = {"Content-Type": media, "Connection": "Upgrade", "Upgrade": "tcp"}
+    response_head = head(101, headers).replace(b"Switching Protocols", b"UPGRADED")
 
     async def hijacked(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         pipe = Pipe(reader, writer, tty=execution.tty, head=response_head)
         execution.running = True
-        execution.pid = 60_000 + len(api.host.execs)
         command = " ".join(execution.argv)
         api.world.emit_container(api.host, container, f"exec_start: {command}", execID=execution.id)
         code = 137
@@ -285,7 +251,6 @@ def start(api: Api, request: HttpRequest, ref: str) -> Hijack:
         finally:
             execution.running = False
             execution.exit_code = code
-            execution.pid = 0
             if container["Id"] in api.host.containers:
                 api.world.emit_container(api.host, container, "exec_die", execID=execution.id, exitCode=str(code))
 
@@ -307,4 +272,5 @@ def resize(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("GET", "/exec/{id}/json")
 def inspect(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    return json_response(_find(api, ref).json())
+    execution = _find(api, ref)
+    return json_response({"ID": execution.id, "Running": execution.running, "ExitCode": execution.exit_code})

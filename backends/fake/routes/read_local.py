@@ -5,39 +5,28 @@ from __future__ import annotations
 from collections import Counter
 
 from backends.fake.api import Api, route
-from backends.fake.filters import container_tests, label, matcher, network_tests
+from backends.fake.engine_json import Obj
+from backends.fake.filters import matching
 from backends.fake.http import HttpError, HttpRequest, HttpResponse, json_response
 from backends.fake.make.container import PATH
 from backends.fake.make.node import engine_info, engine_version
 from backends.fake.make.storage import VOLUME_SIZE
 from backends.fake.profiles import profile_of
 from backends.fake.routes.images import find_image
-from backends.fake.rows import container_row, network_inspect, network_row, rows
+from backends.fake.rows import container_row, network_inspect, rows
 
 
 @route("GET", "/containers/json")
 def containers(api: Api, request: HttpRequest) -> HttpResponse:
-    filters = dict(request.filters())
+    filters = request.filters()
     candidates = api.host.containers
     # Clients look up hundreds of full IDs; matching each against 10,000 containers would stall events for a second.
     if (ids := set(filters.get("id", ()))) and ids <= candidates.keys():
         candidates = {id: obj for id, obj in candidates.items() if id in ids}
         del filters["id"]
-    fits = matcher(filters, container_tests())
-    everything = request.flag("all") or "status" in filters
-    matching = [c for c in candidates.values() if (everything or c["State"]["Running"]) and fits(c)]
-    limit = request.query.get("limit", "")
-    if limit.isdigit() and int(limit):
-        matching = matching[: int(limit)]
-    now = api.world.now()
-    return rows(
-        api.world,
-        "container",
-        matching,
-        lambda c: c["Id"],
-        lambda c: container_row(c, now),
-        cache=api.world.frozen_rows,
-    )
+    everything, now = request.flag("all") or "status" in filters, api.world.now()
+    listed = [c for c in matching("container", candidates.values(), filters) if everything or c["State"]["Running"]]
+    return rows(api.world, "container", listed, lambda c: container_row(c, now))
 
 
 @route("GET", "/containers/{id}/json")
@@ -72,13 +61,11 @@ def changes(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 @route("GET", "/networks")
 def networks(api: Api, request: HttpRequest) -> HttpResponse:
     """Lists the host's local networks and, on a swarm node, the swarm networks known to that node."""
-    world, host = api.world, api.host
-    visible = [*host.networks.values(), *_swarm_networks(api)]
-    fits = matcher(request.filters(), network_tests())
-    return rows(world, "network", filter(fits, visible), lambda n: n["Id"], network_row)
+    visible = [*api.host.networks.values(), *_swarm_networks(api)]
+    return rows(api.world, "network", matching("network", visible, request.filters()))
 
 
-def _swarm_networks(api: Api) -> list[dict[str, object]]:
+def _swarm_networks(api: Api) -> list[Obj]:
     """Returns the swarm networks known to this node.
 
     A manager knows all of them; a worker knows only ingress and the networks of its own tasks.
@@ -100,18 +87,8 @@ def network(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("GET", "/volumes")
 def volumes(api: Api, request: HttpRequest) -> HttpResponse:
-    used = {m.get("Name") for c in api.host.containers.values() for m in c["Mounts"]}
-    fits = matcher(
-        request.filters(),
-        {
-            "name": lambda v, w: w in v["Name"],
-            "driver": lambda v, w: v["Driver"] == w,
-            "label": lambda v, w: label(v["Labels"], w),
-            "dangling": lambda v, w: (v["Name"] not in used) == (w in ("true", "1")),
-        },
-    )
-    matching = [v for v in api.host.volumes.values() if fits(v)]
-    return json_response({"Volumes": matching or None, "Warnings": None})
+    listed = matching("volume", api.host.volumes.values(), request.filters())
+    return json_response({"Volumes": listed or None, "Warnings": None})
 
 
 @route("GET", "/volumes/{name}")
@@ -123,16 +100,7 @@ def volume(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("GET", "/images/json")
 def images(api: Api, request: HttpRequest) -> HttpResponse:
-    fits = matcher(
-        request.filters(),
-        {
-            "reference": lambda i, w: any(t == w or t.partition(":")[0] == w for t in i["RepoTags"]),
-            "dangling": lambda i, w: (not i["RepoTags"]) == (w in ("true", "1")),
-            "label": lambda i, w: label(i["Labels"], w),
-        },
-    )
-    matching = filter(fits, api.host.images.values())
-    return rows(api.world, "image", matching, lambda i: i["Id"], cache=api.world.frozen_rows)
+    return rows(api.world, "image", matching("image", api.host.images.values(), request.filters()))
 
 
 @route("GET", "/images/{image}/history")

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import copy
-
 from backends.fake.api import Api, route
-from backends.fake.filters import matcher, service_tests, stored_tests, task_tests
+from backends.fake.filters import matching
 from backends.fake.http import HttpError, HttpRequest, HttpResponse, json_response
 from backends.fake.make.storage import registry_digest
 from backends.fake.rows import rows, service_row
@@ -24,8 +22,7 @@ def unlock_key(api: Api, request: HttpRequest) -> HttpResponse:
 def _register_routes(kind: str) -> None:
     @route("GET", f"/{kind}s", manager=True)
     def listed(api: Api, request: HttpRequest) -> HttpResponse:
-        fits = matcher(request.filters(), stored_tests(kind))
-        return rows(api.world, kind, filter(fits, api.world.table(kind).values()), lambda o: o["ID"])
+        return rows(api.world, kind, matching(kind, api.world.table(kind).values(), request.filters()))
 
     @route("GET", f"/{kind}s/{{id}}", manager=True)
     def inspected(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
@@ -38,45 +35,25 @@ for _kind in ("node", "config", "secret"):
 
 @route("GET", "/services", manager=True)
 def services(api: Api, request: HttpRequest) -> HttpResponse:
-    world = api.world
-    counts = request.flag("status")
-    fits = matcher(request.filters(), service_tests())
-    matching = filter(fits, world.services.values())
-    kind = "counts" if counts else "service"
-    return rows(world, kind, matching, lambda s: s["ID"], lambda s: service_row(world, s, counts=counts))
+    world, counts = api.world, request.flag("status")
+    listed = matching("service", world.services.values(), request.filters())
+    return rows(world, "counts" if counts else "service", listed, lambda s: service_row(world, s, counts=counts))
 
 
 @route("GET", "/services/{id}", manager=True)
 def service(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    """Returns a service; ``insertDefaults`` fills in missing parts of its spec."""
-    obj = api.world.find("service", ref)
-    if request.flag("insertDefaults"):
-        obj = copy.deepcopy(obj)
-        task = obj["Spec"]["TaskTemplate"]
-        task["ContainerSpec"].setdefault("StopGracePeriod", 10_000_000_000)
-        task.setdefault("RestartPolicy", {"Condition": "any", "Delay": 5_000_000_000, "MaxAttempts": 0})
-        task.setdefault("Placement", {})
-    return json_response(obj)
+    return json_response(api.world.find("service", ref))
 
 
 @route("GET", "/tasks", manager=True)
 def tasks(api: Api, request: HttpRequest) -> HttpResponse:
-    """Lists tasks, including past ones. Raises ``HttpError`` 404 for an unknown service or node."""
-    world = api.world
-    filters = dict(request.filters())
-    tests = task_tests(world)
+    """Lists tasks, including past ones. Raises ``HttpError`` 404 for an unknown service."""
+    world, filters = api.world, request.filters()
     # moby daemon/cluster/tasks.go: without this filter, attachments of containers are left out
     filters.setdefault("runtime", ["container"])
-    for kind in ("service", "node"):
-        if kind in filters:
-            filters[kind] = [world.find(kind, ref)["ID"] for ref in filters[kind]]
-    named = filters.get("service", [])
-    if len(named) == 1:
-        candidates = world.tasks_of(named[0])
-        filters.pop("service")
-    else:
-        candidates = list(world.tasks.values())
-    return rows(world, "task", filter(matcher(filters, tests), candidates), lambda t: t["ID"])
+    services = dict.fromkeys(world.find("service", ref)["ID"] for ref in filters.pop("service", ()))
+    candidates = [task for key in services for task in world.tasks_of(key)] if services else world.tasks.values()
+    return rows(world, "task", matching("task", candidates, filters))
 
 
 @route("GET", "/tasks/{id}", manager=True)
@@ -89,13 +66,5 @@ def distribution(api: Api, request: HttpRequest, image: str) -> HttpResponse:
     """Returns an image's manifest digest from the simulated registry. Names that contain ``nosuch`` return 404."""
     if "nosuch" in image:
         raise HttpError(404, f"manifest unknown: {image}")
-    return json_response(
-        {
-            "Descriptor": {
-                "mediaType": "application/vnd.oci.image.index.v1+json",
-                "digest": registry_digest(image),
-                "size": 1862,
-            },
-            "Platforms": [{"architecture": "amd64", "os": "linux"}],
-        }
-    )
+    index = {"mediaType": "application/vnd.oci.image.index.v1+json", "digest": registry_digest(image), "size": 1862}
+    return json_response({"Descriptor": index, "Platforms": [{"architecture": "amd64", "os": "linux"}]})

@@ -1,51 +1,26 @@
-"""Streaming handlers: events, logs and stats."""
+"""Streaming handlers: events and logs."""
 
 from __future__ import annotations
 
-import asyncio
+import contextlib
 from collections.abc import AsyncIterator, Callable
 
 from backends.fake import logstream
 from backends.fake.api import Api, route
-from backends.fake.engine_json import Obj, encode, parse_time_ns
-from backends.fake.filters import Filters, event_matches
-from backends.fake.http import HttpError, HttpRequest, HttpResponse, Stream, json_response
-from backends.fake.stats import sample
+from backends.fake.engine_json import Obj, encode, nanoseconds
+from backends.fake.http import HttpError, HttpRequest, Stream
 
 
 @route("GET", "/events")
 def events(api: Api, request: HttpRequest) -> Stream:
     """Streams Docker events. With ``since``, first replays the buffered events from that time on."""
-    now = api.world.now()
-    filters = request.filters()
-    event_matches(filters, {"Type": "", "Action": "", "scope": "", "Actor": {"ID": "", "Attributes": {}}})
-    since = parse_time_ns(request.query.get("since", ""), now)
-    until = parse_time_ns(request.query.get("until", ""), now)
-    return Stream(_events(api, filters, since, until))
+    return Stream(_events(api, nanoseconds(request.query.get("since", ""))))
 
 
-async def _events(api: Api, filters: Filters, since: int | None, until: int | None) -> AsyncIterator[bytes]:
-    bus = api.host.bus
-    subscription = bus.subscribe()
-    try:
-        past = bus.replay(since or 0) if since is not None or until is not None else []
-        yield _lines(filters, past, until)
-        while until is None or until > api.world.now() * 1e9:
-            wait = None if until is None else max(0.0, until / 1e9 - api.world.now())
-            try:
-                async with asyncio.timeout(wait):
-                    fresh = await subscription.take()
-            except TimeoutError:
-                return
-            yield _lines(filters, fresh, until)
-    finally:
-        bus.unsubscribe(subscription)
-
-
-def _lines(filters: Filters, batch: list[Obj], until: int | None) -> bytes:
-    return b"".join(
-        encode(e) + b"\n" for e in batch if event_matches(filters, e) and (until is None or e["timeNano"] <= until)
-    )
+async def _events(api: Api, since: int) -> AsyncIterator[bytes]:
+    async with contextlib.aclosing(api.host.bus.follow(since)) as batches:
+        async for batch in batches:
+            yield b"".join(encode(event) + b"\n" for event in batch)
 
 
 @route("GET", "/containers/{id}/logs")
@@ -74,20 +49,3 @@ def _swarm_logs(api: Api, request: HttpRequest, tasks: Callable[[], list[Obj]], 
     tty = bool((spec.get("ContainerSpec") or {}).get("TTY"))
     find, warning = logstream.of_tasks(api.world, tasks), logstream.incomplete_log_warning(api.world, tasks())
     return logstream.open_log(api, request, find, tty=tty, swarm=True, final_message=warning)
-
-
-@route("GET", "/containers/{id}/stats")
-def stats(api: Api, request: HttpRequest, ref: str) -> Stream | HttpResponse:
-    """Streams a container's resource usage every second, or returns a single sample."""
-    container = api.world.find_container(api.host, ref)
-    if request.flag("stream", default=True):
-        return Stream(_stats(api, container))
-    return json_response(sample(api.world, container, 0))
-
-
-async def _stats(api: Api, container: Obj) -> AsyncIterator[bytes]:
-    number = 0
-    while container["Id"] in api.host.containers:
-        yield encode(sample(api.world, container, number)) + b"\n"
-        number += 1
-        await asyncio.sleep(1.0)

@@ -1,1 +1,13 @@
 """The nodes, services and other objects of each simulation scenario."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from backends.fake.network_faults import DEMO_FAULTS
+from backends.fake.scenario import Scene
+from backends.fake.scenes import demo
+from backends.fake.world import World
+
+#: Functions that build a scene, by the name that ``--scene`` accepts. The tests add their own.
+SCENARIOS: dict[str, Callable[[], Scene]] = {"demo": lambda: demo.scene(World(), live=True, faults=DEMO_FAULTS)}

@@ -2,16 +2,32 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterable
-from typing import Any
 
 from backends.fake import script
+from backends.fake.bus import REPLAY
+from backends.fake.engine_json import Obj
 from backends.fake.scenario import Scene
 from backends.fake.scenes.demo_base import add_infrastructure
 from backends.fake.scenes.demo_services import PERMISSION_DENIED, add_services, pinned
-from backends.fake.scenes.demo_tasks import populate, service_named
-from backends.fake.world import NetworkFault, World
+from backends.fake.scenes.demo_tasks import populate
+from backends.fake.world import FakeHost, NetworkFault, World
 from backends.wire import rfc3339
+
+#: (seconds ago, kind, name, attribute, old value, new value) of past ``update`` events, oldest first.
+_UPDATES = (
+    (1813.0, "node", "manager-3", "reachability", "reachable", "unreachable"),
+    (1801.0, "node", "manager-3", "reachability", "unreachable", "reachable"),
+    (1260.0, "node", "manager-2", "", "", ""),
+    (665.0, "service", "shop_worker", "image", pinned("shop/worker:1.9"), pinned("shop/worker:1.10")),
+    (665.0, "service", "shop_worker", "updatestate", "", "updating"),
+    (600.0, "service", "shop_worker", "updatestate", "updating", "completed"),
+    (386.0, "node", "worker-5", "state", "ready", "unknown"),
+    (364.0, "node", "worker-5", "state", "unknown", "down"),
+    (43.0, "service", "shop_api", "image", pinned("shop/api:2.8.0"), pinned("shop/api:2.8.1")),
+    (43.0, "service", "shop_api", "updatestate", "completed", "updating"),
+)
 
 
 def scene(world: World, *, live: bool, faults: Iterable[NetworkFault] = ()) -> Scene:
@@ -30,60 +46,23 @@ def scene(world: World, *, live: bool, faults: Iterable[NetworkFault] = ()) -> S
 
 def _history(world: World) -> None:
     """Adds half an hour of past Docker events to the simulated engines, for ``GET /events?since=``."""
-
-    def node(ago: float, name: str, **attributes: str) -> None:
-        world.emit_past("node", "update", world.hosts[name].node_id, ago, {"name": name, **_dotted(attributes)})
-
-    def service(ago: float, name: str, **attributes: str) -> None:
-        world.emit_past(
-            "service", "update", service_named(world, name)["ID"], ago, {"name": name, **_dotted(attributes)}
-        )
-
-    secret = next(s for s in world.secrets.values() if s["Spec"]["Name"] == "shop_db_v4")
-    past: list[tuple[float, Any]] = [
-        (1813.0, lambda a: node(a, "manager-3", reachability_old="reachable", reachability_new="unreachable")),
-        (1801.0, lambda a: node(a, "manager-3", reachability_old="unreachable", reachability_new="reachable")),
-        (1260.0, lambda a: node(a, "manager-2")),
-        (669.0, lambda a: world.emit_past("secret", "create", secret["ID"], a, {"name": "shop_db_v4"})),
-        (
-            665.0,
-            lambda a: service(
-                a, "shop_worker", image_old=pinned("shop/worker:1.9"), image_new=pinned("shop/worker:1.10")
-            ),
-        ),
-        (665.0, lambda a: service(a, "shop_worker", updatestate_new="updating")),
-        (600.0, lambda a: service(a, "shop_worker", updatestate_old="updating", updatestate_new="completed")),
-        (386.0, lambda a: node(a, "worker-5", state_old="ready", state_new="unknown")),
-        (364.0, lambda a: node(a, "worker-5", state_old="unknown", state_new="down")),
-        (
-            43.0,
-            lambda a: service(a, "shop_api", image_old=pinned("shop/api:2.8.0"), image_new=pinned("shop/api:2.8.1")),
-        ),
-        (43.0, lambda a: service(a, "shop_api", updatestate_old="completed", updatestate_new="updating")),
-    ]
-    for ago, record in past:
-        record(ago)
-    _container_history(world)
-
-
-def _dotted(attributes: dict[str, str]) -> dict[str, str]:
-    return {key.replace("_", "."): value for key, value in attributes.items()}
-
-
-def _container_history(world: World) -> None:
-    """Fills each simulated host's event history with its containers' recent start, exit and health events."""
-    now = world.now()
+    for ago, kind, name, attribute, old, new in _UPDATES:
+        changes = {key: value for key, value in ((f"{attribute}.old", old), (f"{attribute}.new", new)) if value}
+        world.emit_swarm(kind, "update", world.find(kind, name)["ID"], {"name": name, **changes}, ago)
+    world.emit_swarm("secret", "create", world.find("secret", "shop_db_v4")["ID"], {"name": "shop_db_v4"}, 669.0)
     for host in world.hosts.values():
-        events: list[tuple[float, str, dict[str, Any], dict[str, str]]] = []
         for container in host.containers.values():
-            state = container["State"]
-            started = rfc3339.parse(state["StartedAt"]) or 0.0
-            ended = rfc3339.parse(state["FinishedAt"]) or 0.0
-            if now - started < 1900:
-                events.append((now - started, "start", container, {}))
-            if ended and now - ended < 1900:
-                events.append((now - ended, "die", container, {"exitCode": str(state["ExitCode"])}))
-            if "Health" in state and now - started < 1900 and state["Running"]:
-                events.append((now - started - 3.0, "health_status: healthy", container, {}))
-        for ago, action, container, more in sorted(events, key=lambda f: -f[0]):
-            world.emit_past_container(host, container, action, max(0.5, ago), more)
+            _container_history(world, host, container)
+        host.bus.buffer = deque(sorted(host.bus.buffer, key=lambda event: event["timeNano"]), REPLAY)
+
+
+def _container_history(world: World, host: FakeHost, container: Obj) -> None:
+    """Emits a container's recent start, exit and health events."""
+    state = container["State"]
+    started, ended = (world.now() - (rfc3339.parse(state[key]) or 0.0) for key in ("StartedAt", "FinishedAt"))
+    if started < 1900:
+        world.emit_container(host, container, "start", started)
+    if ended < 1900:
+        world.emit_container(host, container, "die", ended, exitCode=str(state["ExitCode"]))
+    if started < 1900 and "Health" in state and state["Running"]:
+        world.emit_container(host, container, "health_status: healthy", max(0.5, started - 3.0))

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from backends.fake.engine_json import swarm_id
 from backends.fake.make.cluster import add_cluster
 from backends.fake.make.network import add_builtin_networks, add_local_network, add_network
@@ -19,9 +21,7 @@ _WEAVE = (("Network", "weave"),)
 
 def add_infrastructure(world: World) -> None:
     """Adds the simulated swarm's hosts, networks, configs, secrets and volumes, but no services."""
-    add_cluster(world, "demo", autolock=True)
-    assert world.cluster is not None
-    world.cluster["ID"] = swarm_id("cluster/demo", "n5t0c3yd8pq2e6hs")
+    add_cluster(world, "demo", autolock=True)["ID"] = swarm_id("cluster/demo", "n5t0c3yd8pq2e6hs")
     _nodes(world)
     _networks(world)
     _stored(world)
@@ -34,53 +34,23 @@ def _nodes(world: World) -> None:
         "BridgeNfIp6tables": False,
         "Warnings": ["WARNING: bridge-nf-call-iptables is disabled", "WARNING: bridge-nf-call-ip6tables is disabled"],
     }
-    key = swarm_id("node/manager-1", "k2v9x7m1q0r4wz8b")
-    add_node(
-        world,
-        "manager-1",
-        "10.20.0.11",
-        role="manager",
-        leader=True,
-        labels={"zone": "a"},
-        plugins=_WEAVE,
-        info=bridge_warnings,
-        key=key,
-    )
-    add_node(world, "manager-2", "10.20.0.12", role="manager", labels={"zone": "b"}, plugins=_WEAVE)
-    add_node(world, "manager-3", "10.20.0.13", role="manager", labels={"zone": "c"})
-    tier = {"tier": "web"}
-    add_node(
-        world, "worker-1", "10.20.1.21", labels={**tier, "zone": "a"}, plugins=_WEAVE, info={"LoggingDriver": "syslog"}
-    )
-    add_node(
-        world,
-        "worker-2",
-        "10.20.1.22",
-        labels={**tier, "zone": "b"},
-        engine="27.3.1",
-        api="1.47",
-        cpus=4,
-        memory=int(15.6 * GIB),
-        info={"CgroupVersion": "1", "CgroupDriver": "cgroupfs"},
-    )
-    add_node(
-        world,
-        "worker-3",
-        "10.20.1.23",
-        labels={**tier, "zone": "b"},
-        info={"KernelVersion": "6.12.48-amd64", "DockerRootDir": "/data"},
-    )
-    add_node(world, "worker-4", "10.20.1.24", availability="drain", labels={"zone": "c"})
-    add_node(
-        world,
-        "worker-5",
-        "10.20.1.25",
-        state="down",
-        message="heartbeat failure",
-        labels={**tier, "zone": "c", "disk": "ssd"},
-    )
+
+    def add(name: str, address: str, zone: str, labels: dict[str, str] | None = None, **options: Any) -> None:
+        add_node(world, name, address, role=name.partition("-")[0], labels={**(labels or {}), "zone": zone}, **options)
+
+    key, web = swarm_id("node/manager-1", "k2v9x7m1q0r4wz8b"), {"tier": "web"}
+    cgroup_v1 = {"CgroupVersion": "1", "CgroupDriver": "cgroupfs"}
+    add("manager-1", "10.20.0.11", "a", leader=True, plugins=_WEAVE, info=bridge_warnings, key=key)
+    add("manager-2", "10.20.0.12", "b", plugins=_WEAVE)
+    add("manager-3", "10.20.0.13", "c")
+    add("worker-1", "10.20.1.21", "a", web, plugins=_WEAVE, info={"LoggingDriver": "syslog"})
+    add("worker-2", "10.20.1.22", "b", web, engine="27.3.1", api="1.47", cpus=4, memory=int(15.6 * GIB), info=cgroup_v1)
+    add("worker-3", "10.20.1.23", "b", web, info={"KernelVersion": "6.12.48-amd64", "DockerRootDir": "/data"})
+    add("worker-4", "10.20.1.24", "c", availability="drain")
+    add("worker-5", "10.20.1.25", "c", web, state="down", message="heartbeat failure")
+    world.find("node", "worker-5")["Spec"]["Labels"]["disk"] = "ssd"
     for name, ago in (("worker-5", WORKER_5_DOWN), ("worker-4", 3 * DAY), ("manager-2", 21 * MINUTE)):
-        world.nodes[world.hosts[name].node_id]["UpdatedAt"] = world.stamp(ago)
+        world.find("node", name)["UpdatedAt"] = world.stamp(ago)
 
 
 def _networks(world: World) -> None:
@@ -89,27 +59,13 @@ def _networks(world: World) -> None:
     add_network(world, "myoverlaynetwork", "10.0.9.0/24", attachable=True, age=12 * DAY, key=key)
     for node, last in (("manager-1", 7), ("worker-1", 9), ("worker-2", 10)):
         world.balancers[key, node] = f"10.0.9.{last}"
-    add_network(
-        world,
-        "shop_backend",
-        "10.0.10.0/24",
-        stack="shop",
-        internal=True,
-        age=34 * DAY,
-        key=swarm_id("b", "q8d1m3k0z7vx"),
-    )
+    key = swarm_id("b", "q8d1m3k0z7vx")
+    add_network(world, "shop_backend", "10.0.10.0/24", stack="shop", internal=True, age=34 * DAY, key=key)
     add_network(world, "shop_frontend", "10.0.11.0/24", stack="shop", age=34 * DAY, key=swarm_id("f", "r5t9w2c6b1na"))
     add_network(world, "observe_metrics", "10.0.12.0/27", stack="observe", attachable=True, age=20 * DAY)
     add_network(world, "edge_public", "10.0.13.0/24", stack="edge", options={"encrypted": ""}, age=41 * DAY)
-    add_network(
-        world,
-        "vlan120",
-        "10.20.120.0/24",
-        driver="macvlan",
-        ip_range="10.20.120.0/26",
-        options={"parent": "eth0.120"},
-        age=30 * DAY,
-    )
+    ipam, parent = {"Config": [{"IPRange": "10.20.120.0/26"}]}, {"parent": "eth0.120"}
+    add_network(world, "vlan120", "10.20.120.0/24", driver="macvlan", ipam=ipam, options=parent, age=30 * DAY)
     for host in world.hosts.values():
         add_builtin_networks(world, host)
     for node, name, subnet, age in (

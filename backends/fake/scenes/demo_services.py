@@ -33,15 +33,11 @@ def pinned(image: str) -> str:
 
 
 def _net(world: World, name: str) -> str:
-    return next(key for key, n in world.networks.items() if n["Name"] == name)
+    return str(world.find("network", name)["Id"])
 
 
-def _config(world: World, name: str) -> Obj:
-    return next(c for c in world.configs.values() if c["Spec"]["Name"] == name)
-
-
-def _secret(world: World, name: str) -> Obj:
-    return next(s for s in world.secrets.values() if s["Spec"]["Name"] == name)
+def _health(timeout: int, *test: str) -> Obj:
+    return {"Test": list(test), "Interval": 10 * SECOND, "Timeout": timeout * SECOND, "Retries": 3}
 
 
 def add_services(world: World) -> None:
@@ -75,8 +71,8 @@ def _standalone(world: World) -> None:
         networks=[(overlay, [])],
         ports=[port(8001, 80)],
         env=["DB_HOST=mysql", "DB_NAME=courses"],
-        configs=[config_ref(_config(world, "webapp1_php.ini"), "/usr/local/etc/php/php.ini")],
-        secrets=[secret_ref(_secret(world, "webapp1_db_password"))],
+        configs=[config_ref(world.find("config", "webapp1_php.ini"), "/usr/local/etc/php/php.ini")],
+        secrets=[secret_ref(world.find("secret", "webapp1_db_password"))],
         limits=(0.5, 256),
         reserves=(0.0, 128),
         update=rollout(1, 10.0),
@@ -116,14 +112,9 @@ def _edge(world: World) -> None:
         ports=[port(80, 80), port(443, 443)],
         args=["--providers.swarm", "--entrypoints.web.address=:80"],
         mounts=[volume_mount("edge_certificates", "/certificates")],
-        secrets=[secret_ref(_secret(world, "edge_dns_token"))],
+        secrets=[secret_ref(world.find("secret", "edge_dns_token"))],
         constraints=["node.role==manager"],
-        health={
-            "Test": ["CMD", "traefik", "healthcheck"],
-            "Interval": 10 * SECOND,
-            "Timeout": 3 * SECOND,
-            "Retries": 3,
-        },
+        health=_health(3, "CMD", "traefik", "healthcheck"),
         limits=(1.0, 256),
         update=rollout(1, 0.0, order="start-first"),
     )
@@ -143,7 +134,7 @@ def _observe(world: World) -> None:
         networks=[(metrics, ["prometheus"]), (_net(world, "shop_backend"), ["prometheus"])],
         args=["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.retention.time=30d"],
         mounts=[volume_mount("observe_prometheus", "/prometheus")],
-        configs=[config_ref(_config(world, "observe_prometheus_yml"), "/etc/prometheus/prometheus.yml")],
+        configs=[config_ref(world.find("config", "observe_prometheus_yml"), "/etc/prometheus/prometheus.yml")],
         constraints=["node.labels.tier==web"],
         limits=(2.0, 4096),
         reserves=(0.5, 1024),
@@ -155,7 +146,7 @@ def _observe(world: World) -> None:
         stack="observe",
         networks=[(metrics, ["grafana"]), (_net(world, "edge_public"), ["grafana"])],
         mounts=[volume_mount("observe_grafana", "/var/lib/grafana")],
-        secrets=[secret_ref(_secret(world, "observe_grafana_admin"), "grafana_admin")],
+        secrets=[secret_ref(world.find("secret", "observe_grafana_admin"), "grafana_admin")],
         constraints=["node.role==manager"],
     )
     add_service(world, grafana, age=20 * DAY)
@@ -165,7 +156,7 @@ def _observe(world: World) -> None:
         stack="observe",
         networks=[(metrics, ["loki"])],
         mounts=[volume_mount("loki-data", "/loki")],
-        configs=[config_ref(_config(world, "observe_loki_yml"), "/etc/loki/local-config.yaml")],
+        configs=[config_ref(world.find("config", "observe_loki_yml"), "/etc/loki/local-config.yaml")],
         constraints=["node.labels.disk==ssd"],
         reserves=(1.0, 2048),
     )
@@ -185,7 +176,7 @@ def _observe(world: World) -> None:
 
 def _shop(world: World) -> None:
     backend, frontend = _net(world, "shop_backend"), _net(world, "shop_frontend")
-    db = _secret(world, "shop_db_password")
+    db = world.find("secret", "shop_db_password")
     web = spec(
         "shop_web",
         pinned("shop/web:5.1.0"),
@@ -193,7 +184,7 @@ def _shop(world: World) -> None:
         replicas=6,
         networks=[(_net(world, "edge_public"), ["shop"]), (frontend, ["web"])],
         env=["API=tasks.shop_api:8080", "CACHE=shop_redis:6379"],
-        configs=[config_ref(_config(world, "shop_nginx_v2"), "/etc/nginx/conf.d/default.conf")],
+        configs=[config_ref(world.find("config", "shop_nginx_v2"), "/etc/nginx/conf.d/default.conf")],
         constraints=["node.labels.tier==web"],
         limits=(0.5, 128),
     )
@@ -219,12 +210,7 @@ def _shop(world: World) -> None:
         mounts=[volume_mount("shop_pgdata", "/var/lib/postgresql/data")],
         secrets=[secret_ref(db, "db_password")],
         constraints=["node.hostname==manager-3"],
-        health={
-            "Test": ["CMD-SHELL", "pg_isready -U shop"],
-            "Interval": 10 * SECOND,
-            "Timeout": 3 * SECOND,
-            "Retries": 3,
-        },
+        health=_health(3, "CMD-SHELL", "pg_isready -U shop"),
         reserves=(1.0, 2048),
     )
     add_service(world, postgres, age=34 * DAY)
@@ -239,7 +225,6 @@ def _shop(world: World) -> None:
 
 
 def _api(world: World, frontend: str, backend: str, db: Obj) -> None:
-    check = {"Test": ["CMD", "curl", "-fs", "localhost:8080/healthz"], "Interval": 10 * SECOND, "Timeout": 2 * SECOND}
     api = spec(
         "shop_api",
         pinned("shop/api:2.8.1"),
@@ -247,9 +232,9 @@ def _api(world: World, frontend: str, backend: str, db: Obj) -> None:
         replicas=8,
         networks=[(backend, ["api"]), (frontend, ["api", "pool-api"])],
         env=["DB_HOST=shop_postgres", "DB_POOL=20", "DB_POOL_WAIT_MS=1000", "CACHE=shop_redis:6379", "LOG=json"],
-        configs=[config_ref(_config(world, "shop_api_toml_v7"), "/app/api.toml")],
+        configs=[config_ref(world.find("config", "shop_api_toml_v7"), "/app/api.toml")],
         secrets=[secret_ref(db, "db_password")],
-        health={**check, "Retries": 3},
+        health=_health(2, "CMD", "curl", "-fs", "localhost:8080/healthz"),
         limits=(1.0, 512),
         update=rollout(1, 3.0, "rollback", ratio=0.25, order="start-first"),
         rollback=rollout(2, 0.0, order="start-first"),
@@ -261,6 +246,6 @@ def _api(world: World, frontend: str, backend: str, db: Obj) -> None:
     container_spec = previous["TaskTemplate"]["ContainerSpec"]
     container_spec["Image"] = pinned("shop/api:2.8.0")
     container_spec["Env"][1] = "DB_POOL=40"
-    container_spec["Configs"] = [config_ref(_config(world, "shop_api_toml_v6"), "/app/api.toml")]
+    container_spec["Configs"] = [config_ref(world.find("config", "shop_api_toml_v6"), "/app/api.toml")]
     service["PreviousSpec"] = previous
     service["UpdateStatus"] = {"State": "updating", "StartedAt": world.stamp(43.0), "Message": "update in progress"}

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from functools import partial
+from typing import Any
+
 from backends.fake.engine_json import Obj, hex_id, swarm_id
 from backends.fake.make.container import add_container, task_container
 from backends.fake.make.storage import add_image
@@ -35,14 +38,10 @@ _RUNNING: list[tuple[str, int, str, float, str]] = [
     ("shop_web", 6, "worker-2", 9 * DAY, ""),
 ]
 #: Tasks that still count as running on worker-5, which could not be told to stop them.
-_LOST = [
-    ("observe_node-exporter", 0),
-    ("shop_redis", 1),
-    ("shop_web", 2),
-    ("shop_web", 5),
-    ("webapp1", 3),
-]
+_LOST = [("observe_node-exporter", 0), ("shop_redis", 1), ("shop_web", 2), ("shop_web", 5), ("webapp1", 3)]
 _FIXED = {("webapp1", 1): "10.0.9.5", ("webapp1", 2): "10.0.9.6", ("webapp1", 3): "10.0.9.8", ("mysql", 1): "10.0.9.4"}
+#: The usual desired state of a task, by its state, if that is not ``running``.
+_DESIRED = {"ready": "ready", "complete": "complete", "shutdown": "shutdown", "failed": "shutdown"}
 _WORKER_PAST = [
     (3, "worker-1", 26.0, "m0qd7781aa0c"),
     (2, "worker-3", 31.0, "77ab3f0c1e9d"),
@@ -54,55 +53,23 @@ _WORKER_PAST = [
 ]
 
 
-def service_named(world: World, name: str) -> Obj:
-    return next(s for s in world.services.values() if s["Spec"]["Name"] == name)
-
-
 def populate(world: World) -> None:
     """Adds tasks, their containers, standalone containers and each host's images to the simulated swarm."""
-    own = next(k for k, n in world.networks.items() if n["Name"] == "myoverlaynetwork")
+    own = world.find("network", "myoverlaynetwork")["Id"]
     for name, slot, node, age, head in _RUNNING:
         fixed = {own: _FIXED[name, slot]} if (name, slot) in _FIXED else {}
-        _run(world, name, slot, node, age, head, fixed)
+        key = swarm_id(f"task/{name}/{slot}/{node}", head)
+        task = _task(world, name, slot, node, "running", age + 2, since=age, addresses=fixed, key=key)
+        task_container(world, task, since=age, key=hex_id(f"box/{key}", "0b9d33f1" if head == "o0q7t1x9" else ""))
     for name, slot in _LOST:
         key = swarm_id(f"lost/{name}/{slot}")
-        task = add_task(
-            world,
-            service_named(world, name),
-            slot,
-            node="worker-5",
-            state="running",
-            desired="shutdown",
-            age=9 * DAY,
-            key=key,
-        )
+        task = _task(world, name, slot, "worker-5", "running", 9 * DAY, desired="shutdown", key=key)
         task_container(world, task, since=9 * DAY)
         _keep_to_metrics(world, task)
-    add_task(
-        world,
-        service_named(world, "observe_loki"),
-        1,
-        state="pending",
-        error=NO_NODE,
-        message="pending task scheduling",
-        age=368.0,
-    )
-    lost = swarm_id("lost/observe_loki/1")
-    add_task(
-        world,
-        service_named(world, "observe_loki"),
-        1,
-        node="worker-5",
-        state="shutdown",
-        desired="shutdown",
-        age=20 * DAY,
-        since=WORKER_5_DOWN,
-        key=lost,
-    )
-    job = service_named(world, "backup-nightly")
-    done = add_task(
-        world, job, 1, node="manager-2", state="complete", desired="complete", age=9.5 * HOUR, since=9.4 * HOUR
-    )
+    _task(world, "observe_loki", 1, "", "pending", 368.0, error=NO_NODE)
+    key = swarm_id("lost/observe_loki/1")
+    _task(world, "observe_loki", 1, "worker-5", "shutdown", 20 * DAY, since=WORKER_5_DOWN, key=key)
+    done = _task(world, "backup-nightly", 1, "manager-2", "complete", 9.5 * HOUR, since=9.4 * HOUR)
     done["JobIteration"] = {"Index": 31}
     task_container(world, done, state="exited", since=9.4 * HOUR)
     _api(world)
@@ -116,123 +83,54 @@ def populate(world: World) -> None:
 
 def _keep_to_metrics(world: World, task: Obj) -> None:
     """Frees the IP addresses of a task on the demo's failed node, except on the ``observe_metrics`` network."""
-    metrics = next(key for key, n in world.networks.items() if n["Name"] == "observe_metrics")
+    metrics = world.find("network", "observe_metrics")["Id"]
     task["NetworksAttachments"] = [a for a in task["NetworksAttachments"] if a["Network"]["ID"] == metrics]
     for network, host in list(world.balancers):
         if host == "worker-5" and network != metrics:
             del world.balancers[network, host]
 
 
-def _run(world: World, name: str, slot: int, node: str, age: float, head: str, fixed: dict[str, str]) -> Obj:
-    task = add_task(
-        world,
-        service_named(world, name),
-        slot,
-        node=node,
-        state="running",
-        age=age + 2,
-        since=age,
-        addresses=fixed,
-        key=swarm_id(f"task/{name}/{slot}/{node}", head),
-    )
-    task_container(world, task, since=age, key=hex_id(f"box/{task['ID']}", "0b9d33f1" if head == "o0q7t1x9" else ""))
-    return task
+def _task(world: World, service: str, slot: int, node: str, state: str, age: float, **options: Any) -> Obj:
+    """Adds a task of the service with that name. ``options`` are those of ``add_task``."""
+    options.setdefault("desired", _DESIRED.get(state, "running"))
+    return add_task(world, world.find("service", service), slot, node=node, state=state, age=age, **options)
 
 
 def _api(world: World) -> None:
-    service = service_named(world, "shop_api")
-    old = service["PreviousSpec"]["TaskTemplate"]
+    service = world.find("service", "shop_api")
+    old, add = service["PreviousSpec"]["TaskTemplate"], partial(_task, world, "shop_api")
     for slot, node, age in ((1, "worker-1", 31.0), (2, "worker-2", 22.0), (3, "manager-2", 13.0)):
-        task = add_task(world, service, slot, node=node, state="running", age=age + 6, since=age)
-        task_container(world, task, since=age + 3)
-        past = add_task(
-            world, service, slot, node=node, state="shutdown", desired="shutdown", age=34 * DAY, since=age, spec=old
-        )
+        task_container(world, add(slot, node, "running", age + 6, since=age), since=age + 3)
+        past = add(slot, node, "shutdown", 34 * DAY, since=age, spec=old)
         past["NetworksAttachments"] = attach(world, service, node, {})
     for slot, node in ((4, "worker-3"), (5, "manager-3"), (6, "worker-1"), (7, "worker-2"), (8, "manager-1")):
-        task = add_task(world, service, slot, node=node, state="running", age=34 * DAY, since=34 * DAY, spec=old)
-        task_container(world, task, since=34 * DAY)
-    failed = add_task(
-        world,
-        service,
-        4,
-        node="worker-3",
-        state="failed",
-        desired="shutdown",
-        error=NO_SUCH_HOST,
-        age=18.0,
-        since=12.0,
-        key=swarm_id("task/shop_api/4/first", "r81n"),
-    )
-    task_container(
-        world, failed, state="exited", exit_code=1, since=12.0, health="unhealthy", key=hex_id("api4", "5ab0c7719e24")
-    )
-    again = add_task(
-        world,
-        service,
-        4,
-        node="worker-2",
-        state="starting",
-        age=7.0,
-        since=2.0,
-        key=swarm_id("task/shop_api/4/again", "k2v9"),
-    )
+        task_container(world, add(slot, node, "running", 34 * DAY, spec=old), since=34 * DAY)
+    key = swarm_id("task/shop_api/4/first", "r81n")
+    failed = add(4, "worker-3", "failed", 18.0, since=12.0, error=NO_SUCH_HOST, key=key)
+    key = hex_id("api4", "5ab0c7719e24")
+    task_container(world, failed, state="exited", exit_code=1, since=12.0, health="unhealthy", key=key)
+    again = add(4, "worker-2", "starting", 7.0, since=2.0, key=swarm_id("task/shop_api/4/again", "k2v9"))
     task_container(world, again, since=6.0, health="healthy")
 
 
 def _worker(world: World) -> None:
-    service = service_named(world, "shop_worker")
-    old = service["PreviousSpec"]["TaskTemplate"]
-    first = add_task(world, service, 1, node="worker-2", state="running", age=34 * DAY, since=34 * DAY, spec=old)
+    old, add = (
+        world.find("service", "shop_worker")["PreviousSpec"]["TaskTemplate"],
+        partial(_task, world, "shop_worker"),
+    )
+    add_failed_container = partial(task_container, world, state="exited", exit_code=126, error=PERMISSION_DENIED)
+    first = add(1, "worker-2", "running", 34 * DAY, spec=old)
     task_container(world, first, since=34 * DAY, key=hex_id("worker1", "9f2c81d07a44"))
-    add_task(world, service, 2, node="worker-3", state="starting", age=8.0, since=3.0)
-    bad = add_task(
-        world,
-        service,
-        3,
-        node="worker-1",
-        state="failed",
-        error=PERMISSION_DENIED,
-        age=18.0,
-        since=12.0,
-        key=swarm_id("task/worker/3", "c3b1e09d5512qk7w9m2r0fzt4"),
-    )
-    task_container(
-        world,
-        bad,
-        state="exited",
-        exit_code=126,
-        error=PERMISSION_DENIED,
-        since=12.0,
-        key=hex_id("worker3", "c3b1e09d5512"),
-    )
-    add_task(world, service, 4, node="worker-3", state="ready", desired="ready", age=2.0)
+    add(2, "worker-3", "starting", 8.0, since=3.0)
+    key = swarm_id("task/worker/3", "c3b1e09d5512qk7w9m2r0fzt4")
+    bad = add(3, "worker-1", "failed", 18.0, since=12.0, desired="running", error=PERMISSION_DENIED, key=key)
+    add_failed_container(bad, since=12.0, key=hex_id("worker3", "c3b1e09d5512"))
+    add(4, "worker-3", "ready", 2.0)
     for slot, node, ago, head in _WORKER_PAST:
-        task = add_task(
-            world,
-            service,
-            slot,
-            node=node,
-            state="failed",
-            desired="shutdown",
-            error=PERMISSION_DENIED,
-            age=ago + 7,
-            since=ago,
-            key=swarm_id(f"past/{slot}/{ago}", head),
-        )
-        task_container(world, task, state="exited", exit_code=126, error=PERMISSION_DENIED, since=ago)
+        key = swarm_id(f"past/{slot}/{ago}", head)
+        add_failed_container(add(slot, node, "failed", ago + 7, since=ago, error=PERMISSION_DENIED, key=key), since=ago)
     for slot, node in ((1, "worker-2"), (2, "worker-3")):
-        add_task(
-            world,
-            service,
-            slot,
-            node=node,
-            state="shutdown",
-            desired="shutdown",
-            age=60 * DAY,
-            since=34 * DAY,
-            spec=old,
-        )
+        add(slot, node, "shutdown", 60 * DAY, since=34 * DAY, spec=old)
 
 
 def _standalone_containers(world: World) -> None:
@@ -240,7 +138,7 @@ def _standalone_containers(world: World) -> None:
 
     Most run on ``manager-1``, because the demo connects to that node and an engine lists only its own containers.
     """
-    metrics = next(n for n in world.networks.values() if n["Name"] == "observe_metrics")
+    metrics = world.find("network", "observe_metrics")
     node = "manager-1"
     for name, image in (
         ("pushgateway", "prom/pushgateway:v1.9.0"),
@@ -264,8 +162,8 @@ def _standalone_containers(world: World) -> None:
             network_mode="observe_metrics",
         )
         add_attachment(world, container["Id"], metrics["Id"], node, address)
-    _local(world, "manager-2", "adminer", "adminer:4.8.1", 9 * DAY, 4, ports=(8080, 8080))
-    _local(world, "manager-1", "registry-cache", "registry:2.8.3", 41 * DAY, 2, ports=(5000, 5000))
+    _local(world, "manager-2", "adminer", "adminer:4.8.1", 9 * DAY, 4, port=8080)
+    _local(world, "manager-1", "registry-cache", "registry:2.8.3", 41 * DAY, 2, port=5000)
     _local(world, "manager-1", "cert-watcher", "gcr.io/distroless/static:nonroot", 5 * DAY, 3)
     _local(world, "manager-1", "toolbox", "busybox:1.36", 3 * HOUR, 4)
     _local(world, "manager-1", "old-migrate", "shop/api:2.7.4", 34 * DAY, 0, code=1)
@@ -283,7 +181,7 @@ def _local(
     age: float,
     last: int,
     *,
-    ports: tuple[int, int] | None = None,
+    port: int = 0,
     code: int | None = None,
     network: str = "bridge",
 ) -> None:
@@ -292,11 +190,7 @@ def _local(
     ``last`` is the last octet of its bridge address. If ``code`` is given, the container has exited with that code.
     """
     host = world.hosts[node]
-    net = next(n for n in host.networks.values() if n["Name"] == network)
-    endpoint = endpoint_json(f"{node}/{name}", net, f"172.17.0.{last}/16" if last else "")
-    bound: dict[str, list[Obj] | None] = (
-        {f"{ports[1]}/tcp": [{"HostIp": "0.0.0.0", "HostPort": str(ports[0])}]} if ports else {}
-    )
+    endpoint = endpoint_json(f"{node}/{name}", world.find_network(host, network), f"172.17.0.{last}/16" if last else "")
     add_container(
         world,
         host,
@@ -306,7 +200,7 @@ def _local(
         networks={network: endpoint},
         state="running" if code is None else "exited",
         exit_code=code or 0,
-        ports=bound,
+        ports={f"{port}/tcp": [{"HostIp": "0.0.0.0", "HostPort": str(port)}]} if port else {},
         restart="unless-stopped" if code is None else "no",
         network_mode=network,
         labels={"com.docker.compose.project": "report"} if network != "bridge" else {},

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from backends.fake.engine_json import Obj, swarm_id
 from backends.fake.http import HttpError
-from backends.fake.make.cluster import add_cluster, join_tokens
-from backends.fake.make.network import add_local_network, add_network, allocate_balancer
+from backends.fake.make.cluster import join_tokens
+from backends.fake.make.network import add_local_network, allocate_balancer
 from backends.fake.make.node import add_node
 from backends.fake.swarm.orchestrator import Orchestrator
 from backends.fake.world import FakeHost, World
 
-_ALREADY_MEMBER = (
+ALREADY_MEMBER = (
     'This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.'
 )
 
@@ -50,8 +50,6 @@ def update_node(world: World, orchestrator: Orchestrator, node: Obj, spec: Obj) 
     world.emit_swarm("node", "update", node["ID"], attributes)
     if node["Spec"]["Availability"] == "drain":
         evacuate(world, orchestrator, node)
-    for service in list(world.services.values()):
-        orchestrator.sync(service)
     orchestrator.reschedule()
 
 
@@ -81,26 +79,6 @@ def remove_node(world: World, node: Obj, *, force: bool) -> None:
     world.emit_swarm("node", "remove", node["ID"], {"name": node["Description"]["Hostname"]})
 
 
-def init_swarm(world: World, host: FakeHost, body: Obj) -> str:
-    """Makes a standalone engine the manager of a new swarm and returns its node ID.
-
-    Raises ``HttpError`` 503 if a swarm already exists.
-    """
-    if host.node_id or world.cluster is not None:
-        raise HttpError(503, _ALREADY_MEMBER)
-    swarm = add_cluster(world, host.name, age=0.0, autolock=bool(body.get("AutoLockManagers")))
-    spec = body.get("Spec") or {}
-    history = (spec.get("Orchestration") or {}).get("TaskHistoryRetentionLimit")
-    if history is not None:
-        swarm["Spec"]["Orchestration"]["TaskHistoryRetentionLimit"] = history
-    swarm["DefaultAddrPool"] = body.get("DefaultAddrPool") or ["10.0.0.0/8"]
-    swarm["SubnetSize"] = body.get("SubnetSize") or 24
-    swarm["DataPathPort"] = body.get("DataPathPort") or 4789
-    node = make_node(world, host, "manager", str(body.get("Availability") or "active"))
-    add_network(world, "ingress", "10.0.0.0/24", ingress=True)
-    return str(node["ID"])
-
-
 def leave_swarm(world: World, host: FakeHost, *, force: bool) -> None:
     """Makes a host leave the swarm.
 
@@ -120,19 +98,13 @@ def leave_swarm(world: World, host: FakeHost, *, force: bool) -> None:
         )
     node["Status"] = {"State": "down", "Addr": host.address}
     host.node_id = ""
-    if not any(h.node_id for h in world.hosts.values()):
-        world.cluster = None
-        for table in (world.nodes, world.services, world.tasks, world.networks, world.configs, world.secrets):
-            table.clear()
-        world.rendered.clear()
-    for kind in ("node", "service", "task", "network", "config", "secret"):
-        world.touch(kind, "")
+    world.touch("node", node["ID"])
 
 
 def join_swarm(world: World, orchestrator: Orchestrator, host: FakeHost, body: Obj) -> None:
     """Joins a standalone engine to the swarm. Raises ``HttpError`` with the engine's messages."""
     if host.node_id:
-        raise HttpError(503, _ALREADY_MEMBER)
+        raise HttpError(503, ALREADY_MEMBER)
     token = str(body.get("JoinToken", ""))
     if not token.startswith("SWMTKN-1-") or token.count("-") != 3:
         raise HttpError(400, "invalid join token")
@@ -158,8 +130,6 @@ def join_swarm(world: World, orchestrator: Orchestrator, host: FakeHost, body: O
             'Use the "docker info" command to see the current swarm status of your node.',
         )
     make_node(world, host, role.lower(), str(body.get("Availability") or "active"))
-    for service in list(world.services.values()):
-        orchestrator.sync(service)
     orchestrator.reschedule()
 
 
@@ -184,15 +154,6 @@ def make_node(world: World, host: FakeHost, role: str, availability: str) -> Obj
     return node
 
 
-def unlock_swarm(world: World, host: FakeHost, body: Obj) -> None:
-    """Unlocks an autolocked manager. Error messages match those of Docker 20.10 and 28.5."""
-    if host.info.get("Swarm", {}).get("LocalNodeState") != "locked":
-        raise HttpError(409, "swarm is not locked")
-    if body.get("UnlockKey") != world.unlock_key:
-        raise HttpError(400, "swarm could not be unlocked: invalid key provided")
-    del host.info["Swarm"]
-
-
 def update_swarm(world: World, spec: Obj, query: dict[str, str]) -> None:
     """Stores the swarm's spec and rotates the join tokens if requested."""
     cluster = world.cluster
@@ -205,5 +166,4 @@ def update_swarm(world: World, spec: Obj, query: dict[str, str]) -> None:
             cluster["JoinTokens"][role] = join_tokens(f"{cluster['ID']}/{world.index}")[role]
     if query.get("rotateManagerUnlockKey", "") in ("1", "true"):
         world.unlock_key = f"SWMKEY-1-{swarm_id(f'key/{world.index}')}"
-    cluster["Version"] = {"Index": world.next_index()}
-    cluster["UpdatedAt"] = world.stamp()
+    world.changed("swarm", cluster)

@@ -12,9 +12,8 @@ from backends.fake.make.container import task_container
 from backends.fake.make.service import add_service, published, refresh_endpoint
 from backends.fake.make.task import add_task, attach, set_state
 from backends.fake.swarm.placement import available, candidates, eligible, refusal
-from backends.fake.world import World
+from backends.fake.world import ENDED, World
 
-ENDED = ("complete", "shutdown", "failed", "rejected", "remove", "orphaned")
 Done = Callable[[Obj], None]
 
 
@@ -85,14 +84,6 @@ class Orchestrator:
         world.emit_swarm("service", "remove", service["ID"], {"name": service["Spec"]["Name"]})
         for task in world.tasks_of(service["ID"]):
             self.end(task, "remove")
-
-    def scale(self, service: Obj, replicas: int) -> None:
-        spec = copy.deepcopy(service["Spec"])
-        spec["Mode"]["Replicated"]["Replicas"] = replicas
-        attributes = self.store_spec(service, spec)
-        self.world.changed("service", service)
-        self.world.emit_swarm("service", "update", service["ID"], attributes)
-        self.sync(service)
 
     def sync(self, service: Obj) -> None:
         """Starts or stops tasks until the service has as many as its mode and replica count require."""
@@ -170,7 +161,9 @@ class Orchestrator:
         return self.world.services[task["ServiceID"]]
 
     def reschedule(self) -> None:
-        """Retries finding a node for each pending task. Called after a node joins or is updated."""
+        """Starts missing tasks, and retries placing the pending ones. Called after a node joins or is updated."""
+        for service in list(self.world.services.values()):
+            self.sync(service)
         for task in list(self.world.tasks.values()):
             if task["Status"]["State"] == "pending" and task["DesiredState"] in ("running", "ready"):
                 self._after(0.1, task, lambda t=task: self._place(t, 0.0))  # type: ignore[misc]
@@ -204,18 +197,15 @@ class Orchestrator:
             self._fail(task, "rejected", f"No such image: {image}")
         elif delay:
             set_state(self.world, task, "ready")
-            self._after(delay, task, lambda: self._wake(task))
+            self._after(delay, task, lambda: self.wake(task))
         else:
             self._start(task)
 
     def wake(self, task: Obj) -> None:
-        """Starts a task that was already ``ready`` or ``starting`` when the demo began."""
+        """Starts a task that is waiting in the state ``ready``, or was ``starting`` when the demo began."""
         if task["ID"] in self.world.tasks and task["DesiredState"] in ("running", "ready"):
-            self._wake(task)
-
-    def _wake(self, task: Obj) -> None:
-        task["DesiredState"] = "running"
-        self._start(task)
+            task["DesiredState"] = "running"
+            self._start(task)
 
     def _start(self, task: Obj) -> None:
         world = self.world
@@ -327,7 +317,10 @@ class Orchestrator:
             return
 
         def stopped() -> None:
-            self._stop_container(task)
+            if found := world.container_of(task):
+                container_ops.stop(world, *found)
+                if task["DesiredState"] == "remove":
+                    container_ops.remove(world, *found)
             if task["Status"]["State"] not in ENDED:
                 set_state(world, task, "shutdown", exit_code=0 if "ContainerStatus" in task["Status"] else None)
             if desired == "remove":
@@ -336,14 +329,6 @@ class Orchestrator:
                 then(task)
 
         world.schedule.after(0.4, stopped)
-
-    def _stop_container(self, task: Obj) -> None:
-        host = self.world.host_of(task.get("NodeID", ""))
-        key = task["Status"].get("ContainerStatus", {}).get("ContainerID", "")
-        if host is not None and key in host.containers:
-            container_ops.stop(self.world, host, host.containers[key])
-            if task["DesiredState"] == "remove":
-                container_ops.remove(self.world, host, host.containers[key])
 
     def prune_history(self, service: Obj, slot: int) -> None:
         """Removes a slot's oldest tasks, and their containers, to stay within the history limit (5 by default)."""
@@ -356,10 +341,8 @@ class Orchestrator:
         ]
         past.sort(key=lambda t: t["Status"]["Timestamp"])
         for task in past[: max(0, len(past) - limit)]:
-            host = world.host_of(task.get("NodeID", ""))
-            container_id = task["Status"].get("ContainerStatus", {}).get("ContainerID", "")
-            if host is not None and container_id in host.containers:
-                container_ops.remove(world, host, host.containers[container_id])
+            if found := world.container_of(task):
+                container_ops.remove(world, *found)
             world.drop_task(task["ID"])
 
 

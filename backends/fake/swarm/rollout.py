@@ -86,7 +86,7 @@ class Rollouts:
             return
         old = queue.pop(0)
         first = config.get("Order") == "start-first"
-        node = "" if old.get("Slot") else self.orchestrator.node_of_global(old)
+        node = self.orchestrator.node_of_global(old)
 
         def settled(task: Obj) -> None:
             if task["Status"]["State"] != "running":

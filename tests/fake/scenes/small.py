@@ -39,7 +39,7 @@ def scene(world: World, name: str) -> Scene:
 
 def _plain(world: World) -> Scene:
     host = FakeHost("box", "192.168.7.21")
-    host.info.update({"NCPU": 4, "MemTotal": 16 << 30, "_network_plugins": []})
+    host.info.update({"NCPU": 4, "MemTotal": 16 << 30})
     world.hosts["box"] = host
     add_builtin_networks(world, host, swarm=False)
     compose = {"com.docker.compose.project": "blog", "com.docker.compose.version": "2.29.7"}

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import copy
+from collections.abc import Callable
 
 from backends.fake import container_ops
-from backends.fake.engine_json import Obj, encode, hex_id, swarm_id
+from backends.fake.engine_json import Obj, hex_id, swarm_id
 from backends.fake.make.cluster import add_cluster
 from backends.fake.make.container import add_container
 from backends.fake.make.network import add_builtin_networks, add_network
@@ -24,6 +25,25 @@ _BATCH_INTERVAL = 0.01
 """Seconds between two batches of events."""
 
 
+class CachingWorld(World):
+    """Caches the entries of list responses until their object changes. Containers' uptimes therefore stop advancing."""
+
+    def __init__(self, clock: Callable[[], float], seed: int) -> None:
+        super().__init__(clock, seed)
+        self._rows: dict[tuple[str, str], bytes] = {}
+
+    def touch(self, kind: str, key: str) -> None:
+        super().touch(kind, key)
+        self._rows.pop((kind, key), None)
+        self._rows.pop(("counts", self.tasks.get(key, {}).get("ServiceID", key)), None)
+
+    def encode_row(self, kind: str, obj: Obj, render: Callable[[Obj], Obj]) -> bytes:
+        key = (kind, obj.get("ID") or obj["Id"])
+        if key not in self._rows:
+            self._rows[key] = super().encode_row(kind, obj, render)
+        return self._rows[key]
+
+
 def scene(world: World, count: int, rate: float) -> Scene:
     """Builds a simulated one-node swarm for benchmarks.
 
@@ -39,7 +59,6 @@ def scene(world: World, count: int, rate: float) -> Scene:
     host = world.hosts["node-1"]
     add_network(world, "ingress", "10.255.0.0/16", ingress=True)
     add_builtin_networks(world, host)
-    world.frozen_rows = True
     groups = max(1, count // 10)
     networks = [
         world.networks[add_network(world, f"net-{n:04}", f"10.{n // 250}.{n % 250}.0/24", attachable=True, age=86400.0)]
@@ -60,14 +79,13 @@ def scene(world: World, count: int, rate: float) -> Scene:
 def _warm(world: World) -> None:
     """Pre-encodes the JSON of the list responses, so that a benchmark measures the client and not the simulation."""
     now = world.now()
-    rendered = world.rendered
-    for key, container in world.hosts["node-1"].containers.items():
-        rendered["container", key] = encode(container_row(container, now))
-    for key, task in world.tasks.items():
-        rendered["task", key] = encode(task)
-    for key, service in world.services.items():
-        rendered["service", key] = encode(service)
-        rendered["counts", key] = encode(service_row(world, service, counts=True))
+    for container in world.hosts["node-1"].containers.values():
+        world.encode_row("container", container, lambda one: container_row(one, now))
+    for task in world.tasks.values():
+        world.encode_row("task", task, dict)
+    for service in world.services.values():
+        world.encode_row("service", service, dict)
+        world.encode_row("counts", service, lambda one: service_row(world, one, counts=True))
 
 
 def _service(world: World, n: int, network: Obj, replicas: int) -> None:

@@ -11,7 +11,6 @@ from backends.api import Interest
 from backends.engine.client import SdkEngine
 from backends.fake.endpoints import endpoint_index, is_up
 from backends.fake.engine_json import Obj, mac
-from backends.fake.network_faults import lost
 from backends.fake.probe import handle_request
 from backends.fake.rows import network_inspect
 from backends.fake.scenario import Scene
@@ -20,6 +19,7 @@ from backends.faults.fault import FaultCause
 from backends.model import Key, Kind
 from backends.trace.report import TraceReport
 from backends.trace.run import trace
+from tests.fake.changes import lost
 from tests.fake.scenario import open_scene
 from tui.demo import DemoCluster, DemoTransport
 

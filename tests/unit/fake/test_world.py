@@ -15,6 +15,7 @@ from backends.fake.rows import human, service_row
 from backends.fake.scenario import Scene
 from backends.fake.swarm import cluster
 from backends.fake.swarm.placement import refusal, satisfies
+from tests.fake.changes import scale
 from tests.fake.clock import FixedClock
 from tests.fake.scenario import open_scene
 
@@ -75,7 +76,7 @@ def test_a_new_service_gets_its_tasks_containers_and_events(fresh: Simulation) -
 def test_scaling_down_removes_tasks_and_containers(fresh: Simulation) -> None:
     service = fresh.create("web", replicas=3)
     fresh.advance(4)
-    fresh.scene.orchestrator.scale(service, 1)
+    scale(fresh.scene, service, 1)
     fresh.advance(2)
     assert [t["Slot"] for t in fresh.world.tasks_of(service["ID"])] == [1]
     assert len(fresh.world.hosts["mgr"].containers) == 1
