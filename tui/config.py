@@ -13,7 +13,7 @@ import unicodedata
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, cast
+from typing import TYPE_CHECKING, Any, Literal, cast, get_args
 
 from msgspec import Struct
 
@@ -34,10 +34,6 @@ if TYPE_CHECKING:
     from tui.actions.custom_commands import CustomCommand
     from tui.actions.keys.keymap import Keymap
 
-THEMES: tuple[Theme, ...] = ("auto", "dark", "light", "ansi")
-COLORS: tuple[Color, ...] = ("auto", "truecolor", "256", "16", "none")
-SWITCHES: tuple[Switch, ...] = ("auto", "yes", "no")
-MARKS: tuple[Mark, ...] = ("", "production", "staging")
 #: Settings that block changes: where each belongs in the file, and other names that users might try.
 GUARDS = {
     "readonly": (
@@ -76,24 +72,6 @@ class ContextSettings(Struct, frozen=True, kw_only=True):
     """Shown instead of the context's name; empty shows the name."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class NodeSettings:
-    """SSH connection settings for a node."""
-
-    host: str = ""
-    user: str = ""
-    port: int = 0
-    """The node's SSH port; 0 means the port from ssh_config, or else 22."""
-    jump: str = ""
-    """SSH jump hosts: comma-separated ``[user@]host[:port]``, as for ``ssh -J``; ``none`` connects directly."""
-    key: str = ""
-    """Path of the private key, ``~`` allowed. If set, no other key is tried."""
-    socket: str = ""
-    """Path of the engine's socket on the node; empty means the default."""
-    sudo: bool | None = None
-    """Whether ``sudo -n docker`` may be tried on the node; defaults to ``ssh_sudo``."""
-
-
 class AlarmSettings(Struct, frozen=True, kw_only=True):
     """The ``[alarms]`` table of the configuration file."""
 
@@ -128,8 +106,8 @@ class Settings:
     tools_image: str = ""
     """The image that provides the tools for a debug shell; empty uses the node's own programs."""
     contexts: Mapping[str, ContextSettings] = field(default_factory=dict)
-    nodes: Mapping[str, NodeSettings] = field(default_factory=dict)
-    """SSH settings by node hostname or ID."""
+    nodes: Mapping[str, NodeMapping] = field(default_factory=dict)
+    """SSH settings by node hostname, ID or name pattern."""
     aliases: Mapping[str, str] = field(default_factory=dict)
     """User-defined aliases for the ``:`` prompt, each mapped to the command that it expands to."""
     columns: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
@@ -141,26 +119,6 @@ class Settings:
     """Error message for an invalid setting that may be a mistyped ``readonly`` or ``mark``. If set, all changes are
     refused.
     """
-
-    def mappings(self) -> dict[str, NodeMapping]:
-        """Returns the per-node SSH settings from the config file's ``[nodes.NAME]`` sections.
-
-        The keys are the ``NAME`` parts: a node's hostname, its ID or a name pattern.
-        """
-        from backends.access.target import NodeMapping
-
-        return {
-            name: NodeMapping(
-                host=node.host,
-                user=node.user,
-                port=node.port,
-                jump=node.jump or None,
-                key=node.key,
-                socket=node.socket,
-                sudo=node.sudo,
-            )
-            for name, node in self.nodes.items()
-        }
 
     def effective_readonly(self, requested: bool) -> bool | str:
         """Returns whether read-only mode is on. ``requested`` is the ``--readonly`` flag.
@@ -237,7 +195,7 @@ def load(path: Path, environ: Mapping[str, str]) -> tuple[Settings, tuple[Settin
     problems: list[SettingsProblem] = []
     text, table = "", dict[str, Any]()
     try:
-        text = read_text(path)
+        text = path.read_text(encoding="utf-8-sig")  # drops a byte-order mark
         table = tomllib.loads(text)
     except (FileNotFoundError, NotADirectoryError):
         if broken := next((one for one in (path, *path.parents) if one.is_symlink() and not one.exists()), None):
@@ -272,14 +230,6 @@ def load(path: Path, environ: Mapping[str, str]) -> tuple[Settings, tuple[Settin
     misread = next((problem for problem in problems if problem.guard), None)
     reason = f"Changes are refused because of {misread}" if misread else ""
     return replace(config, readonly_reason=reason), tuple(problems)
-
-
-def read_text(path: Path) -> str:
-    """Reads a configuration file with any line endings, dropping a byte-order mark.
-
-    Raises ``OSError`` and ``UnicodeDecodeError``.
-    """
-    return path.read_text(encoding="utf-8-sig")
 
 
 def keymap_of(config: Settings) -> tuple[Keymap, list[str]]:
@@ -391,8 +341,8 @@ class _SettingsReader:
 
     def config(self, table: Mapping[str, Any]) -> Settings:
         readers = {
-            "theme": self._one_of(THEMES),
-            "color": self._one_of(COLORS),
+            "theme": self._one_of(get_args(Theme)),
+            "color": self._one_of(get_args(Color)),
             "ascii": self._switch,
             "mouse": self._bool,
             "readonly": self._bool,
@@ -425,13 +375,15 @@ class _SettingsReader:
                 parse_host(at[-1], "the entry")
             except BadAddress as error:
                 raise ValueError(f"{error} {error.hint}".strip()) from error
-        readers = {"mark": self._one_of(MARKS), "readonly": self._bool, "label": self._text}
+        readers = {"mark": self._one_of(get_args(Mark)), "readonly": self._bool, "label": self._text}
         return ContextSettings(**self._read(table, at, readers))
 
-    def _node(self, table: Mapping[str, Any], at: _SettingPath) -> NodeSettings:
+    def _node(self, table: Mapping[str, Any], at: _SettingPath) -> NodeMapping:
+        from backends.access.target import NodeMapping
+
         readers = {"host": self._word, "user": self._word, "port": self._number(1, 65535), "jump": self._jump}
         readers |= {"key": self._text, "socket": self._text, "sudo": self._bool}
-        return NodeSettings(**self._read(table, at, readers))
+        return NodeMapping(**self._read(table, at, readers))
 
     def _aliases(self, value: Any, at: _SettingPath) -> dict[str, str]:
         aliases = {}
@@ -641,7 +593,7 @@ class _SettingsReader:
     def _switch(value: Any, _at: _SettingPath) -> str:
         if isinstance(value, bool):
             return "yes" if value else "no"
-        if value in SWITCHES:
+        if value in get_args(Switch):
             return cast(str, value)
         raise ValueError(f'Expected true, false or "auto", not {_format_value(value)}.')
 
@@ -674,6 +626,7 @@ class _SettingsReader:
         return value
 
     def _jump(self, value: Any, at: _SettingPath) -> str:
+        """Reads jump hosts as for ``ssh -J``; ``none`` connects directly."""
         text = self._word(value, at) if value != "" else "none"
         for hop in text.split(","):
             match = _HOP.fullmatch(hop)
@@ -685,21 +638,15 @@ class _SettingsReader:
 
 
 def _with_environment(config: Settings, environ: Mapping[str, str], problems: list[SettingsProblem]) -> Settings:
-    """Returns ``config`` with the overrides from ``DNET_TUI_*`` environment variables applied.
-
-    The suffixes are ``THEME``, ``COLOR``, ``ASCII``, ``KEYMAP``, ``READONLY``, ``SLOW_LINK``, ``MOUSE``, ``SSH`` and
-    ``FPS``.
-    """
-    table: dict[str, Any] = {}
-    for name in ("theme", "color", "keymap"):
-        if given := environ.get(f"DNET_TUI_{name.upper()}"):
-            table[name] = given
-    for name in _SWITCHED:
-        if given := environ.get(f"DNET_TUI_{name.upper()}"):
+    """Returns ``config`` with the overrides from ``DNET_TUI_*`` environment variables applied."""
+    variables = {f"DNET_TUI_{name.upper()}": name for name in ("theme", "color", "keymap", *_SWITCHED, "fps")}
+    table: dict[str, Any] = {name: given for variable, name in variables.items() if (given := environ.get(variable))}
+    for name, given in table.items():
+        if name in _SWITCHED:
             table[name] = _BOOLS.get(given.strip().lower(), given)
-    if given := environ.get("DNET_TUI_FPS"):
-        table["fps"] = int(given) if given.isascii() and given.isdigit() else given
-    known = {f"DNET_TUI_{name.upper()}" for name in ("theme", "color", "keymap", "fps", "config", *_SWITCHED)}
+        elif name == "fps" and given.isascii() and given.isdigit():
+            table[name] = int(given)
+    known = {*variables, "DNET_TUI_CONFIG"}
     table |= {
         name.upper().removeprefix("DNET_TUI_").lower(): _BOOLS.get(given.strip().lower(), given)
         for name, given in environ.items()

@@ -190,49 +190,33 @@ def check(options: StartOptions) -> None:
         raise UsageError("--demo uses its own cluster and cannot be combined with --host or --context")
 
 
-def option_rows(options: tuple[Option, ...], allowed: frozenset[str] = frozenset()) -> str:
-    """Formats options for ``--help``, limited to ``allowed`` if that is not empty."""
-    rows = []
-    for option, letter, value, text in options:
-        if not text or (allowed and option not in allowed):
-            continue
-        head = f"{letter}, {option}" if letter else f"    {option}"
-        rows.append(f"  {head + (' ' + value if value else ''):<24}{_wrapped(text, 26, 78)}")
-    return "\n".join(rows)
-
-
-def shared_rows() -> str:
-    """Formats the ``--help`` rows of the options that subcommands share with the main program."""
-    return option_rows(OPTIONS, SHARED)
+def option_rows(options: tuple[Option, ...]) -> str:
+    """Formats options for ``--help``."""
+    return "\n".join(
+        _help_row(f"{letter + ',' if letter else '':<4}{option} {value}".rstrip(), text)
+        for option, letter, value, text in options
+        if text
+    )
 
 
 def help_text() -> str:
     from tui.text.clean import clean
 
-    commands = "\n".join(f"  {name:<24}{_wrapped(text, 26, 78)}" for name, text in COMMANDS)
+    path = clean(folders.abbreviate(folders.config_file()))
+    commands = "\n".join(_help_row(name, text) for name, text in COMMANDS)
     return (
         f"dnet-tui  {PURPOSE}\n\n"
         "usage: dnet-tui [options]\n"
         "       dnet-tui [options] COMMAND ...    no UI, for scripts; see COMMAND --help\n\n"
-        + option_rows(OPTIONS)
-        + "\n\ncommands:\n"
-        + commands
-        + f"\n\n{NOTES}"
-        + (
-            f"Configuration: {clean(folders.abbreviate(folders.config_file()))}; "
-            "dnet-tui config --sample prints a sample.\n"
-        )
+        f"{option_rows(OPTIONS)}\n\ncommands:\n{commands}\n\n{NOTES}"
+        f"Configuration: {path}; dnet-tui config --sample prints a sample.\n"
     )
 
 
-def _wrapped(text: str, indent: int, width: int) -> str:
-    out, room = "", width - indent
-    for word in text.split():
-        gap = " " if out else ""
-        if len(out.rsplit("\n", 1)[-1].lstrip()) + len(gap + word) > room:
-            gap = "\n" + " " * indent
-        out += gap + word
-    return out
+def _help_row(name: str, text: str) -> str:
+    from textwrap import wrap
+
+    return f"  {name:<24}" + f"\n{'':26}".join(wrap(text, 52, break_long_words=False, break_on_hyphens=False))
 
 
 def show(text: str) -> int:

@@ -121,9 +121,11 @@ async def test_detach_key_sends_earlier_input_and_detaches(terminal: tuple[int, 
     assert shell.typed == b"sleep 9\r"
 
 
-async def test_large_output_arrives_complete(terminal: tuple[int, int]) -> None:
-    # GIVEN a shell that prints a megabyte faster than the terminal takes it
+@pytest.mark.parametrize("blocking", [True, False])
+async def test_large_output_arrives_complete(terminal: tuple[int, int], blocking: bool) -> None:
+    # GIVEN a shell that prints a megabyte faster than the terminal takes it, even one that was made non-blocking
     user, program = terminal
+    os.set_blocking(program, blocking)
     shell = Shell()
     task = asyncio.create_task(hand_over(shell, source=program, sink=program))
     block = bytes(range(32, 127)) * 100

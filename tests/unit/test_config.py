@@ -11,9 +11,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from backends.access.target import NodeMapping
 from backends.contexts import EndpointSpec, resolve
 from backends.state.alarms import RULES
-from tui.config import ContextSettings, NodeSettings, Settings, keymap_of, load
+from tui.config import ContextSettings, Settings, keymap_of, load
 from tui.headless.config import SAMPLE
 
 
@@ -74,7 +75,7 @@ def test_all_settings_are_read(tmp_path: Path) -> None:
         keymap="lazydocker",
         keys={"logs": ("m",), "open.service": ("enter", "^o"), "move.down": ("down",)},
         contexts={"prod-eu": ContextSettings(mark="production", readonly=True, label="Prod EU")},
-        nodes={"worker-1": NodeSettings(host="10.0.0.21", user="ops", port=2222, jump="ops@gate:22,[fe80::1]:2200")},
+        nodes={"worker-1": NodeMapping(host="10.0.0.21", user="ops", port=2222, jump="ops@gate:22,[fe80::1]:2200")},
     )
 
 
@@ -480,7 +481,7 @@ def test_the_sample_shows_every_setting(tmp_path: Path) -> None:
         replace(config, contexts={}, keys={}, nodes={}, aliases={}, columns={}, commands={}, alarms=Settings().alarms)
         == Settings()
     )
-    assert {name for node in table["nodes"].values() for name in node} == {one.name for one in fields(NodeSettings)}
+    assert {name for node in table["nodes"].values() for name in node} == {one.name for one in fields(NodeMapping)}
     assert config.contexts["prod-eu"].mark == "production"
 
 

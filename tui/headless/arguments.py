@@ -5,7 +5,8 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from tui.options import COMMANDS, SHARED, Option, StartOptions, UsageError, option_rows, parse_option, shared_rows
+from tui.options import COMMANDS, SHARED, Option, StartOptions, UsageError, option_rows, parse_option
+from tui.options import OPTIONS as GLOBAL_OPTIONS
 from tui.options import check as check_options
 
 _YES: Option = (
@@ -47,6 +48,8 @@ _WITHOUT_JOURNAL: Option = (
 )
 _ON_NODE: Option = ("--node", "", "NODE", "on this node; required if the name is ambiguous")
 _LIST = (_FILTER, _JSON, _WIDE, _TIMEOUT)
+#: The global options that all commands accept.
+SHARED_ROWS = tuple(row for row in GLOBAL_OPTIONS if row[0] in SHARED)
 
 OPTIONS: dict[str, tuple[Option, ...]] = {
     **dict.fromkeys(("nodes", "services", "networks", "stacks", "images", "volumes", "configs", "secrets"), _LIST),
@@ -366,36 +369,27 @@ def _after_double_dash(args: Arguments, rest: list[str]) -> None:
 
 
 def _option(options: StartOptions, args: Arguments, arg: str, rest: list[str]) -> None:
-    rows = OPTIONS[args.command]
-    if not arg.startswith("--"):
-        if _short_options(args, rows, arg, rest):
-            return
+    rows = {name: row for row in OPTIONS[args.command] for name in row[:2]}
+    name, equals, value = arg.partition("=")
+    if arg[:2] in rows:
+        _short_options(args, rows, arg, rest)
+    elif name not in rows:
+        parse_option(options, arg, rest, SHARED)
+    elif equals and not rows[name][2]:
+        raise UsageError(f"{name} takes no value")
     else:
-        name, equals, value = arg.partition("=")
-        row = next((row for row in rows if row[0] == name), None)
-        if row is not None:
-            if not row[2] and equals:
-                raise UsageError(f"{name} takes no value")
-            _set(args, row, value if equals else None, rest)
-            return
-    parse_option(options, arg, rest, SHARED)
+        _set(args, rows[name], value if equals else None, rest)
 
 
-def _short_options(args: Arguments, rows: tuple[Option, ...], arg: str, rest: list[str]) -> bool:
+def _short_options(args: Arguments, rows: dict[str, Option], arg: str, rest: list[str]) -> None:
     """Parses combined short options (``-it``, ``-uroot``, ``-itu root``). Only the last may take a value."""
-    short = {row[1][1:]: row for row in rows if row[1]}
-    if arg[1] not in short:
-        return False
     for at, letter in enumerate(arg[1:], 2):
-        row = short.get(letter)
+        row = rows.get(f"-{letter}")
         if row is None:
             raise UsageError(f"unknown option -{letter} in {arg}; see dnet-tui {args.command} --help")
+        _set(args, row, arg[at:].removeprefix("=") or None, rest)
         if row[2]:
-            value = arg[at:].removeprefix("=")
-            _set(args, row, value or None, rest)
-            return True
-        _set(args, row, None, rest)
-    return True
+            return
 
 
 def _set(args: Arguments, row: Option, value: str | None, rest: list[str]) -> None:
@@ -508,5 +502,5 @@ def help_text(command: str) -> str:
         f"usage: dnet-tui {command} {usage(command)}\n\n"
         f"{about[0].upper()}{about[1:]}.\n\n"
         + (own and f"{own}\n\n")
-        + f"global options:\n{shared_rows()}\n\n{notes(command)}"
+        + f"global options:\n{option_rows(SHARED_ROWS)}\n\n{notes(command)}"
     )

@@ -14,7 +14,7 @@ from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import resolve_name
 from tui.headless.probes import start_probes
-from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
+from tui.headless.settle import ConnectedCluster, RequiredData, settle
 from tui.options import UsageError
 from tui.tables.network.capture import format_endpoint, time_of
 from tui.text.ago import stamp
@@ -40,11 +40,10 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         raise UsageError(str(problem)) from None
     if args.size and not (args.size.isdecimal() and int(args.size)):
         raise UsageError(f"--size takes a number of MiB, not {args.size}")
-    with ClusterWatch(cluster) as watch:
-        result = await watch.settle(_NEED, args.timeout)
-        keys = [resolve_name(result.snapshot, word, _KINDS, result.skipped) for word in args.positionals]
-        cluster.watch(interest(result.snapshot))
-        result = await watch.settle(_NEED, args.timeout)
+    result = await settle(cluster, _NEED, args.timeout)
+    keys = [resolve_name(result.snapshot, word, _KINDS, result.skipped) for word in args.positionals]
+    cluster.watch(interest(result.snapshot))
+    result = await settle(cluster, _NEED, args.timeout)
     containers = running(result.snapshot, keys)
     if not containers:
         raise BackendError(f"no container of {' and '.join(args.positionals)} is running.")

@@ -16,7 +16,7 @@ from backends.state.wording import listing
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.load import wait_for_metrics
-from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
+from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for_change
 from tui.options import UsageError
 from tui.tables.interest import MAX_SERVICES
 from tui.text.ago import stamp
@@ -71,34 +71,31 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     deadline, node_timeout = time.monotonic() + args.timeout, max(2.0, args.timeout - _RESERVE)
     # Collect metrics from the start, so that a hanging node does not use up the others' time.
     needs_metrics = not _MEASURED.isdisjoint(names)
-    with ClusterWatch(cluster) as watch:
-        cluster.watch(Interest(kinds=kinds, load=needs_metrics, all_load=True))
-        # Query the managers first, so that a hanging node cannot delay their data.
-        initial = (await watch.settle(RequiredData(kinds), args.timeout)).snapshot
-        # Only tasks show why replicas are missing, whether one is crash-looping, and how many addresses are in use. For
-        # large swarms, address usage is estimated.
-        services = frozenset(id for id, h in services_health(initial, time.time()).items() if h.running < h.wanted)
-        if {"replicas", "updates"}.intersection(names) or (
-            "networks" in names and len(initial.services) <= MAX_SERVICES
-        ):
-            kinds |= {Kind.TASK}
-        cluster.watch(Interest(kinds=kinds, services=services, load=needs_metrics, all_load=True))
-        need = RequiredData(kinds, services=services)
-        result = await watch.settle(need, max(0.0, deadline - time.monotonic()))
-        if Kind.CONTAINER in kinds:
-            left = max(0.0, deadline - time.monotonic())
-            limit = left if _ON_NODES.intersection(args.positionals) else min(left, node_timeout)
-            result = await watch.settle(replace(need, everywhere=True), limit)
-        skipped = result.skipped
-        if needs_metrics:
-            left = max(0.0, deadline - time.monotonic())
-            limit = left if _MEASURED.intersection(args.positionals) else min(left, node_timeout)
-            skipped = (*skipped, *await wait_for_metrics(cluster, watch, limit))
-            if names == ("disk",):  # this check needs no container list
-                measured_nodes = {id for id, load in cluster.snapshot.load.items() if load.at}
-                skipped = tuple(one for one in skipped if one.node_id not in measured_nodes)
-        while (lacks := "certificate" in names and _lacks_settings(cluster.snapshot)) and deadline > time.monotonic():
-            await watch.wait_for_change(deadline - time.monotonic())
+    cluster.watch(Interest(kinds=kinds, load=needs_metrics, all_load=True))
+    # Query the managers first, so that a hanging node cannot delay their data.
+    initial = (await settle(cluster, RequiredData(kinds), args.timeout)).snapshot
+    # Only tasks show why replicas are missing, whether one is crash-looping, and how many addresses are in use. For
+    # large swarms, address usage is estimated.
+    services = frozenset(id for id, h in services_health(initial, time.time()).items() if h.running < h.wanted)
+    if {"replicas", "updates"}.intersection(names) or ("networks" in names and len(initial.services) <= MAX_SERVICES):
+        kinds |= {Kind.TASK}
+    cluster.watch(Interest(kinds=kinds, services=services, load=needs_metrics, all_load=True))
+    need = RequiredData(kinds, services=services)
+    result = await settle(cluster, need, max(0.0, deadline - time.monotonic()))
+    if Kind.CONTAINER in kinds:
+        left = max(0.0, deadline - time.monotonic())
+        limit = left if _ON_NODES.intersection(args.positionals) else min(left, node_timeout)
+        result = await settle(cluster, replace(need, everywhere=True), limit)
+    skipped = result.skipped
+    if needs_metrics:
+        left = max(0.0, deadline - time.monotonic())
+        limit = left if _MEASURED.intersection(args.positionals) else min(left, node_timeout)
+        skipped = (*skipped, *await wait_for_metrics(cluster, limit))
+        if names == ("disk",):  # this check needs no container list
+            measured_nodes = {id for id, load in cluster.snapshot.load.items() if load.at}
+            skipped = tuple(one for one in skipped if one.node_id not in measured_nodes)
+    while (lacks := "certificate" in names and _lacks_settings(cluster.snapshot)) and deadline > time.monotonic():
+        await wait_for_change(cluster, deadline - time.monotonic())
     snapshot, now = cluster.snapshot, time.time()
     relevant = [f for f in findings(snapshot, now) if f.check in names and f.severity in ("err", "warn")]
     missing = [*dict.fromkeys(node.node or "other nodes" for node in skipped)]

@@ -21,7 +21,7 @@ from backends import folders, quoting
 from tui import tabs
 from tui.headless import arguments
 from tui.headless.arguments import Arguments
-from tui.options import COMMANDS, SHARED, THEMES, Option, StartOptions, UsageError, parse_option, show
+from tui.options import COMMANDS, THEMES, Option, StartOptions, UsageError, parse_option, show
 from tui.options import OPTIONS as GLOBAL_OPTIONS
 from tui.text.clean import clean
 
@@ -100,7 +100,7 @@ class _TypedCommand:
         elif self._ended or not word.startswith("-"):
             if not command and word in arguments.OPTIONS:
                 self._options.command = word
-                self._rows = (*arguments.OPTIONS[word], *(row for row in GLOBAL_OPTIONS if row[0] in SHARED))
+                self._rows = (*arguments.OPTIONS[word], *arguments.SHARED_ROWS)
             else:
                 self._arguments.append(word)
                 self._ended |= command in arguments.DOCKER_LINES or (command == "exec" and len(self._arguments) > 1)

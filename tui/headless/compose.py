@@ -8,7 +8,7 @@ from backends.change.stack.export import compose_file
 from backends.change.steps import Recorder
 from tui.headless import plain
 from tui.headless.arguments import Arguments
-from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
+from tui.headless.settle import ConnectedCluster, RequiredData, settle
 from tui.options import UsageError
 from tui.text.clean import clean
 
@@ -20,8 +20,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """
     if len(args.positionals) not in (1, 2):
         raise UsageError("compose needs the name of the stack to export: dnet-tui compose STACK [FILE]")
-    with ClusterWatch(connection.cluster) as watch:
-        await watch.settle(RequiredData(frozenset()), args.timeout)
+    await settle(connection.cluster, RequiredData(frozenset()), args.timeout)
     stack, *files = args.positionals
     path = Path(files[0] if files else f"{stack}.yaml")
     compose = await compose_file(Recorder(connection.cluster.engine), stack)

@@ -19,7 +19,7 @@ from tui.actions.copy_line import parse_copy
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import Finder
-from tui.headless.settle import ClusterWatch, ConnectedCluster
+from tui.headless.settle import ConnectedCluster
 from tui.options import UsageError
 from tui.text.ago import size
 from tui.text.clean import clean
@@ -36,10 +36,9 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         raise UsageError(str(problem)) from None
     if line.into and connection.readonly:
         raise ReadOnly(connection.readonly)
-    with ClusterWatch(cluster) as watch:
-        finder = Finder(cluster, watch, args.timeout)
-        container = await finder.find_one(line.name, args.node, stopped=True)
-        name = finder.name(container)
+    finder = Finder(cluster, args.timeout)
+    container = await finder.find_one(line.name, args.node, stopped=True)
+    name = finder.name(container)
     progress, terminal = CopyProgress(), asyncio.Lock()
     progress_task = asyncio.create_task(_show_progress(progress, terminal)) if os.isatty(2) and not args.quiet else None
 

@@ -14,7 +14,7 @@ from backends.model import Kind
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.probes import inaccessible_nodes
-from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
+from tui.headless.settle import ConnectedCluster, RequiredData, settle
 
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 
@@ -25,9 +25,8 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     Raises ``BackendError`` if the engine does not respond.
     """
     cluster = connection.cluster
-    with ClusterWatch(cluster) as watch:
-        cluster.watch(Interest(kinds=_KINDS))
-        await watch.settle(RequiredData(_KINDS, required=_KINDS), args.timeout)
+    cluster.watch(Interest(kinds=_KINDS))
+    await settle(cluster, RequiredData(_KINDS, required=_KINDS), args.timeout)
     report = await examine(cluster)
     if not connection.demo:
         with contextlib.suppress(OSError):  # only the doctor view reads this file

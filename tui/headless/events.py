@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
 from collections.abc import Sequence
 
 from backends.api import EventLog
+from backends.cluster_api import Cluster
 from backends.model import Event, Kind, Snapshot
 from backends.state.feed.listening import HISTORY
 from backends.state.wording import duration
@@ -13,7 +15,7 @@ from tui.details.events import event_object
 from tui.headless import arguments, plain
 from tui.headless.arguments import Arguments
 from tui.headless.lists import filter_of, record_of
-from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
+from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for_change
 from tui.options import UsageError
 from tui.render import RenderContext
 from tui.tables.events import EventRow, events_table
@@ -74,27 +76,26 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     if now - since > HISTORY + 1:
         raise UsageError(f"--since can go back at most {duration(HISTORY)}: engines keep only recent events")
     printer = Printer(cluster.events, args, connection.style)
-    with ClusterWatch(cluster) as watch:
-        result = await watch.settle(_NEED, args.timeout)
-        if args.follow:
-            # Report now, because following never ends.
-            plain.print_skipped(result.skipped, args.json)
-            plain.flush()
-        await _wait_for_replay(watch)
+    result = await settle(cluster, _NEED, args.timeout)
+    if args.follow:
+        # Report now, because following never ends.
+        plain.print_skipped(result.skipped, args.json)
+        plain.flush()
+    await _wait_for_replay(cluster)
+    seen = cluster.events.total
+    printer.show([e for e in cluster.events.tail(seen) if e.at >= since], cluster.snapshot)
+    while args.follow:
+        await wait_for_change(cluster)
+        await asyncio.sleep(_BATCH_WINDOW)
+        new = cluster.events.after(seen)
         seen = cluster.events.total
-        printer.show([e for e in cluster.events.tail(seen) if e.at >= since], cluster.snapshot)
-        while args.follow:
-            await watch.wait_for_change()
-            await watch.debounce(_BATCH_WINDOW)
-            new = cluster.events.after(seen)
-            seen = cluster.events.total
-            printer.show([e for e in new if e.at >= since], cluster.snapshot)
+        printer.show([e for e in new if e.at >= since], cluster.snapshot)
     plain.print_skipped(result.skipped, args.json)
     plain.flush()
     return 3 if result.skipped else 0
 
 
-async def _wait_for_replay(watch: ClusterWatch) -> None:
+async def _wait_for_replay(cluster: Cluster) -> None:
     deadline = time.monotonic() + _REPLAY_TIMEOUT
-    while await watch.wait_for_change(_REPLAY_IDLE) and time.monotonic() < deadline:
+    while await wait_for_change(cluster, _REPLAY_IDLE) and time.monotonic() < deadline:
         pass

@@ -14,10 +14,10 @@ from backends.model import Container
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import Finder
-from tui.headless.pipes import ThreadedReader, ThreadedWriter
-from tui.headless.settle import ClusterWatch, ConnectedCluster
+from tui.headless.settle import ConnectedCluster
 from tui.options import UsageError
 from tui.terminal.handover import hand_over, window
+from tui.terminal.pipes import ThreadedReader, ThreadedWriter
 
 #: Exit code after the detach key or the loss of the terminal, both of which send SIGHUP.
 HUNG_UP = 129
@@ -70,10 +70,9 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """
     cluster, tools_image = connection.cluster, connection.tools_image
     exec_request = build_request(args)
-    with ClusterWatch(cluster) as watch:
-        finder = Finder(cluster, watch, args.timeout)
-        container = await finder.find_one(args.target, args.node)
-        name = _title(finder, container)
+    finder = Finder(cluster, args.timeout)
+    container = await finder.find_one(args.target, args.node)
+    name = _title(finder, container)
     try:
         if args.tools:
             from backends.debug_tools import has_image

@@ -23,7 +23,7 @@ from tui.headless.arguments import Arguments
 from tui.headless.exec import build_request
 from tui.headless.find_container import Finder
 from tui.headless.plain import SkippedNode
-from tui.headless.settle import ClusterWatch, ConnectedCluster
+from tui.headless.settle import ConnectedCluster
 from tui.text.ago import size
 from tui.text.clean import clean
 from tui.text.span import Line
@@ -38,10 +38,9 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """
     cluster = connection.cluster
     exec_request = replace(build_request(args), stdin=False, tty=False)
-    with ClusterWatch(cluster) as watch:
-        finder = Finder(cluster, watch, args.timeout)
-        replicas = await finder.find_all(args.target, args.node)
-        named = [(c, finder.name(c), finder.node(c)) for c in replicas.containers]
+    finder = Finder(cluster, args.timeout)
+    replicas = await finder.find_all(args.target, args.node)
+    named = [(c, finder.name(c), finder.node(c)) for c in replicas.containers]
     gate = asyncio.Semaphore(AT_ONCE)
     tasks = [
         asyncio.create_task(run_one(cluster, c.key, ExecResult(name, node, c.id, c.node_id), exec_request, gate))

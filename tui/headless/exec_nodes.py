@@ -15,7 +15,7 @@ from tui.headless import exec_all
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import node_id
 from tui.headless.plain import SkippedNode
-from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
+from tui.headless.settle import ConnectedCluster, RequiredData, settle
 from tui.options import UsageError
 
 _NEED = RequiredData(frozenset({Kind.NODE}), frozenset({Kind.NODE}))
@@ -37,8 +37,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     machines = cluster.nodes
     if machines is None:
         raise UsageError("--nodes needs SSH to the nodes, which is not available in a demo or when SSH is turned off")
-    with ClusterWatch(cluster) as watch:
-        snapshot = (await watch.settle(_NEED, args.timeout)).snapshot
+    snapshot = (await settle(cluster, _NEED, args.timeout)).snapshot
     nodes = _chosen(snapshot, args.node)
     gate = asyncio.Semaphore(AT_ONCE)
     line = line_of(args.positionals)

@@ -16,7 +16,7 @@ from tui.actions.shell import container_for
 from tui.details.container import container_name
 from tui.details.objects import all_of, containers_shown_as, find, is_connected, keys_named, name_of
 from tui.headless.plain import SkippedNode
-from tui.headless.settle import ClusterWatch, RequiredData, skipped_nodes
+from tui.headless.settle import RequiredData, settle, skipped_nodes
 from tui.options import UsageError
 
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER})
@@ -41,8 +41,8 @@ class Replicas:
 class Finder:
     """Finds containers by container, task or service name, waiting for cluster data to load if necessary."""
 
-    def __init__(self, cluster: Cluster, watch: ClusterWatch, timeout: float) -> None:
-        self._cluster, self._watch, self._timeout = cluster, watch, timeout
+    def __init__(self, cluster: Cluster, timeout: float) -> None:
+        self._cluster, self._timeout = cluster, timeout
 
     async def find_one(self, name: str, node: str, *, stopped: bool = False, needs: str = "this needs") -> Container:
         """Returns the running container that the user means by ``name``: a container, task or service name.
@@ -93,18 +93,18 @@ class Finder:
         return self._cluster.snapshot.node_name(container.node_id) if container.node_id else ""
 
     async def _key(self, name: str, node: str, kinds: tuple[Kind, ...] = _ORDER) -> tuple[Key, Snapshot]:
-        snapshot = (await self._watch.settle(_PRIMARY_ONLY, self._timeout)).snapshot
+        snapshot = (await settle(self._cluster, _PRIMARY_ONLY, self._timeout)).snapshot
         narrow, keys = _lookup(snapshot, name, node, kinds)
         missing: tuple[SkippedNode, ...] = ()
         if not _unique(narrow, keys):
             # Wait for other nodes only now, so that a hanging node does not delay swarm-wide names.
-            result = await self._watch.settle(replace(_ALL_NODES, only=node_id(snapshot, node)), self._timeout)
+            result = await settle(self._cluster, replace(_ALL_NODES, only=node_id(snapshot, node)), self._timeout)
             snapshot, missing = result.snapshot, result.skipped
             narrow, keys = _lookup(snapshot, name, node, kinds)
         if not keys and Kind.TASK in kinds and snapshot.is_manager and not snapshot.manager_problem:
             self._cluster.watch(Interest(kinds=_KINDS | {Kind.TASK}))
             need = replace(_PRIMARY_ONLY, kinds=_KINDS | {Kind.TASK})
-            snapshot = (await self._watch.settle(need, self._timeout)).snapshot
+            snapshot = (await settle(self._cluster, need, self._timeout)).snapshot
             narrow, keys = _lookup(snapshot, name, node, kinds)
         return resolve_name(narrow, name, kinds, missing, node), narrow
 
@@ -113,13 +113,9 @@ class Finder:
         if snapshot.is_manager and not snapshot.manager_problem:
             services = frozenset({key.id})
             self._cluster.watch(Interest(kinds=_KINDS, services=services))
-            snapshot = (
-                await self._watch.settle(self._all_nodes_need(snapshot, node, services), self._timeout)
-            ).snapshot
+            need = replace(_ALL_NODES, only=node_id(snapshot, node), services=services)
+            snapshot = (await settle(self._cluster, need, self._timeout)).snapshot
         return on_node(snapshot, node)
-
-    def _all_nodes_need(self, snapshot: Snapshot, node: str, services: frozenset[str]) -> RequiredData:
-        return replace(_ALL_NODES, only=node_id(snapshot, node), services=services)
 
 
 def _lookup(snapshot: Snapshot, name: str, node: str, kinds: tuple[Kind, ...]) -> tuple[Snapshot, list[Key]]:

@@ -15,7 +15,7 @@ from tui.headless.arguments import Arguments
 from tui.headless.columns import write
 from tui.headless.find_container import resolve_name
 from tui.headless.plain import SkippedNode
-from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
+from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for_change
 from tui.options import UsageError
 from tui.tables.spec import Record
 
@@ -37,18 +37,13 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     cluster = connection.cluster
     if len(args.positionals) > 1:
         raise UsageError(f"flows takes one name, not {' and '.join(args.positionals)}")
-    with ClusterWatch(cluster) as watch:
-        result = await watch.settle(_NEED, args.timeout)
-        key = (
-            resolve_name(result.snapshot, args.positionals[0], _NAME_KINDS, result.skipped)
-            if args.positionals
-            else None
-        )
-        networks = frozenset(one.id for one in result.snapshot.networks.values() if one.is_swarm)
-        cluster.watch(Interest(kinds=_NEED.kinds, networks=networks, traffic=True))
-        # Show individual replicas if the name refers to one.
-        tasks = args.tasks or (key is not None and key.kind is not Kind.SERVICE)
-        traffic = await _read(cluster, watch, args.timeout, tasks=tasks)
+    result = await settle(cluster, _NEED, args.timeout)
+    key = resolve_name(result.snapshot, args.positionals[0], _NAME_KINDS, result.skipped) if args.positionals else None
+    networks = frozenset(one.id for one in result.snapshot.networks.values() if one.is_swarm)
+    cluster.watch(Interest(kinds=_NEED.kinds, networks=networks, traffic=True))
+    # Show individual replicas if the name refers to one.
+    tasks = args.tasks or (key is not None and key.kind is not Kind.SERVICE)
+    traffic = await _read(cluster, args.timeout, tasks=tasks)
     snapshot = cluster.snapshot
     own = sides_of(key, snapshot) if key else ()
     records: list[Record] = [
@@ -76,7 +71,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     return 3 if missing else 0
 
 
-async def _read(cluster: Cluster, watch: ClusterWatch, limit: float, *, tasks: bool) -> Traffic:
+async def _read(cluster: Cluster, limit: float, *, tasks: bool) -> Traffic:
     """Returns the cluster's recent network connections, grouped by client and server.
 
     Waits up to ``limit`` seconds for all monitored nodes to report, then briefly for reverse DNS lookups.
@@ -85,16 +80,12 @@ async def _read(cluster: Cluster, watch: ClusterWatch, limit: float, *, tasks: b
     while True:
         snapshot, left = cluster.snapshot, deadline - time.monotonic()
         late = any(map(cluster.traffic.is_pending, monitored_nodes(snapshot)))
-        if not late or left <= 0 or not await watch.wait_for_change(left):
+        if not late or left <= 0 or not await wait_for_change(cluster, left):
             break
     deadline = min(deadline, time.monotonic() + _DNS_TIMEOUT)
     while True:
         traffic = cluster.traffic.traffic(cluster.snapshot, time.time(), tasks=tasks)
         left = deadline - time.monotonic()
-        if (
-            cluster.traffic.names is None
-            or cluster.traffic.names.complete
-            or left <= 0
-            or not await watch.wait_for_change(left)
-        ):
+        names = cluster.traffic.names
+        if names is None or names.complete or left <= 0 or not await wait_for_change(cluster, left):
             return traffic

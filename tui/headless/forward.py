@@ -7,7 +7,7 @@ from tui.actions.network.forwarding import explicit_ports
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import Finder
-from tui.headless.settle import ClusterWatch, ConnectedCluster
+from tui.headless.settle import ConnectedCluster, wait_for_change
 from tui.options import UsageError
 
 
@@ -28,25 +28,24 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         raise UsageError(str(problem)) from None
     forwards = Forwards(cluster, lambda forward: plain.print_message(f"{forward.listen_address}: {forward.problem}"))
     try:
-        with ClusterWatch(cluster) as watch:
-            finder = Finder(cluster, watch, args.timeout)
-            container = await finder.find_one(name, args.node, needs="forwarding needs")
-            node = finder.node(container)
-            shown = finder.name(container)
-            for port, local in port_pairs:
-                added = await forwards.add(
-                    container.key, shown, port, local, args.address or "127.0.0.1", all_users=args.all_users
-                )
-                where = f" on {node}" if node else ""
-                plain.print_message(
-                    f"forwarding {added.listen_address} to port {port} of {shown}{where}, {added.route}; ctrl-c to stop"
-                )
-                plain.print_message(f"local port {added.local} → container port {port}, open to {added.access}")
-            running = True
-            while True:
-                if is_running(cluster.snapshot, container) != running:
-                    running = not running
-                    plain.print_message(f"{shown} {'is running again' if running else 'has stopped'}")
-                await watch.wait_for_change()
+        finder = Finder(cluster, args.timeout)
+        container = await finder.find_one(name, args.node, needs="forwarding needs")
+        node = finder.node(container)
+        shown = finder.name(container)
+        for port, local in port_pairs:
+            added = await forwards.add(
+                container.key, shown, port, local, args.address or "127.0.0.1", all_users=args.all_users
+            )
+            where = f" on {node}" if node else ""
+            plain.print_message(
+                f"forwarding {added.listen_address} to port {port} of {shown}{where}, {added.route}; ctrl-c to stop"
+            )
+            plain.print_message(f"local port {added.local} → container port {port}, open to {added.access}")
+        running = True
+        while True:
+            if is_running(cluster.snapshot, container) != running:
+                running = not running
+                plain.print_message(f"{shown} {'is running again' if running else 'has stopped'}")
+            await wait_for_change(cluster)
     finally:
         forwards.close()

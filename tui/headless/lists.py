@@ -17,7 +17,7 @@ from tui.actions.line.filter import Filter, compile_filter
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.columns import write
-from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
+from tui.headless.settle import ConnectedCluster, RequiredData, settle
 from tui.locations import Location
 from tui.options import UsageError
 from tui.render import RenderContext
@@ -121,18 +121,17 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         # Counts depend on more kinds than the listed one.
         need = replace(need, kinds=need.kinds | command.table.depends)
         cluster.watch(Interest(kinds=command.watched | need.kinds))
-    with ClusterWatch(cluster) as watch:
-        result = await watch.settle(need, args.timeout)
-        shows_health = args.command in ("services", "stacks")
-        if shows_health and 0 < sum(service.running for service in result.snapshot.services.values()) <= _FEW_TASKS:
-            # A replica in a restart loop is counted as running for part of the time.
-            need = replace(need, kinds=need.kinds | {Kind.TASK})
-            cluster.watch(Interest(kinds=need.kinds))
-            result = await watch.settle(need, args.timeout)
-        elif shows_health and (short := _degraded_services(result.snapshot)):
-            # Only their tasks show why replicas are missing.
-            cluster.watch(Interest(kinds=need.kinds, services=short))
-            result = await watch.settle(replace(need, services=short), args.timeout)
+    result = await settle(cluster, need, args.timeout)
+    shows_health = args.command in ("services", "stacks")
+    if shows_health and 0 < sum(service.running for service in result.snapshot.services.values()) <= _FEW_TASKS:
+        # A replica in a restart loop is counted as running for part of the time.
+        need = replace(need, kinds=need.kinds | {Kind.TASK})
+        cluster.watch(Interest(kinds=need.kinds))
+        result = await settle(cluster, need, args.timeout)
+    elif shows_health and (short := _degraded_services(result.snapshot)):
+        # Only their tasks show why replicas are missing.
+        cluster.watch(Interest(kinds=need.kinds, services=short))
+        result = await settle(cluster, replace(need, services=short), args.timeout)
     ctx = RenderContext(result.snapshot, time.time(), access_status=_access_statuses(cluster, result.snapshot))
     every = args.all or _STATES.search(args.filter) is not None
     rows = [

@@ -21,7 +21,7 @@ from tui.headless.columns import write
 from tui.headless.find_container import node_id, on_node, resolve_name
 from tui.headless.lists import filter_of, ordered
 from tui.headless.plain import SkippedNode
-from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
+from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for_change
 from tui.locations import Location
 from tui.options import UsageError
 from tui.render import RenderContext
@@ -40,39 +40,36 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     filter = filter_of(args.filter, TOP)
     if args.command == "stats" and not args.positionals:
         raise UsageError("stats needs the name of a service, task or container; dnet-tui top shows the busiest")
-    with ClusterWatch(cluster) as watch:
-        result = await watch.settle(_NEED, args.timeout)
-        cluster.watch(Interest(kinds=_NEED.kinds, load=True, all_load=True))
-        seen, missing = 0.0, result.skipped
-        reported: tuple[SkippedNode, ...] | None = None
-        while True:
-            # Resolve again each time, because replicas get replaced.
-            named = _resolve_targets(cluster.snapshot, args, missing) if args.positionals else None
-            late = await wait_for_metrics(cluster, watch, args.timeout, seen, named)
-            ctx = RenderContext(cluster.snapshot, time.time())
-            rows = [
-                row
-                for row in TOP.rows(ctx.snapshot, Location("top"))
-                if (named is None or row.key in named) and filter.predicate(row, ctx)
-            ]
-            write(ordered(TOP, rows, ctx), TOP.cli_columns, args, connection.style, ctx.now)
-            if not seen:
-                loads = ctx.snapshot.load
-                hidden = {
-                    ctx.snapshot.node_name(id) for row in rows if loads[id := row.container.node_id].network_hidden
-                }
-                if hidden:
-                    plain.print_message(f"Network metrics are unavailable on {listing(sorted(hidden))}: {HIDDEN}.")
-            if reported != (reported := (*missing, *late)):
-                plain.print_skipped(reported, args.json)
-            if not args.follow:
-                return 3 if reported else 0
-            seen = ctx.now
-            await asyncio.sleep(_PAUSE)
+    result = await settle(cluster, _NEED, args.timeout)
+    cluster.watch(Interest(kinds=_NEED.kinds, load=True, all_load=True))
+    seen, missing = 0.0, result.skipped
+    reported: tuple[SkippedNode, ...] | None = None
+    while True:
+        # Resolve again each time, because replicas get replaced.
+        named = _resolve_targets(cluster.snapshot, args, missing) if args.positionals else None
+        late = await wait_for_metrics(cluster, args.timeout, seen, named)
+        ctx = RenderContext(cluster.snapshot, time.time())
+        rows = [
+            row
+            for row in TOP.rows(ctx.snapshot, Location("top"))
+            if (named is None or row.key in named) and filter.predicate(row, ctx)
+        ]
+        write(ordered(TOP, rows, ctx), TOP.cli_columns, args, connection.style, ctx.now)
+        if not seen:
+            loads = ctx.snapshot.load
+            hidden = {ctx.snapshot.node_name(id) for row in rows if loads[id := row.container.node_id].network_hidden}
+            if hidden:
+                plain.print_message(f"Network metrics are unavailable on {listing(sorted(hidden))}: {HIDDEN}.")
+        if reported != (reported := (*missing, *late)):
+            plain.print_skipped(reported, args.json)
+        if not args.follow:
+            return 3 if reported else 0
+        seen = ctx.now
+        await asyncio.sleep(_PAUSE)
 
 
 async def wait_for_metrics(
-    cluster: Cluster, watch: ClusterWatch, limit: float, seen: float = 0.0, named: Collection[Key] | None = None
+    cluster: Cluster, limit: float, seen: float = 0.0, named: Collection[Key] | None = None
 ) -> tuple[SkippedNode, ...]:
     """Waits up to ``limit`` seconds for fresh node metrics. Returns the nodes that failed or timed out.
 
@@ -88,7 +85,7 @@ async def wait_for_metrics(
             }
         late = [id for id in node_ids if id not in snapshot.load or not _new(snapshot, id, seen)]
         left = deadline - time.monotonic()
-        if not late or left <= 0 or not await watch.wait_for_change(left):
+        if not late or left <= 0 or not await wait_for_change(cluster, left):
             break
     bad = {id: snapshot.load[id].problem for id in node_ids - set(late) if snapshot.load[id].problem}
     bad |= dict.fromkeys(late, f"no metrics within {limit:g} s")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from tui.headless import arguments
-from tui.options import COMMANDS, NOTES, OPTIONS, PURPOSE, SHARED, VERSION, Option
+from tui.options import COMMANDS, NOTES, OPTIONS, PURPOSE, VERSION, Option
 
 _ABOUT = (
     "Shows a whole Docker Swarm live, changes it, opens a shell in any container on any node, and finds out why A "
@@ -41,7 +41,7 @@ def _lines() -> Iterator[str]:
     yield from _paragraphs(NOTES)
     yield ".SH OPTIONS"
     yield from _options(OPTIONS)
-    shared = ", ".join(row[0] for row in OPTIONS if row[0] in SHARED and row[3])
+    shared = ", ".join(row[0] for row in arguments.SHARED_ROWS if row[3])
     yield from (".SH COMMANDS", _text(f"All commands accept {shared}."))
     for command, about in COMMANDS:
         yield f".SS {command}"

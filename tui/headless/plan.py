@@ -33,7 +33,7 @@ from backends.redaction import redacted_text
 from backends.state.fold.inputs import LOCAL_KINDS
 from tui.headless import plain
 from tui.headless.arguments import Arguments
-from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData, settle_progress
+from tui.headless.settle import ConnectedCluster, RequiredData, settle, settle_progress, wait_for_change
 from tui.text.clean import clean
 
 #: Exit code for an invalid or unconfirmed command.
@@ -95,22 +95,16 @@ async def prepare(connection: ConnectedCluster, args: Arguments, journal: Journa
 async def _wait_for_target_node(connection: ConnectedCluster, request: Request, limit: float) -> None:
     """Waits for the data needed to pick a docker command's node, such as which node has container ``web``."""
     verb, cluster = verb_of(request), connection.cluster
-    with ClusterWatch(cluster) as watch:
-        snapshot = (
-            await watch.settle(RequiredData(frozenset({Kind.NODE}) if request.node else frozenset()), limit)
-        ).snapshot
-        if (
-            verb.node is None
-            or request.node
-            or not (verb.needs_target_node_only or verb.node(request, snapshot) is None)
-        ):
-            return
-        # Another node may have an object with the same name.
-        kinds = frozenset(
-            {Kind.NODE, Kind.CONTAINER, *(kind for kind, _ in named_objects(request)), *(verb.needs & LOCAL_KINDS)}
-        )
-        cluster.watch(Interest(kinds=kinds))
-        await watch.settle(RequiredData(kinds, everywhere=True), limit)
+    need = RequiredData(frozenset({Kind.NODE}) if request.node else frozenset())
+    snapshot = (await settle(cluster, need, limit)).snapshot
+    if verb.node is None or request.node or not (verb.needs_target_node_only or verb.node(request, snapshot) is None):
+        return
+    # Another node may have an object with the same name.
+    kinds = frozenset(
+        {Kind.NODE, Kind.CONTAINER, *(kind for kind, _ in named_objects(request)), *(verb.needs & LOCAL_KINDS)}
+    )
+    cluster.watch(Interest(kinds=kinds))
+    await settle(cluster, RequiredData(kinds, everywhere=True), limit)
 
 
 def _environment(connection: ConnectedCluster) -> CommandEnvironment:
@@ -133,15 +127,14 @@ async def _wait_for_connection(connection: ConnectedCluster, limit: float) -> No
     """Waits until the engine's API version is known, which is all that is needed to build requests."""
     cluster = connection.cluster
     deadline = time.monotonic() + limit
-    with ClusterWatch(cluster) as watch:
-        while not cluster.engine.api_version:
-            if (error := settle_progress(cluster.snapshot, RequiredData(frozenset())).failed) is not None:
-                raise error
-            if time.monotonic() > deadline:
-                raise TimedOut(
-                    f"The engine did not respond within {limit:g} s.", hint="Use --timeout SECONDS to wait longer."
-                )
-            await watch.wait_for_change(0.05)
+    while not cluster.engine.api_version:
+        if (error := settle_progress(cluster.snapshot, RequiredData(frozenset())).failed) is not None:
+            raise error
+        if time.monotonic() > deadline:
+            raise TimedOut(
+                f"The engine did not respond within {limit:g} s.", hint="Use --timeout SECONDS to wait longer."
+            )
+        await wait_for_change(cluster, 0.05)
 
 
 def _print_errors(errors: Sequence[FlagError], argv: Sequence[str]) -> None:

@@ -179,7 +179,7 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
             cluster = open_swarm(
                 spec,
                 engine_for=SdkEngine,
-                mappings=config.mappings,
+                mappings=lambda: config.nodes,
                 sudo=config.ssh_sudo,
                 interest=interest,
                 connect_nodes=config.ssh,
@@ -243,7 +243,7 @@ def _watched(command: str) -> frozenset[Kind]:
 
 
 def _demo(scene: str, interest: Interest) -> EngineCluster:
-    from backends.fake.scenario import SCENARIOS
+    from backends.fake.scenes import SCENARIOS
     from tui.demo import DemoCluster, DemoTransport
 
     if scene and scene not in SCENARIOS:

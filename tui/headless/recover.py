@@ -12,7 +12,7 @@ from backends.state.wording import listing
 from tui.headless import do, plain
 from tui.headless.arguments import Arguments
 from tui.headless.plan import plan_rows
-from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
+from tui.headless.settle import ConnectedCluster, RequiredData, settle
 from tui.options import UsageError
 from tui.text.ago import stamp
 from tui.text.clean import clean
@@ -38,8 +38,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     action, *ids = args.positionals or ("",)
     if (args.positionals and action not in _ACTIONS) or len(ids) > 1:
         raise UsageError("recover takes finish, undo or discard, and the ID of one change")
-    with ClusterWatch(connection.cluster) as watch:
-        await watch.settle(RequiredData(frozenset({Kind.NODE, Kind.SERVICE})), args.timeout)
+    await settle(connection.cluster, RequiredData(frozenset({Kind.NODE, Kind.SERVICE})), args.timeout)
     changer = Changer(connection.cluster, do.journal_of(connection, args), connection.context, connection.readonly)
     changes, unreadable = await find_unfinished(changer)
     for path in unreadable:

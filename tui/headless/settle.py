@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Self
 
 from backends import folders
 from backends.cluster_api import Cluster
 from backends.errors import BackendError, NotManager, TimedOut, Unreachable
-from backends.model import Changes, Kind, LinkState, Node, Snapshot
+from backends.model import Kind, LinkState, Node, Snapshot
 from backends.quoting import command_line
 from backends.state.fold.inputs import LOCAL_KINDS, SWARM_KINDS
 from tui.headless.plain import SkippedNode, Style
@@ -61,7 +59,7 @@ class Settled:
     """The cluster state that a command-line subcommand has loaded, and the nodes from which it got no data."""
 
     snapshot: Snapshot
-    skipped: tuple[SkippedNode, ...] = field(default=())
+    skipped: tuple[SkippedNode, ...] = ()
 
 
 def settle_progress(snapshot: Snapshot, need: RequiredData) -> SettleProgress:
@@ -176,61 +174,42 @@ class ConnectedCluster:
         return None if self.demo else Path(folders.state(), "journal.jsonl")
 
 
-class ClusterWatch:
-    """Context manager for waiting until a cluster changes."""
+async def wait_for_change(cluster: Cluster, seconds: float | None = None) -> bool:
+    """Waits up to ``seconds`` for the cluster's next change. Returns ``False`` on timeout.
 
-    def __init__(self, cluster: Cluster) -> None:
-        self._cluster = cluster
-        self._changed = asyncio.Event()
-        self._unsubscribe = cluster.subscribe(self._on_change)
+    Earlier changes do not count, so await nothing else between reading the snapshot and this call.
+    """
+    changed = asyncio.Event()
+    unsubscribe = cluster.subscribe(lambda _: changed.set())
+    try:
+        async with asyncio.timeout(seconds):
+            return await changed.wait()
+    except TimeoutError:
+        return False
+    finally:
+        unsubscribe()
 
-    def _on_change(self, _: Changes) -> None:
-        self._changed.set()
 
-    def __enter__(self) -> Self:
-        return self
+async def settle(cluster: Cluster, need: RequiredData, limit: float) -> Settled:
+    """Waits until the cluster data described by ``need`` has loaded.
 
-    def __exit__(self, *_: object) -> None:
-        self._unsubscribe()
-
-    async def wait_for_change(self, seconds: float | None = None) -> bool:
-        """Waits up to ``seconds`` for the cluster's state to change. Returns ``False`` on timeout."""
-        try:
-            async with asyncio.timeout(seconds):
-                await self._changed.wait()
-        except TimeoutError:
-            return False
-        self._changed.clear()
-        return True
-
-    async def debounce(self, seconds: float) -> None:
-        """Sleeps for ``seconds``, so that changes arriving in the meantime can be handled as one batch."""
-        await asyncio.sleep(seconds)
-        self._changed.clear()
-
-    async def settle(self, need: RequiredData, limit: float, clock: Callable[[], float] = time.monotonic) -> Settled:
-        """Waits until the cluster data described by ``need`` has loaded.
-
-        Remote nodes that have not responded after ``limit`` seconds are skipped. Raises ``BackendError`` if the engine
-        that dnet-tui connects to directly is unreachable, times out, or cannot provide the data.
-        """
-        deadline, ssh, expired = clock() + limit, self._cluster.nodes is not None, False
-        while True:
-            self._changed.clear()
-            snapshot = self._cluster.snapshot
-            progress = settle_progress(snapshot, need)
-            if progress.failed is not None:
-                raise progress.failed
-            if progress.complete or expired:
-                break
-            left = deadline - clock()
-            expired = left <= 0 or not await self.wait_for_change(left)
-        if progress.waiting:
-            raise TimedOut(
-                _timeout_message(snapshot, progress, limit),
-                hint=snapshot.link.hint or "Use --timeout SECONDS to wait longer.",
-            )
-        return Settled(snapshot, tuple(skipped_nodes(snapshot, need, progress.pending, limit, ssh=ssh)))
+    Remote nodes that have not responded after ``limit`` seconds are skipped. Raises ``BackendError`` if the engine
+    that dnet-tui connects to directly is unreachable, times out, or cannot provide the data.
+    """
+    deadline, ssh, expired = time.monotonic() + limit, cluster.nodes is not None, False
+    while True:
+        snapshot = cluster.snapshot
+        progress = settle_progress(snapshot, need)
+        if progress.failed is not None:
+            raise progress.failed
+        if progress.complete or expired:
+            break
+        left = deadline - time.monotonic()
+        expired = left <= 0 or not await wait_for_change(cluster, left)
+    if progress.waiting:
+        hint = snapshot.link.hint or "Use --timeout SECONDS to wait longer."
+        raise TimedOut(_timeout_message(snapshot, progress, limit), hint=hint)
+    return Settled(snapshot, tuple(skipped_nodes(snapshot, need, progress.pending, limit, ssh=ssh)))
 
 
 def _timeout_message(snapshot: Snapshot, progress: SettleProgress, limit: float) -> str:

@@ -15,7 +15,7 @@ from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import resolve_name
 from tui.headless.probes import inaccessible_nodes
-from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
+from tui.headless.settle import ConnectedCluster, RequiredData, settle
 from tui.options import UsageError
 from tui.text.clean import clean
 
@@ -37,19 +37,18 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     if isinstance(endpoint, str):
         raise UsageError(endpoint)
     try:
-        with ClusterWatch(cluster) as watch:
-            result = await watch.settle(_NEED, args.timeout)
-            try:
-                source, to = resolve_name(result.snapshot, a, KINDS), target(result.snapshot, *endpoint)
-                resolved = not isinstance(to, str) or not to or is_address(to)
-            except (BackendError, LookupError):
-                resolved = False
-            if not resolved:
-                # Wait for other nodes only now: standalone containers appear only in their own node's list.
-                everywhere = replace(_NEED, kinds=_NEED.kinds | {Kind.CONTAINER}, everywhere=True)
-                cluster.watch(Interest(kinds=everywhere.kinds))
-                result = await watch.settle(everywhere, args.timeout)
-                source, to = resolve_name(result.snapshot, a, KINDS, result.skipped), target(result.snapshot, *endpoint)
+        result = await settle(cluster, _NEED, args.timeout)
+        try:
+            source, to = resolve_name(result.snapshot, a, KINDS), target(result.snapshot, *endpoint)
+            resolved = not isinstance(to, str) or not to or is_address(to)
+        except (BackendError, LookupError):
+            resolved = False
+        if not resolved:
+            # Wait for other nodes only now: standalone containers appear only in their own node's list.
+            everywhere = replace(_NEED, kinds=_NEED.kinds | {Kind.CONTAINER}, everywhere=True)
+            cluster.watch(Interest(kinds=everywhere.kinds))
+            result = await settle(cluster, everywhere, args.timeout)
+            source, to = resolve_name(result.snapshot, a, KINDS, result.skipped), target(result.snapshot, *endpoint)
         report = await trace(cluster, source, to, endpoint[1], endpoint[2])
     except LookupError as error:
         raise UsageError(str(error.args[0])) from None

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
-import queue
 import signal
 import termios
 import threading
@@ -19,6 +18,7 @@ from dataclasses import dataclass
 
 from backends.api import ExecSession
 from backends.errors import BackendError
+from tui.terminal.pipes import ThreadedWriter
 
 #: The detach key ``ctrl+]``, as in telnet.
 DETACH_KEY = b"\x1d"
@@ -26,7 +26,8 @@ DETACH_KEY = b"\x1d"
 _BACK, _ENTER = b"\x1d\x03\x04", b"\r\n"
 #: Bytes that end a command being typed.
 _ENDS = (b"\r", b"\n", b"\x03", b"\x04")
-_INPUT_LIMIT = 65536
+#: Bytes that may be queued in each direction. More output would delay the effect of ctrl+c on a slow terminal.
+_INPUT_LIMIT = _OUTPUT_LIMIT = 65536
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,44 +40,6 @@ class HandoverEnd:
     """Why the connection was lost; empty if it was not lost."""
     typing: bool = False
     """Whether the session ended while the user was typing a line, so that more input may still arrive."""
-
-
-class _Output:
-    """Writes to the terminal in a thread; ``put`` waits while more than a few chunks are pending."""
-
-    def __init__(self, descriptor: int) -> None:
-        self._descriptor = descriptor
-        self._chunks: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
-        self._room = asyncio.Semaphore(8)
-        self._loop = asyncio.get_running_loop()
-        self._done = asyncio.Event()
-        threading.Thread(target=self._run, name="handover-output", daemon=True).start()
-
-    def _run(self) -> None:
-        while (chunk := self._chunks.get()) is not None:
-            view = memoryview(chunk)
-            while view:
-                try:
-                    view = view[os.write(self._descriptor, view) :]
-                except OSError:
-                    break  # the terminal has closed; the input side notices too
-            self._call_on_loop(self._room.release)
-        self._call_on_loop(self._done.set)
-
-    def _call_on_loop(self, call: Callable[[], None]) -> None:
-        with contextlib.suppress(RuntimeError):  # the loop may have been closed meanwhile
-            self._loop.call_soon_threadsafe(call)
-
-    async def put(self, chunk: bytes) -> None:
-        await self._room.acquire()
-        self._chunks.put(chunk)
-
-    async def finish(self) -> None:
-        """Waits until all output is written. Times out, because the user may have paused the terminal with ``^S``."""
-        self._chunks.put(None)
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(2):
-                await self._done.wait()
 
 
 @contextlib.contextmanager
@@ -200,13 +163,14 @@ class _Handover:
                 loop.add_reader(self._source, self._readable)
         return True  # the terminal has closed, so no more input can arrive
 
-    async def _output(self, output: _Output) -> None:
+    async def _output(self, output: ThreadedWriter) -> None:
         while data := await self._session.read():
-            await output.put(data)
+            with contextlib.suppress(OSError):  # the terminal has closed; the input side notices too
+                await output.put(data)
 
     async def run(self) -> HandoverEnd:
         loop = asyncio.get_running_loop()
-        output = _Output(self._sink)
+        output = ThreadedWriter(self._sink, _OUTPUT_LIMIT)
         typing = asyncio.create_task(self._input(), name="handover-input")
         showing = asyncio.create_task(self._output(output), name="handover-show")
         loop.add_reader(self._source, self._readable)
@@ -219,7 +183,9 @@ class _Handover:
             for task in (typing, showing, *self._tasks):
                 task.cancel()
             results = await asyncio.gather(typing, showing, return_exceptions=True)
-            await output.finish()
+            with contextlib.suppress(OSError):  # also a timeout: the user may have paused the terminal with ^S
+                async with asyncio.timeout(2):
+                    await output.finish()
         for result in results:
             if isinstance(result, BackendError):
                 return HandoverEnd(problem=str(result))

@@ -26,6 +26,7 @@ from textual.drivers.linux_driver import LinuxDriver
 
 from tui.terminal.escapes import Escape, Escapes
 from tui.terminal.keyboard import Keyboard
+from tui.terminal.pipes import write_all
 
 if TYPE_CHECKING:
     from textual.app import App
@@ -62,16 +63,10 @@ class _TerminalWriter:
         return len(text)
 
     def flush(self) -> None:
-        view = memoryview("".join(self._pending).encode("utf-8", "replace"))
+        data = "".join(self._pending).encode("utf-8", "replace")
         self._pending.clear()
         try:
-            while view:
-                try:
-                    view = view[os.write(self._descriptor, view) :]
-                except BlockingIOError:
-                    # Another process on this terminal made it non-blocking. Nothing may be dropped: output counts as
-                    # displayed and is not sent again.
-                    select.select([], [self._descriptor], [])
+            write_all(self._descriptor, data)  # nothing may be dropped: it counts as displayed and is not sent again
         except OSError:
             self._dead = True
             self._on_closed()

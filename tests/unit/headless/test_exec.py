@@ -17,9 +17,9 @@ from backends.model import Changes, Container, EngineInfo, Key, Kind, Link, Link
 from backends.model import SwarmMembership as Membership
 from tui.headless import exec
 from tui.headless.arguments import Arguments
-from tui.headless.pipes import ThreadedReader, ThreadedWriter
 from tui.headless.settle import ConnectedCluster
 from tui.options import UsageError
+from tui.terminal.pipes import ThreadedReader, ThreadedWriter
 
 
 @dataclass

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 from dataclasses import replace
-from types import SimpleNamespace
 from typing import Any, cast
 
 from backends.model import Key, Kind, Link, LinkState
+from tests.unit.headless.test_settle import StubCluster
 from tests.unit.state.test_load import swarm
 from tui.headless.arguments import Arguments
 from tui.headless.load import _resolve_targets, wait_for_metrics
@@ -24,12 +25,9 @@ async def test_waits_for_metrics_of_nodes_with_denied_engine() -> None:
     load = swarm().load
     links = {"n2": Link(endpoint="", state=LinkState.DENIED)}
     whole = replace(swarm(), links=links, load={"": load["n1"], "n2": load["n2"]})
-    cluster = SimpleNamespace(snapshot=replace(whole, load={"": load["n1"]}))
-
-    async def change(_: float) -> bool:
-        cluster.snapshot = whole
-        return True
+    cluster = StubCluster(replace(whole, load={"": load["n1"]}))
+    asyncio.get_running_loop().call_soon(cluster.publish, whole)
 
     # WHEN its metrics arrive later THEN they are included, and nothing is missing
-    assert await wait_for_metrics(cast(Any, cluster), cast(Any, SimpleNamespace(wait_for_change=change)), 5.0) == ()
+    assert await wait_for_metrics(cast(Any, cluster), 5.0) == ()
     assert cluster.snapshot is whole

@@ -10,7 +10,7 @@ import pytest
 
 from backends.errors import BackendError, NotManager, TimedOut
 from backends.model import Changes, EngineInfo, Kind, Link, LinkState, Node, Service, Snapshot, SwarmMembership
-from tui.headless.settle import ClusterWatch, RequiredData, settle_progress, skipped_nodes
+from tui.headless.settle import RequiredData, settle, settle_progress, skipped_nodes
 
 NEED = RequiredData(frozenset({Kind.NODE, Kind.CONTAINER}), frozenset({Kind.CONTAINER}), everywhere=True)
 SERVICES = RequiredData(frozenset({Kind.SERVICE, Kind.NODE}), frozenset({Kind.SERVICE}))
@@ -145,21 +145,20 @@ class StubCluster:
 
 async def test_waiting_ends_when_snapshot_is_complete() -> None:
     cluster = StubCluster(loaded(listed_on={}))
-    with ClusterWatch(cluster) as watch:  # type: ignore[arg-type]
-        # GIVEN a pending wait
-        waiting = asyncio.create_task(watch.settle(NEED, 60))
-        await asyncio.sleep(0)
-        # WHEN what was missing comes
-        cluster.publish(loaded())
-        # THEN the wait ends
-        assert (await waiting).snapshot is cluster.snapshot
+    # GIVEN a pending wait
+    waiting = asyncio.create_task(settle(cluster, NEED, 60))  # type: ignore[arg-type]
+    await asyncio.sleep(0)
+    # WHEN what was missing comes
+    cluster.publish(loaded())
+    # THEN the wait ends
+    assert (await waiting).snapshot is cluster.snapshot
     assert cluster.listeners == []
 
 
 async def test_late_nodes_are_skipped() -> None:
     cluster = StubCluster(loaded(links={"n2": link(LinkState.CONNECTING)}))
     # WHEN a node does not respond in time
-    result = await ClusterWatch(cluster).settle(NEED, 0.01)  # type: ignore[arg-type]
+    result = await settle(cluster, NEED, 0.01)  # type: ignore[arg-type]
     # THEN it is reported as skipped
     assert ("w1", "no response within 0.01 s") in [(u.node, u.reason) for u in result.skipped]
 
@@ -174,6 +173,6 @@ async def test_late_nodes_are_skipped() -> None:
 )
 async def test_engine_timeout_is_an_error(snapshot: Snapshot, message: str) -> None:
     with pytest.raises(TimedOut) as late:
-        await ClusterWatch(StubCluster(snapshot)).settle(NEED, 0.01)  # type: ignore[arg-type]
+        await settle(StubCluster(snapshot), NEED, 0.01)  # type: ignore[arg-type]
     assert message in str(late.value)
     assert isinstance(late.value, BackendError)

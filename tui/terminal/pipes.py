@@ -18,11 +18,21 @@ _CHUNK = 64 * 1024
 _READ_AHEAD, _MAX_BUFFERED = 8, 1024 * 1024
 
 
-class ThreadedWriter:
-    """Writes to a file descriptor from a background thread. ``put`` waits while the buffer is full."""
+def write_all(descriptor: int, data: bytes) -> None:
+    """Writes all of ``data``, even if another process has made the descriptor non-blocking. Raises ``OSError``."""
+    view = memoryview(data)
+    while view:
+        try:
+            view = view[os.write(descriptor, view) :]
+        except BlockingIOError:
+            select.select([], [descriptor], [])
 
-    def __init__(self, descriptor: int) -> None:
-        self._descriptor = descriptor
+
+class ThreadedWriter:
+    """Writes to a file descriptor from a background thread. ``put`` waits while ``limit`` bytes are queued."""
+
+    def __init__(self, descriptor: int, limit: int = _MAX_BUFFERED) -> None:
+        self._descriptor, self._limit = descriptor, limit
         self._chunks: list[bytes] = []
         self._waiting = 0
         """Bytes queued but not yet written; only updated in the loop's thread."""
@@ -41,7 +51,7 @@ class ThreadedWriter:
         if self._failed is not None:
             raise self._failed
         self._waiting += len(chunk)
-        if self._waiting >= _MAX_BUFFERED:
+        if self._waiting >= self._limit:
             self._has_space.clear()
         with self._queued:
             self._chunks.append(chunk)
@@ -60,7 +70,7 @@ class ThreadedWriter:
         while chunks := self._next():
             if self._failed is None:
                 try:
-                    self._write(chunks)
+                    write_all(self._descriptor, b"".join(chunks))
                 except OSError as error:
                     self._failed = error
             size = sum(map(len, chunks))
@@ -78,17 +88,9 @@ class ThreadedWriter:
             chunks, self._chunks = self._chunks, []
             return chunks
 
-    def _write(self, chunks: list[bytes]) -> None:
-        view = memoryview(chunks[0] if len(chunks) == 1 else b"".join(chunks))
-        while view:
-            try:
-                view = view[os.write(self._descriptor, view) :]
-            except BlockingIOError:  # another process made it non-blocking
-                select.select([], [self._descriptor], [])
-
     def _wrote(self, size: int) -> None:
         self._waiting -= size
-        if self._waiting < _MAX_BUFFERED:
+        if self._waiting < self._limit:
             self._has_space.set()
 
     def _call_in_loop(self, call: Callable[[], object]) -> None:
