@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import random
 import re
+from collections import Counter
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import replace
@@ -50,19 +51,17 @@ class EngineCluster:
         *,
         clock: Clock | None = None,
         interest: Interest = FIRST_INTEREST,
-        capacity: int = 5000,
         chance: Callable[[], float] = random.random,
         routes: Callable[[Cluster], RouteSource] | None = None,
     ) -> None:
         """Creates a cluster around ``engine``.
 
-        ``capacity`` is the number of Docker events to keep. ``chance`` returns a random number in [0, 1), used to vary
-        retry delays. ``routes`` creates the object that fetches the nodes' IP routing tables; the default is
-        ``RouteCache``.
+        ``chance`` returns a random number in [0, 1), used to vary retry delays. ``routes`` creates the object that
+        fetches the nodes' IP routing tables; the default is ``RouteCache``.
         """
         self._clock = clock or SystemClock()
         self._chance = chance
-        self._store = Store(capacity=capacity)
+        self._store = Store()
         self._interest = interest
         self._primary = Feed(engine, self._store, clock=self._clock, rand=chance)
         self._others: dict[str, Feed] = {}
@@ -150,11 +149,8 @@ class EngineCluster:
     @property
     def request_stats(self) -> RequestStats:
         """Request statistics, summed over all engines."""
-        parts = [feed.request_stats for feed in self._feeds()]
-        by_path: dict[str, int] = {}
-        for part in parts:
-            for path, count in part.by_path.items():
-                by_path[path] = by_path.get(path, 0) + count
+        parts = [feed.engine.request_stats for feed in self._feeds()]
+        by_path = sum((Counter(part.by_path) for part in parts), Counter[str]())
         arriving = sum(p.transfer_seconds for p in parts)
         chunks = sum(p.parts for p in parts)
         return RequestStats(sum(p.requests for p in parts), sum(p.bytes for p in parts), by_path, arriving, chunks)
@@ -331,8 +327,7 @@ class EngineCluster:
             return self._primary.engine
         feed = self._others.get(node_id)
         if feed is None:
-            node = self.snapshot.nodes.get(node_id)
-            name = node.name if node is not None else node_id[:12]
+            name = self.snapshot.node_name(node_id)
             raise Unreachable(
                 f"It is on {name}, whose engine is not connected.",
                 hint=f"Run dnet-tui on {name}, or connect to its engine.",

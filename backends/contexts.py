@@ -7,10 +7,11 @@ name>/meta.json``, ``contexts/tls/<same>/docker``) follows docker/cli ``cli/cont
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 import stat
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import quote, urlsplit
@@ -102,7 +103,6 @@ class ContextEntry(NamedTuple):
     name: str
     url: str = ""
     description: str = ""
-    current: bool = False
     problem: str = ""
 
 
@@ -127,38 +127,18 @@ def resolve(host: str | None, context: str | None, env: Mapping[str, str], home:
 
 def list_contexts(env: Mapping[str, str], home: Path) -> tuple[ContextEntry, ...]:
     """Lists all docker contexts, ``default`` first and the rest by name. Unusable contexts have ``problem`` set."""
-    named = env.get("DOCKER_CONTEXT") or docker_config.load(env, home).context
-    chosen = DEFAULT_CONTEXT if env.get("DOCKER_HOST") or not named else named
-    try:
-        default = ContextEntry(
-            DEFAULT_CONTEXT, _default(env, home).url, "DOCKER_HOST or local engine", chosen == DEFAULT_CONTEXT
-        )
-    except BadAddress as error:
-        default = ContextEntry(DEFAULT_CONTEXT, problem=str(error), current=chosen == DEFAULT_CONTEXT)
     entries = []
-    for folder in _folders(docker_config.folder(env, home) / "contexts" / "meta"):
+    described = {
+        **_stored(docker_config.folder(env, home) / "contexts"),
+        DEFAULT_CONTEXT: "DOCKER_HOST or local engine",
+    }
+    for name in sorted(described, key=lambda name: (name != DEFAULT_CONTEXT, name)):
         try:
-            data = _read_meta(folder / "meta.json")
-        except (OSError, ValueError):
-            continue
-        name = data.get("name")
-        if not isinstance(name, str) or not name or name == DEFAULT_CONTEXT:
-            continue
-        metadata = data.get("metadata")
-        description = metadata.get("Description", "") if isinstance(metadata, dict) else ""
-        try:
-            url, problem = _from_name(name, f"context {name}", env, home).url, ""
+            entries.append(ContextEntry(name, _from_name(name, f"context {name}", env, home).url, described[name]))
         except BadAddress as error:
-            url, problem = "", str(error)
-        entries.append(ContextEntry(name, url, str(description), name == chosen, problem))
-    return (default, *sorted(entries, key=lambda entry: entry.name))
-
-
-def _folders(meta: Path) -> Sequence[Path]:
-    try:
-        return sorted(meta.iterdir())
-    except OSError:
-        return ()
+            description = "" if name == DEFAULT_CONTEXT else described[name]
+            entries.append(ContextEntry(name, "", description, str(error)))
+    return tuple(entries)
 
 
 def parse_host(text: str, origin: str, *, port: int = 2375) -> str:
@@ -238,10 +218,8 @@ def _may_exist(path: Path) -> bool:
     """
     try:
         path.stat()
-    except (FileNotFoundError, NotADirectoryError):
-        return False
-    except OSError:
-        return True
+    except OSError as error:
+        return not isinstance(error, FileNotFoundError | NotADirectoryError)
     return True
 
 
@@ -277,7 +255,7 @@ def _from_name(name: str, origin: str, env: Mapping[str, str], home: Path) -> En
     try:
         data = _read_meta(store / "meta" / digest / "meta.json")
     except FileNotFoundError as error:
-        known = ", ".join(_names(store)) or "default (no others are defined)"
+        known = ", ".join(sorted(_stored(store))) or "default (no others are defined)"
         raise BadAddress(
             f"There is no docker context {name!r}.", hint=f"Known contexts: {known}.", original=str(error)
         ) from error
@@ -291,9 +269,7 @@ def _from_name(name: str, origin: str, env: Mapping[str, str], home: Path) -> En
     skip = docker_config.fields(endpoint).get("skiptlsverify") is True
     folder = store / "tls" / digest / "docker"
     tls = _material(folder, skip_verify=skip) if skip or _may_exist(folder) else None
-    url = parse_host(
-        address, origin, port=443 if tls is not None else 80
-    )  # HTTP defaults: contexts do not add Docker's port
+    url = parse_host(address, origin, port=443 if tls is not None else 80)  # contexts do not add Docker's port
     return EndpointSpec(url, name, tls if url.startswith("tcp://") else None, origin)
 
 
@@ -301,13 +277,14 @@ def _read_meta(path: Path) -> dict[str, object]:
     return docker_config.fields(docker_config.parse_first_json(path.read_bytes()))
 
 
-def _names(store: Path) -> list[str]:
-    names = []
-    for path in store.glob("meta/*/meta.json"):
-        try:
-            name = _read_meta(path).get("name")
-        except (OSError, ValueError):
-            continue
-        if isinstance(name, str):
-            names.append(name)
-    return sorted(names)
+def _stored(store: Path) -> dict[str, str]:
+    """Returns the description of each readable context in docker's context store, by name."""
+    described = {}
+    with contextlib.suppress(OSError):
+        for folder in (store / "meta").iterdir():
+            with contextlib.suppress(OSError, ValueError):
+                data = _read_meta(folder / "meta.json")
+                name, metadata = data.get("name"), data.get("metadata")
+                if isinstance(name, str) and name:
+                    described[name] = str(metadata.get("Description", "")) if isinstance(metadata, dict) else ""
+    return described

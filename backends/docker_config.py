@@ -14,7 +14,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import NoneType
+from typing import TypeVar
 
+_T = TypeVar("_T")
+_TYPE_NAMES: dict[type, str] = {str: "a string", list: "a list", dict: "an object"}
 #: Characters allowed in a header name (RFC 9110, 5.6.2), and those forbidden in a value.
 _NAME = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+\Z")
 _CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
@@ -71,13 +74,13 @@ def load(env: Mapping[str, str], home: Path) -> DockerConfig:
     custom = env.get("DOCKER_CUSTOM_HEADERS")
     return DockerConfig(
         path,
-        context=reader.text("currentContext"),
+        context=reader.get("currentContext", str),
         headers=_sendable(_custom(custom, problems) if custom else reader.texts("HttpHeaders"), problems),
         auths=reader.auths(),
-        store=reader.text("credsStore"),
+        store=reader.get("credsStore", str),
         helpers=reader.texts("credHelpers"),
         proxies=reader.proxies(),
-        prune_filters=reader.strings("pruneFilters"),
+        prune_filters=tuple(text for text in reader.get("pruneFilters", list) if isinstance(text, str)),
         problem=" ".join(problems),
     )
 
@@ -88,29 +91,23 @@ class _ConfigReader:
     def __init__(self, where: str, values: Mapping[str, object], problems: list[str]) -> None:
         self._where, self._values, self._problems = where, values, problems
 
-    def text(self, name: str) -> str:
-        raw = self._values.get(name.lower(), "")
-        if not isinstance(raw, str):
-            self._report_wrong_type(name, "a string")
-            return ""
-        return raw
+    def get(self, name: str, kind: type[_T]) -> _T:
+        """Returns a setting of the type ``kind``, or else that type's empty value."""
+        value = self._values.get(name.lower(), kind())
+        if isinstance(value, kind):
+            return value
+        self._report_wrong_type(name, _TYPE_NAMES[kind])
+        return kind()
 
     def texts(self, name: str) -> dict[str, str]:
-        entries = self._objects(name)
+        entries = self.get(name, dict)
         for odd in [key for key, inner in entries.items() if not isinstance(inner, (str, NoneType))]:
             self._report_wrong_type(f"{odd} of {name}", "a string")
         return {key: inner for key, inner in entries.items() if isinstance(inner, str)}
 
-    def strings(self, name: str) -> tuple[str, ...]:
-        values = self._values.get(name.lower(), [])
-        if not isinstance(values, list):
-            self._report_wrong_type(name, "a list")
-            return ()
-        return tuple(text for text in values if isinstance(text, str))
-
     def proxies(self) -> dict[str, str]:
         try:
-            settings = fields(self._objects("proxies").get("default") or {})
+            settings = fields(self.get("proxies", dict).get("default") or {})
         except ValueError:
             settings = {}
         variables = {
@@ -120,7 +117,7 @@ class _ConfigReader:
 
     def auths(self) -> dict[str, dict[str, str]]:
         by_registry = {}
-        for registry, entry in self._objects("auths").items():
+        for registry, entry in self.get("auths", dict).items():
             try:
                 entry_fields = fields(entry)
                 by_registry[registry] = {
@@ -132,13 +129,6 @@ class _ConfigReader:
                 by_registry[registry] = {"damaged": "yes"}
                 self._report_wrong_type(f"auths entry {registry}", "a username and password")
         return by_registry
-
-    def _objects(self, name: str) -> dict[str, object]:
-        raw = self._values.get(name.lower(), {})
-        if not isinstance(raw, dict):
-            self._report_wrong_type(name, "an object")
-            return {}
-        return raw
 
     def _report_wrong_type(self, name: str, expected: str) -> None:
         self._problems.append(f"In {self._where}, {name} is not {expected} and is ignored.")

@@ -25,19 +25,14 @@ class Chunked:
 
     def __init__(self) -> None:
         self._rest = b""
-        self._left = 0
-        """Bytes remaining in the current chunk, including its trailing CRLF."""
+        self.left = 0
+        """Bytes remaining in the current chunk, including its trailing CRLF; 0 between chunks."""
         self.ended = False
         """True after the final chunk: the sender ended the stream cleanly."""
         self.ends: list[int] = []
         """Offsets at which HTTP chunks end in the bytes last returned by ``feed``. The engine sends each log message as
         one chunk.
         """
-
-    @property
-    def left(self) -> int:
-        """Bytes remaining in the current chunk; 0 between chunks."""
-        return self._left
 
     def feed(self, data: bytes) -> bytes:
         """Decodes the next piece of a chunked HTTP body, and returns its content without the chunk framing.
@@ -52,15 +47,15 @@ class Chunked:
             self._rest = b""
         size = len(data)
         while position < size and not self.ended:
-            if self._left:
-                stop = min(position + self._left, size)
-                body_end = min(stop, position + max(self._left - 2, 0))
+            if self.left:
+                stop = min(position + self.left, size)
+                body_end = min(stop, position + max(self.left - 2, 0))
                 if body_end > position:
                     parts.append(data[position:body_end])
                     body_size += body_end - position
-                self._left -= stop - position
+                self.left -= stop - position
                 position = stop
-                if not self._left:
+                if not self.left:
                     ends.append(body_size)
                 continue
             end = data.find(b"\r\n", position)
@@ -79,7 +74,7 @@ class Chunked:
             if length == 0:
                 self.ended = True
             else:
-                self._left = length + 2
+                self.left = length + 2
         self.ends = ends
         return b"".join(parts)
 

@@ -92,14 +92,14 @@ class SdkEngine:
         clock: Callable[[], float] = time.time,
         timeouts: Timeouts | None = None,
     ) -> None:
-        self._link, self._prefetch, self._clock = link, prefetch, clock
+        self.link, self._prefetch, self._clock = link, prefetch, clock
         self._timeouts = timeouts or Timeouts()
         self._counter = Counter()
         self._writes = CallPool(excluded_time=lambda: self._counter.arriving)
         self._helpers = CallPool(_MAX_HELPERS, excluded_time=lambda: self._counter.arriving)
         self._http: HttpClient | None = None
         self._sdk_loaded = False
-        self._api_version = ""
+        self.api_version = ""
         self._version_body = b""
         self._node_id: str | None = None
         self._readers: set[Reader[Any]] = set()
@@ -108,15 +108,7 @@ class SdkEngine:
 
     @property
     def endpoint(self) -> str:
-        return self._link.endpoint
-
-    @property
-    def link(self) -> NodeLink:
-        return self._link
-
-    @property
-    def api_version(self) -> str:
-        return self._api_version
+        return self.link.endpoint
 
     @property
     def http(self) -> HttpClient:
@@ -127,7 +119,7 @@ class SdkEngine:
 
     @property
     def shared(self) -> SharedConnection | None:
-        return self._link.shared
+        return self.link.shared
 
     @property
     def request_stats(self) -> RequestStats:
@@ -138,7 +130,7 @@ class SdkEngine:
 
     async def accepts_connections(self) -> bool:
         try:
-            with contextlib.closing(HttpClient(self._link, self.http.defaults, self._counter)) as fresh:
+            with contextlib.closing(HttpClient(self.link, self.http.defaults, self._counter)) as fresh:
                 await fresh.request("GET", self._target("/_ping"), self._timeouts.read)
         except BackendError:
             return False
@@ -147,15 +139,15 @@ class SdkEngine:
     async def connect(self) -> None:
         """Opens or reopens the link and negotiates the API version. Raises ``Unreachable`` and similar errors."""
         self._raise_if_closed()
-        await self._link.open()
+        await self.link.open()
         self._raise_if_closed()
         previous = self._http
         defaults = defaults_for(self.endpoint) if previous is None else previous.defaults
-        self._http = HttpClient(self._link, defaults, self._counter)
+        self._http = HttpClient(self.link, defaults, self._counter)
         if previous is not None:
             previous.close()
         body = await self._fetch(listings.VERSION, self._timeouts.read, bytes, prefix=False)
-        self._api_version, self._version_body = api_version(body), body
+        self.api_version, self._version_body = api_version(body), body
 
     async def info(self) -> EngineInfo:
         """Fetches ``GET /info``. The engine version in the result comes from the last ``connect``."""
@@ -191,11 +183,8 @@ class SdkEngine:
 
     async def network(self, network_id: str) -> Network:
         node_id = await self._node()
-
-        def parse(body: bytes) -> Network:
-            return decode.network(body, node_id)
-
-        return await self._fetch(f"/networks/{paths.segment(network_id)}", self._timeouts.read, parse)
+        path = f"/networks/{paths.segment(network_id)}"
+        return await self._fetch(path, self._timeouts.read, partial(decode.network, node_id=node_id))
 
     async def call(
         self,
@@ -245,14 +234,8 @@ class SdkEngine:
 
         params = {} if since is None else {"since": f"{since:.9f}"}
         parser = EventParser(await self._node(), self._clock)
-        async with self._stream(
-            await self._open("/events", params, self._timeouts.header("events")),
-            parser,
-            lambda events, _: events,
-            EVENT_CAPACITY,
-            what="events",
-            endless=True,
-        ) as batches:
+        response = await self._open("/events", params, min(self._timeouts.events, self._timeouts.stream))
+        async with self._stream("events", response, parser, lambda events, _: events, EVENT_CAPACITY) as batches:
             yield batches
 
     @contextlib.asynccontextmanager
@@ -270,13 +253,8 @@ class SdkEngine:
         def batch(lines: Sequence[LogLine], skipped: int) -> LogBatch:
             return LogBatch(tuple(lines), skipped)
 
-        async with self._stream(
-            await self._open(paths.logs(key), params, self._timeouts.header("log")),
-            parser,
-            batch,
-            LOG_CAPACITY,
-            what="log",
-        ) as batches:
+        response = await self._open(paths.logs(key), params, self._timeouts.stream)
+        async with self._stream("log", response, parser, batch, LOG_CAPACITY) as batches:
             yield batches
 
     @contextlib.asynccontextmanager
@@ -287,14 +265,11 @@ class SdkEngine:
         from backends.engine.streams import STATS_CAPACITY, SampleParser
 
         path = f"/containers/{paths.segment(container_id)}/stats"
+        response = await self._open(path, {"stream": "1"}, self._timeouts.stream)
         async with self._stream(
-            await self._open(path, {"stream": "1"}, self._timeouts.header("statistics")),
-            SampleParser(),
-            lambda samples, _: samples[-1],
-            STATS_CAPACITY,
-            what="statistics",
-        ) as batches:
-            yield batches
+            "statistics", response, SampleParser(), lambda got, _: got[-1], STATS_CAPACITY
+        ) as newest:
+            yield newest
 
     @contextlib.asynccontextmanager
     async def progress(
@@ -310,9 +285,8 @@ class SdkEngine:
                     raise responses.status_error(500, str(message or line.get("error") or error))
             return lines
 
-        async with self._stream(
-            await self._open_with_sdk(path, headers), SampleParser(), raise_on_error, LOG_CAPACITY, what="progress"
-        ) as batches:
+        response = await self._open_with_sdk(path, headers)
+        async with self._stream("progress", response, SampleParser(), raise_on_error, LOG_CAPACITY) as batches:
             yield batches
 
     async def exec(self, container_id: str, request: ExecRequest) -> HijackedExec:
@@ -363,14 +337,14 @@ class SdkEngine:
             self._http = None
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(2.0):
-                await self._link.close()
+                await self.link.close()
 
     def _raise_if_closed(self) -> None:
         if self._closed:
             raise Disconnected("The connection to the engine has been closed.")
 
     def _target(self, path: str, params: Mapping[str, str] | None = None) -> str:
-        return paths.target(path, self._api_version, params)
+        return paths.target(path, self.api_version, params)
 
     async def _node(self) -> str:
         """Returns the engine's swarm node ID, fetching ``/info`` on first use; empty outside a swarm."""
@@ -386,7 +360,8 @@ class SdkEngine:
 
         The two times let the caller work out how far off the engine's clock is.
         """
-        if (prefetched := self._own_prefetch) is not None and prefetched.has(path):
+        prefetched = self._prefetch
+        if prefetched is not None and prefetched.socket_path == self.link.socket_path and prefetched.has(path):
             small, cached = prefetched.take_small(path), prefetched.decoded.pop(path, None)
             body = small if small is not None else await self._helpers.run(partial(prefetched.take, path), limit, path)
             if body is not None:
@@ -398,11 +373,6 @@ class SdkEngine:
         sent = self._clock()
         response = await self._send("GET", self._target(path) if prefix else path, limit)
         return await self._decode(response, lambda _: parse(response.body, response.headers.get("date", ""), sent))
-
-    @property
-    def _own_prefetch(self) -> Prefetch | None:
-        prefetch = self._prefetch
-        return prefetch if prefetch is not None and prefetch.socket_path == self._link.socket_path else None
 
     async def _wait_for_first_paint(self) -> None:
         if (prefetch := self._prefetch) is not None and not prefetch.shown.is_set():
@@ -450,7 +420,7 @@ class SdkEngine:
             return EngineResponse(opened[0].parser.status, b"", opened[0].parser.headers)
 
         try:
-            target, limit = self._target(path), self._timeouts.header("progress")
+            target, limit = self._target(path), self._timeouts.progress
             await self._through_sdk("POST", target, limit, headers, None, send, interrupt=True)
         except BaseException:
             for response in opened:
@@ -482,7 +452,7 @@ class SdkEngine:
         calls, request = LoopCalls(), sdk.SdkRequest(method, target, headers or {}, body)
 
         def perform(left: float) -> EngineResponse:
-            return sdk.perform(request, self._api_version, lambda built: calls.run(lambda: send(built, left)))
+            return sdk.perform(request, self.api_version, lambda built: calls.run(lambda: send(built, left)))
 
         try:
             threads = self._helpers if interrupt else self._writes
@@ -492,21 +462,15 @@ class SdkEngine:
 
     @contextlib.asynccontextmanager
     async def _stream(
-        self,
-        response: OpenResponse,
-        parser: Parser[_T],
-        shape: _Shape[_T, _B],
-        capacity: int,
-        *,
-        what: str,
-        endless: bool = False,
+        self, what: str, response: OpenResponse, parser: Parser[_T], shape: _Shape[_T, _B], capacity: int
     ) -> AsyncIterator[AsyncIterator[_B]]:
         """Yields an iterator over batches of the items in a streaming response, and closes the response afterwards.
 
-        An ``endless`` stream, such as ``/events``, never drops items, and its end counts as a lost connection.
+        ``what`` names the stream in errors. That of ``events`` never drops items, and its end is a lost connection.
         """
         from backends.engine.streams import Batches, Channel, Reader
 
+        endless = what == "events"
         channel: Channel[_T] = Channel(capacity, dropping=not endless)
         reader = Reader(
             response, parser, channel, what=what, endless=endless, count=self._counter.received, threads=self._helpers

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 import time
 from types import MappingProxyType
 
@@ -14,11 +13,9 @@ _MIN_RATE = 1000.0
 
 
 class Counter:
-    """Thread-safe counter of requests, response bytes and transfer time."""
+    """Counter of requests, response bytes and transfer time. Update it only on the event loop."""
 
     def __init__(self) -> None:
-        self._lock = threading.Lock()
-        self._requests = 0
         self._bytes = 0
         self._by_path: dict[str, int] = {}
         self._arriving = self._arrived = 0.0
@@ -30,14 +27,11 @@ class Counter:
         For methods other than GET, the endpoint is prefixed with the method, as in ``POST /services/create``.
         """
         name = path_template(path) if method == "GET" else f"{method} {path_template(path)}"
-        with self._lock:
-            self._requests += 1
-            self._by_path[name] = self._by_path.get(name, 0) + 1
+        self._by_path[name] = self._by_path.get(name, 0) + 1
 
     def received(self, size: int) -> None:
         """Adds ``size`` to the count of response body bytes."""
-        with self._lock:
-            self._bytes += size
+        self._bytes += size
 
     def arrived(self, since: float, size: int) -> None:
         """Extends request timeouts by the time just spent downloading ``size`` bytes.
@@ -56,9 +50,8 @@ class Counter:
 
     def _add_transfer_time(self, since: float, max_seconds: float) -> None:
         now = time.monotonic()
-        with self._lock:
-            self._arriving += min(max(0.0, now - max(since, self._arrived)), max_seconds)
-            self._arrived = now
+        self._arriving += min(max(0.0, now - max(since, self._arrived)), max_seconds)
+        self._arrived = now
 
     @property
     def arriving(self) -> float:
@@ -70,7 +63,5 @@ class Counter:
 
     @property
     def request_stats(self) -> RequestStats:
-        with self._lock:
-            return RequestStats(
-                self._requests, self._bytes, MappingProxyType(dict(self._by_path)), self._arriving, self._parts
-            )
+        by_path = MappingProxyType(dict(self._by_path))
+        return RequestStats(sum(by_path.values()), self._bytes, by_path, self._arriving, self._parts)

@@ -20,6 +20,7 @@ from backends.engine.chunks import STDOUT, Frames
 from backends.engine.http import HttpClient, OpenResponse
 from backends.engine.paths import segment, target
 from backends.errors import ApiError, BackendError, Disconnected, NotFound, TimedOut
+from backends.versions import is_older
 
 #: Bytes that one read returns at most from a local engine.
 CHUNK = 256 * 1024
@@ -48,6 +49,8 @@ _PRESERVED_ENV = re.compile(r"(?!PS\d=|IFS=|BASH|SHELLOPTS=)[A-Za-z_]\w*=", re.A
 #: Detach sequence that is never typed (NUL). The engine holds back the first key of the sequence until the next key
 #: arrives, and its default starts with ctrl-p, the shell's key for the previous command.
 _DETACH_KEYS = "ctrl-@,ctrl-],ctrl-@,ctrl-]"
+#: First API version that accepts the terminal size when an exec starts. With older ones, it is resized afterwards.
+_CONSOLE_SIZE_API = (1, 42)
 _START_LIMIT = 15.0
 _PROBE_LIMIT = 10.0
 _PROBE_TIMED_OUT = "The container did not respond while dnet-tui was looking for a shell in it."
@@ -88,14 +91,9 @@ class HijackedExec:
     """
 
     def __init__(
-        self,
-        engine: Caller,
-        exec_id: str,
-        command: tuple[str, ...],
-        tty: bool,
-        response: OpenResponse,
+        self, engine: Caller, exec_id: str, command: tuple[str, ...], tty: bool, response: OpenResponse
     ) -> None:
-        self._engine, self._id, self._command, self._tty = engine, exec_id, command, tty
+        self._engine, self.exec_id, self.command, self._tty = engine, exec_id, command, tty
         self._response, self._stream = response, response.stream
         self._frames = None if tty else Frames()
         self._pieces: deque[tuple[str, bytes]] = deque()
@@ -103,14 +101,6 @@ class HijackedExec:
         self._code: int | None = None
         self._closed = False
         self._listeners: list[Callable[[], Awaitable[None] | None]] = []
-
-    @property
-    def command(self) -> tuple[str, ...]:
-        return self._command
-
-    @property
-    def exec_id(self) -> str:
-        return self._id
 
     def on_close(self, listener: Callable[[], Awaitable[None] | None]) -> None:
         self._listeners.append(listener)
@@ -131,8 +121,8 @@ class HijackedExec:
         except OSError:
             return False
         line, _, self._response.rest = output.partition(b"\n")
-        self._command = (line.decode("utf-8", "replace").strip().rpartition("/")[2],)
-        return self._command[0] in SHELLS
+        self.command = (line.decode("utf-8", "replace").strip().rpartition("/")[2],)
+        return self.command[0] in SHELLS
 
     async def read(self) -> bytes:
         """Returns the next bytes of output; ``b""`` at the end. Raises ``BadResponse`` for a garbled stream."""
@@ -180,7 +170,7 @@ class HijackedExec:
         for pause in _RESIZE_DELAYS:
             try:
                 await self._engine.request(
-                    "POST", f"/exec/{self._id}/resize?h={rows}&w={columns}", timeout=_START_LIMIT
+                    "POST", f"/exec/{self.exec_id}/resize?h={rows}&w={columns}", timeout=_START_LIMIT
                 )
                 return
             except ApiError:
@@ -250,7 +240,7 @@ class HijackedExec:
 
     async def _state(self) -> dict[str, Json]:
         try:
-            state = await self._engine.request("GET", f"/exec/{self._id}/json")
+            state = await self._engine.request("GET", f"/exec/{self.exec_id}/json")
         except NotFound as error:
             raise ContainerGone(
                 "The container no longer exists; the command ended with it.", original=error.original
@@ -282,7 +272,7 @@ class AttachedContainer(HijackedExec):
 
     async def _remove(self) -> None:
         with contextlib.suppress(BackendError):
-            await self._engine.request("DELETE", f"/containers/{segment(self._id)}?force=1")
+            await self._engine.request("DELETE", f"/containers/{segment(self.exec_id)}?force=1")
 
 
 async def attach(engine: Caller, container_id: str) -> AttachedContainer:
@@ -308,7 +298,7 @@ async def start(engine: Caller, container_id: str, request: ExecRequest) -> Hija
     if session is None:
         command = request.command or (await find_shell(engine, container_id, user=request.user),)
         session = await _start(engine, container_id, request, command)
-    if request.tty and not _has_console_size(engine.api_version):
+    if request.tty and is_older(engine.api_version, _CONSOLE_SIZE_API):
         await session.resize(*request.size)
     return session
 
@@ -397,16 +387,12 @@ async def _start(engine: Caller, container_id: str, request: ExecRequest, comman
         "Cmd": list(command),
         "Privileged": request.privileged,
     }
-    if request.tty:
-        spec["DetachKeys"] = _DETACH_KEYS
-    if request.user:
-        spec["User"] = request.user
-    if request.workdir:
-        spec["WorkingDir"] = request.workdir
-    if request.env:
-        spec["Env"] = list(request.env)
+    detach_keys = _DETACH_KEYS if request.tty else ""
+    optional: dict[str, Json]
+    optional = {"DetachKeys": detach_keys, "User": request.user, "WorkingDir": request.workdir, "Env": [*request.env]}
+    spec |= {name: value for name, value in optional.items() if value}
     start_spec: dict[str, Json] = {"Detach": False, "Tty": request.tty}
-    if sized and _has_console_size(engine.api_version):
+    if sized and not is_older(engine.api_version, _CONSOLE_SIZE_API):
         spec["ConsoleSize"] = start_spec["ConsoleSize"] = [rows, columns]
     created = await engine.request("POST", f"/containers/{segment(container_id)}/exec", body=spec)
     exec_id = created.get("Id") if isinstance(created, dict) else None
@@ -414,12 +400,3 @@ async def _start(engine: Caller, container_id: str, request: ExecRequest, comman
         raise Disconnected("The engine did not create an exec instance.", original=str(created)[:400])
     response = await hijack(engine, f"/exec/{segment(exec_id)}/start", msgspec.json.encode(start_spec))
     return HijackedExec(engine, exec_id, command, request.tty, response)
-
-
-def _has_console_size(version: str) -> bool:
-    """Whether an API version accepts the terminal size when an exec starts.
-
-    ``ConsoleSize`` needs API 1.42; with older engines, the terminal is resized afterwards.
-    """
-    major, _, minor = version.partition(".")
-    return (int(major), int(minor)) >= (1, 42)

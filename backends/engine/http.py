@@ -14,7 +14,6 @@ from collections.abc import AsyncIterator, Mapping
 from backends.api import EngineStream, NodeLink, StreamUse
 from backends.engine.chunks import ResponseParser
 from backends.engine.counter import Counter
-from backends.engine.limits import Deadline
 from backends.engine.paths import request_name, stream_use
 from backends.engine.request_defaults import RequestDefaults
 from backends.engine.responses import (
@@ -26,6 +25,7 @@ from backends.engine.responses import (
     timeout_error,
 )
 from backends.errors import BadResponse, Disconnected
+from backends.state.feed.clock import SystemClock, clock_timeout
 
 #: Maximum concurrent ``GET`` requests per engine, not counting streams. Writes do not queue behind them.
 _MAX_READS = 4
@@ -156,24 +156,9 @@ class HttpClient:
     @contextlib.asynccontextmanager
     async def _timeout(self, what: str, limit: float) -> AsyncIterator[None]:
         """Limits a request to ``limit`` seconds, and converts its errors to ``BackendError``."""
-        loop, deadline = asyncio.get_running_loop(), Deadline(limit, lambda: self._counter.arriving)
-
-        timer: asyncio.TimerHandle
-
-        def check() -> None:
-            nonlocal timer
-            if (left := deadline.left) > 0:
-                timer = loop.call_later(left, check)
-            else:
-                timeout.reschedule(0)
-
         try:
-            async with asyncio.timeout(None) as timeout:
-                timer = loop.call_later(limit, check)
-                try:
-                    yield
-                finally:
-                    timer.cancel()
+            async with clock_timeout(SystemClock(), limit, lambda: self._counter.arriving):
+                yield
         except TimeoutError as error:
             raise timeout_error(what, limit, error) from error
         except (OSError, ValueError, zlib.error) as error:

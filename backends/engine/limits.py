@@ -26,15 +26,6 @@ class Timeouts(Struct, frozen=True):
     progress: float = 120.0
     """Timeout for a pull's headers, which the engine sends once the registry has responded."""
 
-    def header(self, what: str) -> float:
-        """Returns how many seconds to wait for the HTTP headers of a streaming response.
-
-        ``what`` names the stream: ``events``, ``log``, ``statistics``, or ``progress`` for an image pull.
-        """
-        if what == "progress":
-            return self.progress
-        return min(self.events, self.stream) if what == "events" else self.stream
-
 
 class Deadline:
     """A timeout that does not count certain periods, such as time spent receiving data.

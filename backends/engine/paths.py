@@ -7,14 +7,13 @@ from collections.abc import Mapping
 from urllib.parse import quote, urlencode
 
 from backends.api import LogOptions, StreamUse
-from backends.engine.listings import INFO as INFO
-from backends.engine.listings import LISTINGS as LISTINGS
-from backends.engine.listings import SWARM as SWARM
-from backends.engine.listings import VERSION as VERSION
+from backends.engine.listings import INFO, LISTINGS, SWARM
 from backends.errors import Unsupported
 from backends.model.base import Key, Kind
 
 _INSPECTIONS = {
+    Kind.SWARM: SWARM,
+    Kind.ENGINE: INFO,
     Kind.NODE: "/nodes/{}",
     Kind.SERVICE: "/services/{}?insertDefaults=false",
     Kind.TASK: "/tasks/{}",
@@ -93,10 +92,6 @@ def inspection(key: Key) -> str:
     """Returns the path and query for inspecting an object. Raises ``Unsupported`` for stacks, which exist only as
     labels on other objects.
     """
-    if key.kind is Kind.SWARM:
-        return SWARM
-    if key.kind is Kind.ENGINE:
-        return INFO
     if key.kind not in _INSPECTIONS:
         raise Unsupported(f"The engine cannot inspect a {key.kind.value}: it exists only as labels on other objects.")
     # An image's name may contain slashes, which its route accepts unquoted.

@@ -10,10 +10,12 @@ import asyncio
 import threading
 from collections import deque
 from collections.abc import Callable
-from typing import Any, TypeVar
+from concurrent.futures import Future
+from functools import partial
+from typing import TypeVar
 
 from backends.engine.limits import Deadline
-from backends.engine.threads import THREAD_POOL, ThreadPool
+from backends.engine.threads import THREAD_POOL, ThreadPool, Work
 from backends.errors import Disconnected, TimedOut
 
 _T = TypeVar("_T")
@@ -21,19 +23,6 @@ _T = TypeVar("_T")
 _GRACE = 0.5
 #: Timeout for work that does not wait for an engine, and is slow only on an overloaded machine.
 _COMPUTE_TIMEOUT = 600.0
-
-
-class _Job:
-    __slots__ = ("deadline", "function", "future", "loop")
-
-    def __init__(
-        self,
-        function: Callable[[float], Any],
-        deadline: Deadline,
-        loop: asyncio.AbstractEventLoop,
-        future: asyncio.Future[Any],
-    ) -> None:
-        self.function, self.deadline, self.loop, self.future = function, deadline, loop, future
 
 
 class CallPool:
@@ -47,7 +36,7 @@ class CallPool:
         Timeouts pause while a response downloads. ``excluded_time()`` returns the total seconds paused so far.
         """
         self._size, self._threads, self._excluded_time = size, threads, excluded_time
-        self._jobs: deque[_Job] = deque()
+        self._jobs: deque[Work] = deque()
         self._lock = threading.Lock()
         self._working = 0
         self._closed = False
@@ -62,12 +51,11 @@ class CallPool:
         """
         if self._closed:
             raise Disconnected("The connection to the engine has been closed.")
-        loop = asyncio.get_running_loop()
-        future: asyncio.Future[_T] = loop.create_future()
-        future.add_done_callback(_retrieve_exception)
+        job: Future[_T] = Future()
+        future = asyncio.wrap_future(job)
         deadline = Deadline(limit, self._excluded_time)
         with self._lock:
-            self._jobs.append(_Job(function, deadline, loop, future))
+            self._jobs.append(partial(_run_job, job, function, deadline))
             needs_worker = self._working < self._size
             self._working += needs_worker
         if needs_worker:
@@ -78,6 +66,7 @@ class CallPool:
             if future.done():
                 return future.result()
         finally:
+            job.cancel()  # at once, so that a queued call never starts
             future.cancel()
         raise TimedOut(f"The engine did not respond to {what} within {limit:.3g} s.")
 
@@ -92,11 +81,10 @@ class CallPool:
     def _work(self) -> None:
         """Runs queued calls on the current worker thread until the queue is empty."""
         while (job := self._next()) is not None:
-            if not job.future.cancelled():
-                _run_job(job)
+            job()
             del job  # do not keep a response alive until the next job
 
-    def _next(self) -> _Job | None:
+    def _next(self) -> Work | None:
         with self._lock:
             if self._jobs:
                 return self._jobs.popleft()
@@ -104,32 +92,12 @@ class CallPool:
             return None
 
 
-def _retrieve_exception(future: asyncio.Future[Any]) -> None:
-    if not future.cancelled():
-        future.exception()  # avoids "exception was never retrieved" for an abandoned call
-
-
-def _run_job(job: _Job) -> None:
+def _run_job(job: Future[_T], function: Callable[[float], _T], deadline: Deadline) -> None:
+    if not job.set_running_or_notify_cancel():
+        return
     try:
-        if (left := job.deadline.left) <= 0:
+        if (left := deadline.left) <= 0:
             raise TimedOut("The engine is busy with other requests.")
-        result = job.function(left)
+        job.set_result(function(left))
     except BaseException as error:
-        _settle(job, None, error)
-    else:
-        _settle(job, result, None)
-
-
-def _settle(job: _Job, result: object, error: BaseException | None) -> None:
-    def settle() -> None:
-        if job.future.done():
-            return
-        if error is None:
-            job.future.set_result(result)
-        else:
-            job.future.set_exception(error)
-
-    try:
-        job.loop.call_soon_threadsafe(settle)
-    except RuntimeError:
-        pass  # the event loop is already closed
+        job.set_exception(error)

@@ -88,11 +88,6 @@ class Prefetch:
             return None
         return self.take(path, 0.0)
 
-    def wait(self, path: str, timeout: float) -> bool:
-        """Blocks for up to ``timeout`` seconds; returns whether the request for ``path`` has completed or failed."""
-        response = self._responses.get(path)
-        return response is None or response.done.wait(timeout)
-
     def take(self, path: str, timeout: float) -> bytes | None:
         """Waits up to ``timeout`` seconds for the prefetched response to ``path``, and returns its body.
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -46,30 +46,23 @@ def timeout_error(what: str, limit: float, error: Exception) -> TimedOut:
     )
 
 
+#: Decoder of each kind's listing, given (body, node ID, current time).
+_LISTINGS: dict[Kind, Callable[[bytes, str, float], Sequence[Value]]] = {
+    Kind.NODE: lambda body, *_: decode.nodes(body),
+    Kind.SERVICE: lambda body, *_: decode.services(body),
+    Kind.TASK: lambda body, *_: decode.tasks(body),
+    Kind.CONTAINER: decode.containers,
+    Kind.NETWORK: lambda body, node_id, _: decode.networks(body, node_id),
+    Kind.VOLUME: lambda body, node_id, _: decode.volumes(body, node_id),
+    Kind.IMAGE: lambda body, node_id, _: decode.images(body, node_id),
+    Kind.CONFIG: lambda body, *_: decode.configs(body),
+    Kind.SECRET: lambda body, *_: decode.secrets(body),
+}
+
+
 def decode_listing(kind: Kind, body: bytes, node_id: str, now: float) -> Sequence[Value]:
-    """Decodes the response to a list request, such as ``GET /services``, into model objects. Raises ``BadResponse``,
-    and ``Unsupported`` for kinds that engines do not list.
-    """
-    match kind:
-        case Kind.NODE:
-            return decode.nodes(body)
-        case Kind.SERVICE:
-            return decode.services(body)
-        case Kind.TASK:
-            return decode.tasks(body)
-        case Kind.CONTAINER:
-            return decode.containers(body, node_id, now)
-        case Kind.NETWORK:
-            return decode.networks(body, node_id)
-        case Kind.VOLUME:
-            return decode.volumes(body, node_id)
-        case Kind.IMAGE:
-            return decode.images(body, node_id)
-        case Kind.CONFIG:
-            return decode.configs(body)
-        case Kind.SECRET:
-            return decode.secrets(body)
-    raise Unsupported(f"The engine cannot list objects of kind {kind.value}.")
+    """Decodes the response to a list request, such as ``GET /services``. Raises ``BadResponse``."""
+    return _LISTINGS[kind](body, node_id, now)
 
 
 def plain_json(body: bytes) -> Json:
@@ -101,7 +94,51 @@ def json_or_text(response: EngineResponse) -> Json:
 
 #: Prefix that gRPC adds to swarmkit's messages.
 _RPC = re.compile(r"\brpc error: code = (\w+) desc = ")
-_NO_LEADER = ("does not have a leader", "lost leader status", "no elected cluster leader", "raft: no leader")
+#: Errors that get our own words: (pattern of the lower-case message, status if it matters, class, message, hint).
+_REWORDED: tuple[tuple[str, int | None, type[ApiError], str, str], ...] = (
+    (
+        "does not have a leader|lost leader status|no elected cluster leader|raft: no leader",
+        None,
+        NoQuorum,
+        "The swarm has no leader: too few managers are reachable for a quorum.",
+        "Restore managers until more than half are reachable; running tasks keep running.",
+    ),
+    (
+        "needs to be unlocked|swarm is encrypted",
+        503,
+        NotManager,
+        "This manager's swarm state is locked.",
+        "Unlock it with: docker swarm unlock",
+    ),
+    (
+        "not a swarm manager.{0,200}worker nodes",
+        503,
+        NotManager,
+        "This node is a worker: only a manager can show or change the swarm.",
+        "Start dnet-tui on a manager, or promote this node from one.",
+    ),
+    (
+        "not a swarm manager",
+        503,
+        NotManager,
+        "This engine is not part of a swarm.",
+        "Start one with docker swarm init, or join one with docker swarm join.",
+    ),
+    (
+        "update out of sequence",
+        None,
+        Conflict,
+        "It was changed by someone else in the meantime.",
+        "Reload it and repeat the change.",
+    ),
+)
+_HINTS = {
+    "does not support reading": (
+        "The log driver stores nothing locally. To read logs here, use the json-file, local or journald driver."
+    ),
+    "is not running": "Start the container first.",
+    "is paused": "Unpause the container first.",
+}
 
 
 def error_message(body: bytes) -> str:
@@ -109,7 +146,7 @@ def error_message(body: bytes) -> str:
     try:
         decoded = msgspec.json.decode(body)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-        return body[:4000].decode("utf-8", "replace").strip()
+        decoded = None
     if isinstance(decoded, dict) and isinstance(decoded.get("message"), str):
         return str(decoded["message"]).strip()
     return body[:4000].decode("utf-8", "replace").strip()
@@ -118,62 +155,15 @@ def error_message(body: bytes) -> str:
 def status_error(status: int, message: str) -> BackendError:
     """Returns the error for an HTTP status of 300 or more and the engine's message."""
     text = message.lower()
-    if any(phrase in text for phrase in _NO_LEADER):
-        return NoQuorum(
-            "The swarm has no leader: too few managers are reachable for a quorum.",
-            status=status,
-            hint="Restore managers until more than half are reachable; running tasks keep running.",
-            original=message,
-        )
-    if status == 503 and (manager := _not_a_manager(text, status, message)) is not None:
-        return manager
-    if "update out of sequence" in text:
-        return Conflict(
-            "It was changed by someone else in the meantime.",
-            status=status,
-            hint="Reload it and repeat the change.",
-            original=message,
-        )
+    for pattern, only_status, kind, summary, hint in _REWORDED:
+        if only_status in (None, status) and re.search(pattern, text, re.DOTALL):
+            return kind(summary, status=status, hint=hint, original=message)
     if status == 400 and "client version" in text and "api version" in text:
         return Unsupported("The engine does not support this API version.", original=message)
     summary = format_message(message) or f"The engine responded with HTTP status {status}."
     kind = {404: NotFound, 409: Conflict}.get(status, ApiError)
-    return kind(summary, status=status, hint=_hint(text), original=message)
-
-
-def _not_a_manager(text: str, status: int, message: str) -> NotManager | None:
-    if "needs to be unlocked" in text or "swarm is encrypted" in text:
-        return NotManager(
-            "This manager's swarm state is locked.",
-            status=status,
-            hint="Unlock it with: docker swarm unlock",
-            original=message,
-        )
-    if "not a swarm manager" not in text:
-        return None
-    if "worker nodes" in text:
-        return NotManager(
-            "This node is a worker: only a manager can show or change the swarm.",
-            status=status,
-            hint="Start dnet-tui on a manager, or promote this node from one.",
-            original=message,
-        )
-    return NotManager(
-        "This engine is not part of a swarm.",
-        status=status,
-        hint="Start one with docker swarm init, or join one with docker swarm join.",
-        original=message,
-    )
-
-
-def _hint(text: str) -> str:
-    if "does not support reading" in text:
-        return "The log driver stores nothing locally. To read logs here, use the json-file, local or journald driver."
-    if "is not running" in text:
-        return "Start the container first."
-    if "is paused" in text:
-        return "Unpause the container first."
-    return ""
+    hint = next((hint for phrase, hint in _HINTS.items() if phrase in text), "")
+    return kind(summary, status=status, hint=hint, original=message)
 
 
 def format_message(message: str) -> str:

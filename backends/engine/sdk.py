@@ -3,21 +3,23 @@
 Everything here blocks. Import this module on a worker thread too: importing the SDK takes about 100 ms.
 
 The engine must receive what the docker CLI would send. A method of the SDK is therefore used only if it builds exactly
-that request, which the adapter checks before anything is sent. Other requests use ``APIClient.request``. For example,
-``remove_container`` adds ``v=False&link=False``, and ``create_service`` drops fields that it does not know.
+that request, which the adapter checks before anything is sent. Other requests use ``APIClient.request``;
+``docs/decisions.md`` lists them with their reasons.
 """
 
 from __future__ import annotations
 
+import base64
 import io
 import json
 import re
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, BinaryIO
 from urllib.parse import parse_qsl, unquote
 
 import docker
+import docker.auth
 import requests
 
 from backends.engine.paths import unversioned
@@ -42,7 +44,24 @@ class SdkRequest:
 #: Sends a request through the link and waits for the response, or only for its head if the body is streamed.
 Transmit = Callable[[SdkRequest], EngineResponse]
 
-#: Request, without version and query → the SDK's method for it, given (client, object's name, query, body).
+
+def _image_create(api: Any, _: str, query: dict[str, str], body: bytes) -> None:
+    if "fromSrc" in query:
+        api.import_image_from_data(body, query["repo"], query["tag"], query.get("changes"))
+    else:
+        api.pull(query["fromImage"], query.get("tag"), platform=query.get("platform"), all_tags="tag" not in query)
+
+
+def _keywords(body: bytes) -> dict[str, Any]:
+    """Returns the fields of a JSON body under the SDK's names for them: ``TaskTemplate`` becomes ``task_template``."""
+    fields = {re.sub(r"(?<!^)(?=[A-Z])", "_", name).lower(): value for name, value in json.loads(body).items()}
+    if "data" in fields:  # the SDK encodes the content of a secret or config itself
+        fields["data"] = base64.b64decode(fields["data"])
+    return fields
+
+
+#: Request, without version and query → the SDK's method for it, given (client, object's name, query, body). The session
+#: adds query parameters that a method lacks. ``None`` keeps a method from adding one, such as ``force=False``.
 _METHODS: dict[str, Callable[[Any, str, dict[str, str], Any], object]] = {
     "POST /containers/create": lambda api, _, query, body: api.create_container_from_config(json.loads(body), **query),
     "POST /containers/(.+)/start": lambda api, name, *_: api.start(name),
@@ -54,9 +73,26 @@ _METHODS: dict[str, Callable[[Any, str, dict[str, str], Any], object]] = {
     "POST /containers/(.+)/rename": lambda api, name, query, _: api.rename(name, **query),
     "GET /containers/(.+)/archive": lambda api, name, query, _: api.get_archive(name, query["path"]),
     "PUT /containers/(.+)/archive": lambda api, name, query, body: api.put_archive(name, query["path"], body),
-    "POST /nodes/(.+)/update": lambda api, name, query, body: api.update_node(name, query["version"], json.loads(body)),
+    "POST /images/create": _image_create,
+    "POST /services/create": lambda api, _, query, body: api.create_service(**_keywords(body)),
+    "POST /services/(.+)/update": lambda api, id, q, body: api.update_service(id, q["version"], **_keywords(body)),
+    "POST /networks/(.+)/disconnect": lambda api, name, _, body: api.disconnect_container_from_network(
+        net_id=name, **_keywords(body)
+    ),
+    "POST /volumes/create": lambda api, _, query, body: api.create_volume(**_keywords(body)),
+    "POST /secrets/create": lambda api, _, query, body: api.create_secret(**_keywords(body)),
+    "POST /configs/create": lambda api, _, query, body: api.create_config(**_keywords(body)),
+    # This method writes the version into the URL itself, so the session must not add it again.
+    "POST /nodes/(.+)/update": lambda api, id, query, body: api.update_node(id, query.pop("version"), json.loads(body)),
+    "POST /swarm/update": lambda api, _, q, body: api.update_swarm(
+        q["version"], json.loads(body), q.get("rotateWorkerToken"), q.get("rotateManagerToken")
+    ),
+    "POST /swarm/leave": lambda api, _, query, body: api.leave_swarm(query.get("force")),
     "POST /swarm/unlock": lambda api, _, query, body: api.unlock_swarm(json.loads(body)),
     "POST /build/prune": lambda api, *_: api.prune_builds(),
+    "DELETE /containers/(.+)": lambda api, id, q, _: api.remove_container(id, *map(q.get, ("v", "link", "force"))),
+    "DELETE /images/(.+)": lambda api, name, query, _: api.remove_image(name, query.get("force"), query.get("noprune")),
+    "DELETE /nodes/(.+)": lambda api, name, query, _: api.remove_node(name, query.get("force")),
     "DELETE /services/(.+)": lambda api, name, *_: api.remove_service(name),
     "DELETE /networks/(.+)": lambda api, name, *_: api.remove_network(name),
     "DELETE /volumes/(.+)": lambda api, name, *_: api.remove_volume(name),
@@ -87,6 +123,8 @@ class LinkAdapter(requests.adapters.BaseAdapter):
         built = SdkRequest(request.method or "", request.path_url, headers, body)
         if self.sent or (self.expected is not None and not _is_same(built, self.expected)):
             raise _Differs
+        if self.expected is not None:
+            built = replace(built, target=self.expected.target)  # with the query in the CLI's order
         self.sent = True
         self.response = self._transmit(built)
         response = requests.Response()
@@ -99,8 +137,13 @@ class LinkAdapter(requests.adapters.BaseAdapter):
 
 
 def _is_same(one: SdkRequest, other: SdkRequest) -> bool:
-    bodies = [json.loads(body) if isinstance(body, bytes) else body for body in (one.body, other.body)]
-    return (one.method, one.target, bodies[0]) == (other.method, other.target, bodies[1])
+    """Compares two requests, except for the order of query parameters and the layout of JSON."""
+    lines = [(request.method, sorted(re.split("[?&]", request.target))) for request in (one, other)]
+    if lines[0] != lines[1] or one.body == other.body:
+        return lines[0] == lines[1]
+    return (
+        isinstance(one.body, bytes) and isinstance(other.body, bytes) and json.loads(one.body) == json.loads(other.body)
+    )
 
 
 class _LinkedClient(docker.APIClient):
@@ -112,6 +155,8 @@ class _LinkedClient(docker.APIClient):
         self.headers = dict(headers)
         self.mount(_BASE, adapter)
         vars(self).update(base_url=_BASE, timeout=None, _version=api_version, _general_configs={})
+        # Without any registry entry, the SDK would read docker's configuration. Credentials come in ``headers``.
+        vars(self).update(_auth_configs=docker.auth.AuthConfig({"auths": {"": {}}}), credstore_env=None)
 
 
 def perform(request: SdkRequest, api_version: str, transmit: Transmit) -> EngineResponse:
@@ -135,10 +180,12 @@ def _call_method(client: docker.APIClient, request: SdkRequest) -> None:
     path, _, query = unversioned(request.target).partition("?")
     for pattern, call in _METHODS.items():
         if match := re.fullmatch(pattern, f"{request.method} {path}"):
-            call(client, unquote("".join(match.groups())), dict(parse_qsl(query)), request.body)
+            client.params = params = dict(parse_qsl(query, keep_blank_values=True))
+            call(client, unquote("".join(match.groups())), params, request.body)
             return
 
 
 def _send_as_it_is(client: docker.APIClient, request: SdkRequest) -> None:
     body: Any = request.body
+    client.params = {}
     client.request(request.method, _BASE + request.target, data=body, allow_redirects=False)

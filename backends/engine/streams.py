@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import sys
-import threading
 import time
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
@@ -25,6 +24,8 @@ from backends.model import Event, EventSource
 from backends.wire import decode
 
 _T = TypeVar("_T")
+_B = TypeVar("_B")
+_P = TypeVar("_P", covariant=True)
 #: Maximum items per batch: processing a batch blocks the event loop, and with it keyboard input.
 MAX_BATCH_SIZE = 4_000
 #: Maximum bytes of log lines queued for the consumer.
@@ -40,53 +41,39 @@ def _log_bytes(items: Iterable[object]) -> int:
 
 
 class Channel(Generic[_T]):
-    """Bounded queue that passes items from any thread to the event loop that created the queue.
+    """Bounded queue between the task that reads a stream and the task that consumes it.
 
     It holds ``capacity`` items, and at most ``CHANNEL_BYTES`` of log lines. If it is full and ``dropping`` is set, the
     oldest items are discarded and counted. Without ``dropping``, ``put`` raises ``Overflow``.
     """
 
     def __init__(self, capacity: int, *, dropping: bool) -> None:
-        self._loop, self._loop_thread = asyncio.get_running_loop(), threading.get_ident()
         self._capacity, self._dropping = capacity, dropping
         self._items: deque[_T] = deque()
         self._skipped = self._bytes = 0
-        self._lock = threading.Lock()
         self._ready = asyncio.Event()
-        self._woken = False
         self._ended = False
         self._error: BaseException | None = None
 
     def put(self, items: Sequence[_T]) -> None:
-        """Adds items to the queue.
-
-        If the queue is full, drops the oldest items if that is allowed, and otherwise raises ``Overflow``.
-        """
-        if not items:
-            return
-        with self._lock:
-            self._items.extend(items)
-            self._bytes += _log_bytes(items)
-            while len(self._items) > self._capacity or self._bytes > CHANNEL_BYTES:
-                if not self._dropping:
-                    raise Overflow
-                self._bytes -= _log_bytes((self._items.popleft(),))
-                self._skipped += 1
-            wake = not self._woken
-            self._woken = True
-        if wake:
-            self._wake()
+        self._items.extend(items)
+        self._bytes += _log_bytes(items)
+        while len(self._items) > self._capacity or self._bytes > CHANNEL_BYTES:
+            if not self._dropping:
+                raise Overflow
+            self._bytes -= _log_bytes((self._items.popleft(),))
+            self._skipped += 1
+        if items:
+            self._ready.set()
 
     def end(self, error: BaseException | None = None) -> None:
         """Ends the channel; ``error`` is raised to the consumer after the remaining items.
 
         Only the first call has an effect.
         """
-        with self._lock:
-            if self._ended:
-                return
+        if not self._ended:
             self._ended, self._error = True, error
-        self._wake()
+            self._ready.set()
 
     async def get(self) -> tuple[list[_T], int] | None:
         """Waits for items and returns ``(items, dropped)``.
@@ -96,37 +83,34 @@ class Channel(Generic[_T]):
 
         After the last item, returns ``None``. If an error was passed to ``end``, raises that error instead.
         """
-        while True:
-            with self._lock:
-                if self._items:
-                    if len(self._items) <= MAX_BATCH_SIZE:
-                        items = list(self._items)
-                        self._items.clear()
-                    else:
-                        items = [self._items.popleft() for _ in range(MAX_BATCH_SIZE)]
-                    self._bytes -= _log_bytes(items)
-                    skipped, self._skipped = self._skipped, 0
-                    return items, skipped
-                if self._error is not None:
-                    raise self._error
-                if self._ended:
-                    return None
-                # The producer wakes the consumer only while it is waiting.
-                self._woken = False
-                self._ready.clear()
+        while not self._items:
+            if self._error is not None:
+                raise self._error
+            if self._ended:
+                return None
+            self._ready.clear()
             await self._ready.wait()
-
-    def _wake(self) -> None:
-        if threading.get_ident() == self._loop_thread:
-            self._ready.set()
-            return
-        try:
-            self._loop.call_soon_threadsafe(self._ready.set)
-        except RuntimeError:
-            pass  # the event loop is closed, so nothing is waiting
+        items = [self._items.popleft() for _ in range(min(len(self._items), MAX_BATCH_SIZE))]
+        self._bytes -= _log_bytes(items)
+        skipped, self._skipped = self._skipped, 0
+        return items, skipped
 
 
-class EventParser:
+class Parser(Protocol[_P]):
+    """Incrementally parses a response body into items."""
+
+    def feed(self, data: bytes, ends: Sequence[int] = ()) -> Sequence[_P]:
+        """Parses more of the response body, and returns any items that are now complete, such as log lines.
+
+        ``ends`` are the offsets in ``data`` where HTTP chunks end.
+        """
+
+    def finish(self) -> Sequence[_P]:
+        """Returns the items still buffered once the response body has ended normally; by default, none."""
+        return ()
+
+
+class EventParser(Parser[Event]):
     """Parses an engine's ``/events`` stream.
 
     A malformed line becomes a ``GAP`` event, which signals that events may have been missed. Raising an error would not
@@ -136,39 +120,26 @@ class EventParser:
     def __init__(self, node_id: str, clock: Callable[[], float]) -> None:
         self._node_id, self._clock = node_id, clock
         self._lines = LineSplitter()
+        self._redacted: dict[int, str] = {}
 
     def feed(self, data: bytes, ends: Sequence[int] = ()) -> list[Event]:
-        """Parses ``data`` and returns one event for each complete line."""
         whole = self._lines.feed(data)
         if not whole:
             return []
         try:
-            return decode.events(whole, self._node_id)
+            return decode.events(whole, self._node_id, self._redacted)
         except BadResponse:
             return [event for line in whole.split(b"\n") if line.strip() for event in self._parse_line(line)]
 
-    def finish(self) -> list[Event]:
-        """Returns an empty list: an incomplete line at the end of the stream is discarded."""
-        return []
-
     def _parse_line(self, line: bytes) -> list[Event]:
         try:
-            return decode.events(line, self._node_id)
+            return decode.events(line, self._node_id, self._redacted)
         except BadResponse:
-            now = self._clock()
-            return [
-                Event(
-                    time=now,
-                    time_nano=int(now * 1e9),
-                    source=EventSource.GAP,
-                    node_id=self._node_id,
-                    text="the engine sent an unreadable event",
-                    severity="warn",
-                )
-            ]
+            text = "the engine sent an unreadable event"
+            return [Event.marker(EventSource.GAP, self._clock(), self._node_id, text)]
 
 
-class SampleParser:
+class SampleParser(Parser[Json]):
     """Parses a stream of JSON lines, such as container stats or the progress of an image pull."""
 
     def __init__(self) -> None:
@@ -185,13 +156,7 @@ class SampleParser:
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
             raise BadResponse("The engine sent a line that is not JSON.", original=str(error)) from error
 
-    def finish(self) -> list[Json]:
-        """Handles the end of the stream. Always returns an empty list, because an incomplete last line is dropped."""
-        return []
 
-
-_B = TypeVar("_B")
-_P = TypeVar("_P", covariant=True)
 #: Minimum seconds between batches, so that a busy stream does not wake its consumer for every few items.
 BATCH_INTERVAL = 0.03
 #: Seconds between reads of a continuous event stream: waking up for each event costs more than decoding it.
@@ -234,19 +199,6 @@ class ReadThrottle:
                 FLOOD_READ_INTERVAL if self._size >= _FLOOD_BYTES else READ_INTERVAL
             )
             self._size = 0
-
-
-class Parser(Protocol[_P]):
-    """Incrementally parses a response body into items."""
-
-    def feed(self, data: bytes, ends: Sequence[int] = ()) -> Sequence[_P]:
-        """Parses more of the response body, and returns any items that are now complete, such as log lines.
-
-        ``ends`` are the offsets in ``data`` where HTTP chunks end.
-        """
-
-    def finish(self) -> Sequence[_P]:
-        """Returns the items still buffered once the HTTP response body has ended normally."""
 
 
 class Reader(Generic[_T]):
@@ -293,9 +245,9 @@ class Reader(Generic[_T]):
         while not http.complete and (data := await self._response.receive()):
             self._count(len(data))
             if len(data) <= _MAX_INLINE_BYTES:
-                self.parse(data)
+                self._channel.put(self.parse(data))
             else:
-                await self._threads.compute(partial(self.parse, data))
+                self._channel.put(await self._threads.compute(partial(self.parse, data)))
             if self._endless:
                 throttle.record_read(len(data), now := time.monotonic())
                 pause = throttle.until - now
@@ -309,11 +261,11 @@ class Reader(Generic[_T]):
             raise Disconnected(f"The engine closed the connection while sending the {self._what}.") from None
         self._channel.put(self._parser.finish())
 
-    def parse(self, data: bytes) -> None:
-        """Queues the items in received bytes."""
+    def parse(self, data: bytes) -> Sequence[_T]:
+        """Returns the items that the received bytes complete."""
         http = self._response.parser
         body = http.feed(data)
-        self._channel.put(self._parser.feed(body, http.ends))
+        return self._parser.feed(body, http.ends)
 
 
 class Batches(Generic[_T, _B]):

@@ -13,9 +13,7 @@ import posixpath
 import stat
 import tarfile
 from collections.abc import Callable
-from typing import BinaryIO, TypeVar, cast
-
-import msgspec
+from typing import IO, BinaryIO, TypeVar, cast
 
 from backends import quoting
 from backends.api import Engine, ExecRequest, PathStat
@@ -23,7 +21,8 @@ from backends.cluster_api import Cluster
 from backends.engine.exec import CHUNK, HijackedExec
 from backends.engine.paths import segment
 from backends.errors import BackendError, Disconnected, NotFound, TimedOut
-from backends.model import Container, ContainerMount
+from backends.model import Container, ContainerDetail, ContainerMount
+from backends.wire.detail import container_detail
 
 _T = TypeVar("_T")
 #: Files that the engine generates at each start of a container, and mounts one by one.
@@ -35,25 +34,6 @@ _USERS = ("0", "")
 _MAX_OUTPUT, _RUN_TIMEOUT = 16 << 20, 30.0
 #: Runs its arguments after expanding their octal escapes: JSON carries only UTF-8.
 _UNESCAPE = 'for word; do shift; set -- "$@" "$(printf %b "$word")"; done; exec "$@"'
-
-
-class _InspectedMount(msgspec.Struct, rename="pascal"):
-    type: str = "bind"
-    destination: str = ""
-    writable: bool = msgspec.field(default=True, name="RW")
-
-
-class _InspectSection(msgspec.Struct, rename="pascal"):
-    status: str = ""
-    user: str = ""
-    tmpfs: dict[str, str] | None = None
-
-
-class _Inspected(msgspec.Struct, rename="pascal"):
-    state: _InspectSection
-    config: _InspectSection
-    host_config: _InspectSection
-    mounts: list[_InspectedMount] | None = None
 
 
 class _EmptyArchive(Exception):
@@ -71,11 +51,11 @@ class ContainerFiles:
     Path lookups are cached, so create a new instance for each operation.
     """
 
-    def __init__(self, cluster: Cluster, engine: Engine, container: Container, inspected: _Inspected) -> None:
+    def __init__(self, cluster: Cluster, engine: Engine, container: Container, inspected: ContainerDetail) -> None:
         self._cluster, self.engine, self.container = cluster, engine, container
         self.name = container.name or container.id[:12]
-        self.running = inspected.state.status == "running"
-        self.user = inspected.config.user
+        self.running = inspected.state == "running"
+        self.user = inspected.user
         self.mounts = {path: ContainerMount(type=kind, destination=path) for path, kind in _BUILT_IN.items()}
         self._visited: dict[str, PathStat | None] = {}
 
@@ -90,18 +70,15 @@ class ContainerFiles:
             response = await engine.call("GET", f"/containers/{segment(container.id)}/json")
         except NotFound as error:
             raise NotFound("The container no longer exists.", status=404, original=error.original) from error
-        inspected = msgspec.convert(response, _Inspected)
+        inspected = container_detail(response)
         files = cls(cluster, engine, container, inspected)
-        mounts = [
-            *(inspected.mounts or ()),
-            *(_InspectedMount("tmpfs", path) for path in inspected.host_config.tmpfs or ()),
-        ]
+        mounts = [*inspected.mounts, *(ContainerMount(type="tmpfs", destination=path) for path in inspected.tmpfs)]
         # A mount point's path may contain a symlink, such as /var/run. For reading, that matters only with tmpfs
         # mounts.
         exact = writing or any(mount.type == "tmpfs" for mount in mounts)
         for mount in sorted(mounts, key=lambda mount: len(mount.destination)):
             path = await files.resolve(mount.destination) if exact else mount.destination
-            files.mounts[path] = ContainerMount(type=mount.type, destination=path, read_only=not mount.writable)
+            files.mounts[path] = ContainerMount(type=mount.type, destination=path, read_only=mount.read_only)
         return files
 
     def mount_of(self, path: str) -> ContainerMount:
@@ -187,9 +164,7 @@ class ContainerFiles:
                 raise _EmptyArchive
             return consume(stream)
 
-        if (
-            self.mount_of(path).type == "kernel"
-        ):  # files in /proc and /sys report a size of 0, so tar would copy nothing
+        if self.mount_of(path).type == "kernel":  # these files report a size of 0, so tar would copy nothing
             raise self.runtime_mount_error(path)
         if not self.is_runtime_mount(path):
             with contextlib.suppress(_EmptyArchive):  # how older engines respond to a name that is not UTF-8
@@ -204,6 +179,19 @@ class ContainerFiles:
             raise self.runtime_mount_error(path, reason=reason)
         cause = "" if _is_utf8(path) else ", since its name is not UTF-8"
         raise BackendError(f"The engine returned no data for {path}{cause}.", hint="Copy its parent directory.")
+
+    async def read_member(self, path: str, consume: Callable[[tarfile.TarInfo, IO[bytes]], _T]) -> _T:
+        """Downloads the regular file ``path``, and returns ``consume(tar header, content)``, which runs in a thread."""
+
+        def first_member(stream: BinaryIO) -> _T:
+            with tarfile.open(fileobj=stream, mode="r|") as tar:
+                member = tar.next()
+                data = tar.extractfile(member) if member is not None and member.isreg() else None
+                if member is None or data is None:
+                    raise BackendError(f"{path} is not a regular file.")
+                return consume(member, data)
+
+        return await self.read(path, first_member)
 
     async def _read_by_tar(self, path: str, consume: Callable[[BinaryIO], _T], user: str) -> _T:
         folder, name = posixpath.split(path)
@@ -303,10 +291,8 @@ class _TarOutput(io.RawIOBase):
 def _failure(program: str, code: int, errors: str) -> str:
     if code in (126, 127):
         return f"The image does not contain {program}."
-    return (
-        f"{program} failed in the container: "
-        f"{errors.strip().splitlines()[0] if errors.strip() else f'exit code {code}'}."
-    )
+    reason = errors.strip().splitlines()[0] if errors.strip() else f"exit code {code}"
+    return f"{program} failed in the container: {reason}."
 
 
 def _is_utf8(text: str) -> bool:

@@ -11,7 +11,7 @@ from backends.cluster_api import Cluster
 from backends.errors import Conflict, NotFound
 from backends.files.access import ContainerFiles
 from backends.files.folder import Entry, entry_of
-from backends.files.tree import CopyProgress, Item, read_member
+from backends.files.tree import CopyProgress, Item
 from backends.files.writing import Confirm, Overwrite, check_writable, put, refuse_risk
 from backends.model import Container
 
@@ -70,7 +70,7 @@ async def read_file(files: ContainerFiles, path: str, max_bytes: int = MAX_EDIT_
     def take(member: tarfile.TarInfo, data: IO[bytes]) -> FileContent:
         return FileContent(path, entry_of(member, member.name), data.read(max_bytes))
 
-    return await files.read(path, lambda stream: read_member(stream, path, take))
+    return await files.read_member(path, take)
 
 
 async def write_content(

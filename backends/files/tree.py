@@ -11,16 +11,15 @@ import shutil
 import stat
 import tarfile
 import tempfile
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from io import BytesIO
 from pathlib import Path
-from typing import IO, BinaryIO, Self, TypeVar, cast
+from typing import BinaryIO, Self, cast
 
 from backends.errors import BackendError, Conflict, NotFound
 from backends.files.permissions import Permissions, describe_changes
 
-_T = TypeVar("_T")
 #: Bytes that are copied at once.
 BLOCK = 1024 * 1024
 #: Name suffix of staging directories.
@@ -87,15 +86,9 @@ class Item:
     @property
     def kind(self) -> str:
         header = self.header
-        return (
-            FILE
-            if header.isreg() or header.islnk()
-            else FOLDER
-            if header.isdir()
-            else LINK
-            if header.issym()
-            else SPECIAL
-        )
+        if header.isreg() or header.islnk():
+            return FILE
+        return FOLDER if header.isdir() else LINK if header.issym() else SPECIAL
 
     def open(self) -> BinaryIO:
         return BytesIO(self.content) if isinstance(self.content, bytes) else open(self.content, "rb")
@@ -141,19 +134,6 @@ def pack(out: BinaryIO, entries: Iterable[tuple[tarfile.TarInfo, Item | None]], 
 # Unpacking
 
 
-def read_member(stream: BinaryIO, path: str, consume: Callable[[tarfile.TarInfo, IO[bytes]], _T]) -> _T:
-    """Reads the single file in a tar ``stream``, and returns ``consume(tar header, file object)``.
-
-    Raises ``BackendError`` if it is not a regular file. ``path`` names the file in that error.
-    """
-    with tarfile.open(fileobj=stream, mode="r|") as tar:
-        member = tar.next()
-        data = tar.extractfile(member) if member is not None and member.isreg() else None
-        if member is None or data is None:
-            raise BackendError(f"{path} is not a regular file.")
-        return consume(member, data)
-
-
 def destination_for(name: str, target: str, *, is_folder: bool, contents: bool = False) -> Path:
     """Returns the path on this machine to which a file or directory called ``name`` is copied.
 
@@ -180,9 +160,8 @@ def _follow(path: Path) -> Path:
     current = path
     for _ in range(_MAX_LINKS):
         # /dev/stdout is a symlink to the file that the shell has opened, which must not be replaced.
-        if os.path.realpath(current.parent).endswith("/fd") and os.path.realpath(current.parent).startswith(
-            ("/proc/", "/dev/")
-        ):
+        parent = os.path.realpath(current.parent)
+        if parent.endswith("/fd") and parent.startswith(("/proc/", "/dev/")):
             raise Conflict(
                 f"{path} is a file descriptor, not a regular file.",
                 status=409,

@@ -37,7 +37,6 @@ from backends.files.tree import (
     kind_of,
     not_replaced,
     pack,
-    read_member,
 )
 from backends.state.wording import listing
 
@@ -117,7 +116,12 @@ async def put(
     existing directory. Raises ``BackendError``. On failure or cancellation, the exception's message describes any files
     that were changed or left behind.
     """
-    await _Upload(files, path, items, progress, confirm, merge).run()
+    upload = _Upload(files, path, items, progress, confirm, merge)
+    try:
+        await upload.run()
+    finally:
+        if upload.spool is not None:
+            upload.spool.cleanup()
 
 
 class _Upload:
@@ -142,16 +146,9 @@ class _Upload:
         self._stages: set[str] = set()
         self._state = ""
         """Description of the permanent changes made so far; added to the error message if the upload is interrupted."""
-        self._spool: tempfile.TemporaryDirectory[str] | None = None
+        self.spool: tempfile.TemporaryDirectory[str] | None = None
 
     async def run(self) -> None:
-        try:
-            await self._run()
-        finally:
-            if self._spool is not None:
-                self._spool.cleanup()
-
-    async def _run(self) -> None:
         await self._compare()
         in_place = [await _InPlace.open(self._files, path) for path in self._mounted]
         if self._replaced or in_place:
@@ -199,9 +196,7 @@ class _Upload:
         Uses the file's tar header, because the engine's stat response omits the owner.
         """
         try:
-            return await self._files.read(
-                path, lambda stream: read_member(stream, path, lambda member, _: entry_of(member, member.name))
-            )
+            return await self._files.read_member(path, lambda member, _: entry_of(member, member.name))
         except (BackendError, tarfile.TarError):
             return None
 
@@ -257,13 +252,13 @@ class _Upload:
         This is needed before overwriting a container's file in place. If that file is a bind mount of the source file,
         overwriting it would destroy the source.
         """
-        if self._spool is not None:
+        if self.spool is not None:
             return
-        self._spool = tempfile.TemporaryDirectory(suffix=PART, ignore_cleanup_errors=True)
+        self.spool = tempfile.TemporaryDirectory(suffix=PART, ignore_cleanup_errors=True)
         for number, path in enumerate((*self._mounted, *self._paths)):
             item = self._items[path]
             if item.kind == FILE and isinstance(item.content, str):
-                spooled = os.path.join(self._spool.name, str(number))
+                spooled = os.path.join(self.spool.name, str(number))
                 await asyncio.to_thread(shutil.copyfile, item.content, spooled)
                 self._items[path] = replace(item, content=spooled)
 
@@ -464,7 +459,7 @@ class _InPlace:
         Tries root, the file's owner, then the container's user. Root can fail if the container has dropped
         capabilities. Raises ``BackendError``.
         """
-        owner = await files.read(path, lambda stream: read_member(stream, path, lambda member, _: member.uid))
+        owner = await files.read_member(path, lambda member, _: member.uid)
         for user in dict.fromkeys(("0", str(owner), files.user or "0")):
             code, _, errors = await files.run("dd", "if=/dev/null", f"of={path}", "conv=notrunc", user=user)
             if code == 0:
@@ -509,7 +504,7 @@ class _InPlace:
                     os.unlink(old.name)
 
     async def _read(self, consume: Callable[[IO[bytes]], _T]) -> _T:
-        return await self.files.read(self.path, lambda tar: read_member(tar, self.path, lambda _, data: consume(data)))
+        return await self.files.read_member(self.path, lambda _, data: consume(data))
 
     async def _overwrite(self, source: BinaryIO, progress: CopyProgress) -> bool:
         """Overwrites the container's file with ``source``, and returns whether the data reads back unchanged."""

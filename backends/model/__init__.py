@@ -2,86 +2,53 @@
 
 from __future__ import annotations
 
-from backends.model.base import STACK_LABEL, Key, Kind, Value
-from backends.model.container import (
-    RUNNING,
-    Attachment,
-    Container,
-    ContainerDetail,
-    ContainerMount,
-    HealthProbe,
-    PortBinding,
-)
-from backends.model.event import Event, EventSource
-from backends.model.network import Endpoint, Ipam, IpamConfig, Network, Peer
-from backends.model.node import ManagerStatus, Node, Plugin
-from backends.model.service import (
-    Healthcheck,
-    Mode,
-    MountSpec,
-    PublishedPort,
-    Resources,
-    RestartPolicy,
-    RolloutConfig,
-    Service,
-    ServiceNetwork,
-    UpdateStatus,
-    VirtualIP,
-)
-from backends.model.snapshot import EMPTY, Caches, Changes, Link, LinkState, NetworkCheckFault, Snapshot
-from backends.model.storage import Config, Image, Secret, Stack, Volume
-from backends.model.swarm import ClockOffset, EngineInfo, Swarm, SwarmMembership
-from backends.model.task import Task, TaskAttachment
-
-__all__ = [
-    "EMPTY",
-    "RUNNING",
-    "STACK_LABEL",
-    "Attachment",
-    "Caches",
-    "Changes",
-    "ClockOffset",
-    "Config",
-    "Container",
-    "ContainerDetail",
-    "ContainerMount",
-    "Endpoint",
-    "EngineInfo",
-    "Event",
-    "EventSource",
-    "HealthProbe",
-    "Healthcheck",
-    "Image",
-    "Ipam",
-    "IpamConfig",
-    "Key",
-    "Kind",
-    "Link",
-    "LinkState",
-    "ManagerStatus",
-    "Mode",
-    "MountSpec",
-    "Network",
-    "NetworkCheckFault",
-    "Node",
-    "Peer",
-    "Plugin",
-    "PortBinding",
-    "PublishedPort",
-    "Resources",
-    "RestartPolicy",
-    "RolloutConfig",
-    "Secret",
-    "Service",
-    "ServiceNetwork",
-    "Snapshot",
-    "Stack",
-    "Swarm",
-    "SwarmMembership",
-    "Task",
-    "TaskAttachment",
-    "UpdateStatus",
-    "Value",
-    "VirtualIP",
-    "Volume",
-]
+from backends.model.base import STACK_LABEL as STACK_LABEL
+from backends.model.base import Key as Key
+from backends.model.base import Kind as Kind
+from backends.model.base import Value as Value
+from backends.model.container import RUNNING as RUNNING
+from backends.model.container import Attachment as Attachment
+from backends.model.container import Container as Container
+from backends.model.container import ContainerDetail as ContainerDetail
+from backends.model.container import ContainerMount as ContainerMount
+from backends.model.container import HealthProbe as HealthProbe
+from backends.model.container import PortBinding as PortBinding
+from backends.model.event import Event as Event
+from backends.model.event import EventSource as EventSource
+from backends.model.network import Endpoint as Endpoint
+from backends.model.network import Ipam as Ipam
+from backends.model.network import IpamConfig as IpamConfig
+from backends.model.network import Network as Network
+from backends.model.network import Peer as Peer
+from backends.model.node import ManagerStatus as ManagerStatus
+from backends.model.node import Node as Node
+from backends.model.node import Plugin as Plugin
+from backends.model.service import Healthcheck as Healthcheck
+from backends.model.service import Mode as Mode
+from backends.model.service import MountSpec as MountSpec
+from backends.model.service import PublishedPort as PublishedPort
+from backends.model.service import Resources as Resources
+from backends.model.service import RestartPolicy as RestartPolicy
+from backends.model.service import RolloutConfig as RolloutConfig
+from backends.model.service import Service as Service
+from backends.model.service import ServiceNetwork as ServiceNetwork
+from backends.model.service import UpdateStatus as UpdateStatus
+from backends.model.service import VirtualIP as VirtualIP
+from backends.model.snapshot import EMPTY as EMPTY
+from backends.model.snapshot import Caches as Caches
+from backends.model.snapshot import Changes as Changes
+from backends.model.snapshot import Link as Link
+from backends.model.snapshot import LinkState as LinkState
+from backends.model.snapshot import NetworkCheckFault as NetworkCheckFault
+from backends.model.snapshot import Snapshot as Snapshot
+from backends.model.storage import Config as Config
+from backends.model.storage import Image as Image
+from backends.model.storage import Secret as Secret
+from backends.model.storage import Stack as Stack
+from backends.model.storage import Volume as Volume
+from backends.model.swarm import ClockOffset as ClockOffset
+from backends.model.swarm import EngineInfo as EngineInfo
+from backends.model.swarm import Swarm as Swarm
+from backends.model.swarm import SwarmMembership as SwarmMembership
+from backends.model.task import Task as Task
+from backends.model.task import TaskAttachment as TaskAttachment

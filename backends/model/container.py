@@ -33,6 +33,10 @@ class Attachment(Value, frozen=True, kw_only=True):
     mac: str = ""
     aliases: tuple[str, ...] = ()
 
+    def is_on(self, network_id: str, name: str) -> bool:
+        """Compares the network's ID, or its name for a container that never started and so lacks the ID."""
+        return self.network_id == network_id if self.network_id else self.network == name
+
 
 #: States in which a container has processes.
 RUNNING = frozenset({"running", "paused", "restarting"})
@@ -117,7 +121,6 @@ class ContainerDetail(Value, frozen=True, kw_only=True):
     """Container details that only ``GET /containers/ID/json`` provides. A limit of 0 means unlimited."""
 
     id: str
-    name: str = ""
     state: str = ""
     error: str = ""
     """The engine's error message if the container failed to start."""
@@ -126,14 +129,11 @@ class ContainerDetail(Value, frozen=True, kw_only=True):
     sandbox_id: str = ""
     sandbox_key: str = ""
     """Path of the container's network namespace on the node."""
-    started: float | None = None
     finished: float | None = None
     exit_code: int | None = None
     """``None`` while the container is running."""
     oom_killed: bool = False
     restart_count: int = 0
-    image: str = ""
-    image_id: str = ""
     entrypoint: tuple[str, ...] = ()
     command: tuple[str, ...] = ()
     """Arguments after the entrypoint."""
@@ -143,14 +143,12 @@ class ContainerDetail(Value, frozen=True, kw_only=True):
     hostname: str = ""
     env: tuple[str, ...] = ()
     tty: bool = False
-    open_stdin: bool = False
     stop_signal: str = ""
     stop_timeout: float | None = None
     """Seconds to wait after the stop signal before killing the container; ``None`` for the engine's default."""
     restart_policy: str = ""
     """``no``, ``always``, ``unless-stopped`` or ``on-failure``."""
     restart_max: int = 0
-    health: str = ""
     health_failing_streak: int = 0
     health_test: tuple[str, ...] = ()
     health_log: tuple[HealthProbe, ...] = ()
@@ -158,6 +156,8 @@ class ContainerDetail(Value, frozen=True, kw_only=True):
     log_driver: str = ""
     log_options: dict[str, str] = {}
     mounts: tuple[ContainerMount, ...] = ()
+    tmpfs: tuple[str, ...] = ()
+    """Mount points from ``--tmpfs``, which ``mounts`` omits."""
     networks: tuple[Attachment, ...] = ()
     network_mode: str = ""
     dns: tuple[str, ...] = ()
@@ -177,8 +177,3 @@ class ContainerDetail(Value, frozen=True, kw_only=True):
     ulimits: tuple[tuple[str, int, int], ...] = ()
     """(name, soft, hard)."""
     devices: tuple[str, ...] = ()
-
-    @property
-    def running(self) -> bool:
-        """True if the container has processes."""
-        return self.pid > 0

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from enum import StrEnum
+from typing import Any
 
 from backends.model.base import Value
 
@@ -47,6 +48,12 @@ class Event(Value, frozen=True, kw_only=True):
     """Description of a derived event or a marker, as a sentence fragment."""
     severity: str = ""
     """``ok``, ``chg``, ``warn``, ``err``, or empty for a routine event."""
+
+    @classmethod
+    def marker(cls, source: EventSource, at: float, node_id: str, text: str, **fields: Any) -> Event:
+        """Returns a marker for a gap in a node's event stream, or for its end or resumption. By default, a warning."""
+        fields.setdefault("severity", "warn")
+        return cls(time=at, time_nano=int(at * 1e9), source=source, node_id=node_id, text=text, **fields)
 
     @property
     def at(self) -> float:

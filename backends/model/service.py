@@ -170,7 +170,6 @@ class Service(Value, frozen=True, kw_only=True):
     update: UpdateStatus | None = None
     previous_image: str = ""
     """Image of the previous spec; empty if there is none."""
-    force_update: int = 0
     iteration: int = 0
     """Number of a job's current run; every update starts a new run."""
     created: float | None = None

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 from types import MappingProxyType
-from typing import Any, TypeVar
+from typing import Any
 
 from backends.model.base import Key, Kind, Value
 from backends.model.container import Container
@@ -17,8 +17,6 @@ from backends.model.service import Service
 from backends.model.storage import Config, Image, Secret, Stack, Volume
 from backends.model.swarm import ClockOffset, EngineInfo, Swarm
 from backends.model.task import Task
-
-_T = TypeVar("_T")
 
 
 class LinkState(StrEnum):
@@ -52,7 +50,7 @@ class Link(Value, frozen=True, kw_only=True):
     next_try: float | None = None
 
 
-def _none(_: type[_T]) -> Mapping[str, _T]:
+def _empty() -> Mapping[Any, Any]:
     return MappingProxyType({})
 
 
@@ -88,41 +86,41 @@ class Snapshot:
     taken: float = 0.0
     link: Link = field(default_factory=lambda: Link(endpoint=""))
     """Connection to the primary engine, the one that dnet-tui was started on."""
-    links: Mapping[str, Link] = field(default_factory=lambda: _none(Link))
+    links: Mapping[str, Link] = field(default_factory=_empty)
     """Connections to engines of other nodes by node ID."""
     engine: EngineInfo | None = None
-    engines: Mapping[str, EngineInfo] = field(default_factory=lambda: _none(EngineInfo))
+    engines: Mapping[str, EngineInfo] = field(default_factory=_empty)
     """``docker info`` of each node's engine by node ID, except for the engine that dnet-tui was started on."""
-    clocks: Mapping[str, ClockOffset] = field(default_factory=lambda: _none(ClockOffset))
+    clocks: Mapping[str, ClockOffset] = field(default_factory=_empty)
     """Clock offsets of the engines that responded, by node ID (an empty ID on a standalone engine)."""
     swarm: Swarm | None = None
     manager_problem: str = ""
     """Why swarm objects are unavailable or stale (the node is a worker, has no quorum or is locked); empty otherwise.
     """
-    nodes: Mapping[str, Node] = field(default_factory=lambda: _none(Node))
-    services: Mapping[str, Service] = field(default_factory=lambda: _none(Service))
-    tasks: Mapping[str, Task] = field(default_factory=lambda: _none(Task))
-    containers: Mapping[str, Container] = field(default_factory=lambda: _none(Container))
-    networks: Mapping[str, Network] = field(default_factory=lambda: _none(Network))
-    volumes: Mapping[str, Volume] = field(default_factory=lambda: _none(Volume))
-    images: Mapping[str, Image] = field(default_factory=lambda: _none(Image))
-    configs: Mapping[str, Config] = field(default_factory=lambda: _none(Config))
-    secrets: Mapping[str, Secret] = field(default_factory=lambda: _none(Secret))
-    stacks: Mapping[str, Stack] = field(default_factory=lambda: _none(Stack))
+    nodes: Mapping[str, Node] = field(default_factory=_empty)
+    services: Mapping[str, Service] = field(default_factory=_empty)
+    tasks: Mapping[str, Task] = field(default_factory=_empty)
+    containers: Mapping[str, Container] = field(default_factory=_empty)
+    networks: Mapping[str, Network] = field(default_factory=_empty)
+    volumes: Mapping[str, Volume] = field(default_factory=_empty)
+    images: Mapping[str, Image] = field(default_factory=_empty)
+    configs: Mapping[str, Config] = field(default_factory=_empty)
+    secrets: Mapping[str, Secret] = field(default_factory=_empty)
+    stacks: Mapping[str, Stack] = field(default_factory=_empty)
     """Stacks by name, derived from the objects' stack labels."""
-    load: Mapping[str, NodeLoad] = field(default_factory=lambda: _none(NodeLoad))
+    load: Mapping[str, NodeLoad] = field(default_factory=_empty)
     """Latest metrics of nodes and their containers, by node ID."""
-    killed: Mapping[str, float] = field(default_factory=lambda: MappingProxyType({}))
+    killed: Mapping[str, float] = field(default_factory=_empty)
     """Time of the last OOM kill, by service ID, or by container ID for standalone containers."""
     network_faults: tuple[NetworkCheckFault, ...] = ()
     """Faults found by the most recent health check of the swarm's networks."""
-    listed: Mapping[Kind, float] = field(default_factory=lambda: MappingProxyType({}))
+    listed: Mapping[Kind, float] = field(default_factory=_empty)
     """Time at which all objects of each kind were last fetched. Kinds that were never requested are absent."""
-    tasks_of: Mapping[str, float] = field(default_factory=lambda: MappingProxyType({}))
+    tasks_of: Mapping[str, float] = field(default_factory=_empty)
     """Time of the last listing of a service's tasks, by service ID."""
-    listed_on: Mapping[tuple[Kind, str], float] = field(default_factory=lambda: MappingProxyType({}))
+    listed_on: Mapping[tuple[Kind, str], float] = field(default_factory=_empty)
     """Time at which a node's objects of one kind, such as its containers, were last fetched, by (kind, node ID)."""
-    as_of: Mapping[Key, float] = field(default_factory=lambda: MappingProxyType({}))
+    as_of: Mapping[Key, float] = field(default_factory=_empty)
     """Time of each object's last update from an event or partial listing, if later than the last full listing.
 
     Removed objects stay here until the next full listing, so that a response still in flight does not resurrect them.

@@ -75,11 +75,6 @@ class Replica:
     tasks: tuple[Task, ...] = ()
     """All known tasks, oldest first."""
 
-    @property
-    def attempts(self) -> int:
-        """Number of tasks that the rollout created for this replica."""
-        return len(self.failed_attempts) + (self.current is not None and self.current not in self.failed_attempts)
-
 
 @dataclass(frozen=True, slots=True)
 class Rollout:
@@ -263,17 +258,11 @@ def _step(
 ) -> ReplicaStep:
     stopping = task.desired_state in ("shutdown", "remove") and not task.is_over
     if not parts.is_current(task):
-        if phase.is_rollback:
-            return (
-                ReplicaStep.STOPPING
-                if stopping
-                else ReplicaStep.AWAITING_ROLLBACK
-                if phase.in_progress
-                else ReplicaStep.KEPT
-            )
+        if stopping and (phase.in_progress or phase.is_rollback):
+            return ReplicaStep.STOPPING
         if not phase.in_progress:
             return ReplicaStep.KEPT
-        return ReplicaStep.STOPPING if stopping else ReplicaStep.WAITING
+        return ReplicaStep.AWAITING_ROLLBACK if phase.is_rollback else ReplicaStep.WAITING
     if task.state == "complete":
         return ReplicaStep.DONE
     if task.is_over:

@@ -36,10 +36,8 @@ def intervals(replica: Replica, run: Rollout, now: float) -> tuple[Interval, ...
     The periods of an old task and its replacement can overlap. Clock skew can shorten a period: the swarm leader
     timestamps a task's creation, but the task's node timestamps its later states.
     """
-    result: list[Interval] = []
-    for task in replica.tasks:
-        result += _task_intervals(task, run, now)
-    return tuple(sorted(result, key=lambda interval: interval.start))
+    found = (interval for task in replica.tasks for interval in _task_intervals(task, run, now))
+    return tuple(sorted(found, key=lambda interval: interval.start))
 
 
 def _task_intervals(task: Task, run: Rollout, now: float) -> list[Interval]:
@@ -50,14 +48,11 @@ def _task_intervals(task: Task, run: Rollout, now: float) -> list[Interval]:
         if task.failed:
             # Docker does not keep a failed task's start time, so the whole attempt is one interval.
             shown = IntervalKind.STARTING if kind is IntervalKind.NEW else kind
-            return [Interval(shown, created, max(since, created), failed=True)]
+            return [Interval(shown, created, since, failed=True)]
         return [Interval(kind, created, since)]
     if task.state == "running":
-        waited = (
-            [Interval(IntervalKind.STARTING, created, since)]
-            if created >= (run.started or 0.0) and since > created
-            else []
-        )
+        is_new = created >= (run.started or 0.0)
+        waited = [Interval(IntervalKind.STARTING, created, since)] if is_new and since > created else []
         return [*waited, Interval(kind, since, max(now, since))]
     return [Interval(IntervalKind.STARTING, created, max(now, created))]
 
@@ -66,9 +61,6 @@ def span(run: Rollout, now: float) -> tuple[float, float]:
     """Returns the time range to display, from the start of the rollout to its end, or to ``now`` if it is ongoing."""
     start = run.started if run.started is not None else now
     last = max((task.since or 0.0 for replica in run.replicas for task in replica.tasks), default=0.0)
-    end = (
-        now
-        if run.phase.in_progress or run.phase in (Phase.PAUSED, Phase.ROLLBACK_PAUSED)
-        else max(run.ended or 0.0, last)
-    )
+    is_open = run.phase.in_progress or run.phase in (Phase.PAUSED, Phase.ROLLBACK_PAUSED)
+    end = now if is_open else max(run.ended or 0.0, last)
     return start, min(now, max(end, start + 1.0)) if now > start else start + 1.0

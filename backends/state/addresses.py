@@ -127,7 +127,4 @@ def address_use(
 
 
 def _has_address(container: Container, network: Network) -> bool:
-    return any(
-        (a.network_id == network.id or (not a.network_id and a.network == network.name)) and (a.ipv4 or a.ipv6)
-        for a in container.networks
-    )
+    return any(a.is_on(network.id, network.name) and (a.ipv4 or a.ipv6) for a in container.networks)

@@ -12,6 +12,16 @@ from msgspec import Struct
 
 from backends.model import Node
 
+#: Constraint key → (the ``Node`` field that it tests, its name in messages).
+_FACTS = {
+    "node.id": ("id", "id"),
+    "node.hostname": ("hostname", "host name"),
+    "node.ip": ("address", "address"),
+    "node.role": ("role", "role"),
+    "node.platform.os": ("os", "OS"),
+    "node.platform.arch": ("architecture", "architecture"),
+}
+
 
 class Constraint(Struct, frozen=True):
     """Parsed constraint, e.g. ``node.labels.disk==ssd``."""
@@ -31,15 +41,7 @@ class Constraint(Struct, frozen=True):
         for prefix, noun in (("node.labels.", "label "), ("engine.labels.", "engine label ")):
             if lower.startswith(prefix):
                 return f"{noun}{self.key[len(prefix) :]}={self.value}"
-        nouns = {
-            "node.role": "role",
-            "node.hostname": "host name",
-            "node.id": "id",
-            "node.ip": "address",
-            "node.platform.os": "OS",
-            "node.platform.arch": "architecture",
-        }
-        return f"{nouns.get(lower, self.key)} {self.value}"
+        return f"{_FACTS[lower][1] if lower in _FACTS else self.key} {self.value}"
 
 
 def parse_constraint(text: str) -> Constraint | None:
@@ -58,16 +60,9 @@ def satisfies(node: Node, constraint: Constraint) -> bool:
     for prefix, labels in (("node.labels.", node.labels), ("engine.labels.", node.engine_labels)):
         if lower.startswith(prefix):
             return (labels.get(key[len(prefix) :], "").casefold() == constraint.value.casefold()) is constraint.equal
-    facts = {
-        "node.id": node.id,
-        "node.hostname": node.hostname,
-        "node.role": node.role,
-        "node.platform.os": node.os,
-        "node.platform.arch": node.architecture,
-    }
-    if lower not in facts:
+    if lower not in _FACTS:
         return False
-    return (facts[lower].casefold() == constraint.value.casefold()) is constraint.equal
+    return (getattr(node, _FACTS[lower][0]).casefold() == constraint.value.casefold()) is constraint.equal
 
 
 def _matches_address(address: str, expected: str) -> bool:

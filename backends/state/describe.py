@@ -61,6 +61,12 @@ def base_action(event: Event) -> str:
     return event.action.partition(":")[0]
 
 
+def exit_code(event: Event) -> int | None:
+    """Returns the exit code in a ``die`` event; ``None`` if it is missing or invalid."""
+    code = event.attributes.get("exitCode", "")
+    return int(code) if code.isascii() and code.removeprefix("-").isdigit() and len(code) < 12 else None
+
+
 def _container(event: Event, lookup: ContainerLookup) -> _Description:
     action, _, rest = event.action.partition(":")
     attributes = event.attributes
@@ -75,9 +81,7 @@ def _container(event: Event, lookup: ContainerLookup) -> _Description:
         case "create":
             return "chg", short_image(attributes.get("image", ""))
         case "die":
-            code = attributes.get("exitCode", "")
-            number = int(code) if code.isascii() and code.removeprefix("-").isdigit() and len(code) < 12 else None
-            if number is None:
+            if (number := exit_code(event)) is None:
                 return "", ""
             # Exit codes 137 and 143 are those of a container that was asked to stop.
             return "" if number in (0, 137, 143) else "err", exit_text(number)
@@ -95,8 +99,6 @@ def _container(event: Event, lookup: ContainerLookup) -> _Description:
         case "rename":
             old = attributes.get("oldName", "").removeprefix("/")
             return "", f"{old} → {event.name}" if old else ""
-        case "exec_detach" | "attach" | "detach" | "top" | "export" | "copy" | "resize" | "stop" | "destroy":
-            return "", ""
         case "archive-path" | "extract-to-dir":
             return "", attributes.get("path", "")
         case "pause":
@@ -179,10 +181,6 @@ def _node(event: Event, lookup: ContainerLookup) -> _Description:
     return worst, ", ".join(parts)
 
 
-def _image(event: Event, lookup: ContainerLookup) -> _Description:
-    return ("ok" if base_action(event) in ("pull", "load", "import") else ""), ""
-
-
 def _storage(event: Event, lookup: ContainerLookup) -> _Description:
     action = base_action(event)
     if action == "create":
@@ -194,23 +192,15 @@ def _storage(event: Event, lookup: ContainerLookup) -> _Description:
     return "", ""
 
 
-def _daemon(event: Event, lookup: ContainerLookup) -> _Description:
-    return ("warn" if base_action(event) == "shutdown" else "chg"), ""
-
-
-def _plugin(event: Event, lookup: ContainerLookup) -> _Description:
-    return ("warn" if base_action(event) in ("disable", "remove") else "chg"), ""
-
-
 _DESCRIBERS: dict[str, Callable[[Event, ContainerLookup], _Description]] = {
     "container": _container,
     "network": _network,
     "service": _service,
     "node": _node,
-    "image": _image,
+    "image": lambda event, _: ("ok" if base_action(event) in ("pull", "load", "import") else "", ""),
     "volume": _storage,
     "config": _storage,
     "secret": _storage,
-    "daemon": _daemon,
-    "plugin": _plugin,
+    "daemon": lambda event, _: ("warn" if base_action(event) == "shutdown" else "chg", ""),
+    "plugin": lambda event, _: ("warn" if base_action(event) in ("disable", "remove") else "chg", ""),
 }

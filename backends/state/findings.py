@@ -77,41 +77,22 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
         tick=int(now // 5),
     )
     ports = relations(snapshot).ports
-    quick = _QUICK.get(s, (ports,), lambda: tuple(_port_findings(ports)))
     troubled = _TROUBLE.of(s, "trouble")
-    short = _resource_findings(snapshot)
-    return _SORTED.get(
-        s,
-        (slow, quick, troubled, short, s.network_faults),
-        lambda: tuple(
-            sorted(
-                (
-                    *slow,
-                    *quick,
-                    *_container_findings(troubled, relations(s)),
-                    *short,
-                    *map(_from_doctor, s.network_faults),
-                ),
-                key=_urgency,
-            )
-        ),
-    )
+    # The metrics keep changing, but this stays the same tuple for as long as their problems do.
+    load_inputs = (s.load, s.containers, s.tasks, s.services, s.nodes, s.engine, s.killed)
+    short = _LOAD.get(s, load_inputs, lambda: tuple(_load_findings(s)))
+
+    def worst_first() -> tuple[Finding, ...]:
+        quick = (*_port_findings(ports), *_container_findings(troubled, relations(s)))
+        return tuple(sorted((*slow, *quick, *short, *map(_from_doctor, s.network_faults)), key=_urgency))
+
+    return _SORTED.get(s, (slow, ports, troubled, short, s.network_faults), worst_first)
 
 
 def _from_doctor(trouble: NetworkCheckFault) -> Finding:
     severity: Severity = "err" if trouble.severe else "warn"
     word = "failing" if trouble.severe else "degraded"
     return Finding("doctor", DOCTOR, trouble.name, severity, word, trouble.message, "", trouble.since, ("doctor",))
-
-
-def _resource_findings(s: Snapshot) -> tuple[Finding, ...]:
-    """Returns the problems with memory, CPU and disk usage.
-
-    Returns the same tuple object as long as the problems are unchanged, even though the metrics keep changing.
-    """
-    return _LOAD.get(
-        s, (s.load, s.containers, s.tasks, s.services, s.nodes, s.engine, s.killed), lambda: tuple(_load_findings(s))
-    )
 
 
 def _load_findings(s: Snapshot) -> Iterator[Finding]:
@@ -142,16 +123,12 @@ def _load_findings(s: Snapshot) -> Iterator[Finding]:
                 reasons.append("often throttled by its CPU limit")
             if not reasons:
                 continue
+            if isinstance(workload, Task):
+                name = index.task_name(workload)
+            else:
+                name = index.short_name(workload.name, workload.task_id)
             yield Finding(
-                "load",
-                workload.key,
-                index.task_name(workload)
-                if isinstance(workload, Task)
-                else index.short_name(workload.name, workload.task_id),
-                "warn",
-                "degraded",
-                "; ".join(reasons),
-                suggestions=("open", "logs"),
+                "load", workload.key, name, "warn", "degraded", "; ".join(reasons), suggestions=("open", "logs")
             )
 
 
@@ -192,8 +169,7 @@ def _swarm_findings(s: Snapshot, now: float) -> Iterator[Finding]:
     elif s.manager_problem:
         # The managers are unknown: this engine was only just queried, or has not responded yet.
         message = "no quorum: tasks keep running, but nothing can be changed"
-        problem = s.manager_problem
-        yield Finding("quorum", key, "swarm", "err", "failed", message, problem, None, ("nodes",))
+        yield Finding("quorum", key, "swarm", "err", "failed", message, s.manager_problem, None, ("nodes",))
     elif q.state == "degraded":
         lost = [n.name for n in s.nodes.values() if n.manager and n.manager.reachability != "reachable"]
         message = (
@@ -265,17 +241,8 @@ def _node_findings(s: Snapshot) -> Iterator[Finding]:
         if h.state == "degraded" and s.engine is not None and s.engine.swarm.control_available:
             continue  # reported for the swarm as a whole
         message = "; ".join(p for p in (h.reason, _describe_rescheduled(node, index)) if p)
-        yield Finding(
-            "nodes",
-            node.key,
-            node.name,
-            "err" if h.state == "down" else "warn",
-            h.state,
-            message,
-            "",
-            node.updated,
-            ("open",),
-        )
+        severity: Severity = "err" if h.state == "down" else "warn"
+        yield Finding("nodes", node.key, node.name, severity, h.state, message, "", node.updated, ("open",))
 
 
 def _describe_rescheduled(node: Node, index: Relations) -> str:
@@ -325,9 +292,8 @@ def _container_findings(troubled: Sequence[Container], index: Relations) -> Iter
             word, message = "failing", f"keeps restarting{code}"
         elif container.state == "dead":
             message = "its engine could not remove it"
-        since = container.since
         name = index.short_name(container.name, container.task_id)
-        yield Finding("health", container.key, name, "err", word, message, "", since, ("logs", "open"))
+        yield Finding("health", container.key, name, "err", word, message, "", container.since, ("logs", "open"))
 
 
 def _container_problem(container: Container) -> tuple[str, ...]:
@@ -338,5 +304,4 @@ def _container_problem(container: Container) -> tuple[str, ...]:
 _TROUBLE: Grouping[Container] = Grouping("containers", _container_problem, lambda c: (c.name, c.id))
 _SLOW: Memo[tuple[Finding, ...]] = Memo()
 _LOAD: Memo[tuple[Finding, ...]] = Memo(stable=True)
-_QUICK: Memo[tuple[Finding, ...]] = Memo()
 _SORTED: Memo[tuple[Finding, ...]] = Memo()

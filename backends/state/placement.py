@@ -196,25 +196,22 @@ def _availability(node: Node) -> str:
 
 
 def _resources(service: Service, node: Node, index: Relations) -> list[Test]:
-    tests: list[Test] = []
-    wants = service.resources
-    tasks_listed = Kind.TASK in index.snapshot.listed
-    for name, required, size, reserve in (
-        ("cpu", wants.reserve_cpu, node.nano_cpus, "reserve_cpu"),
-        ("memory", wants.reserve_memory, node.memory, "reserve_memory"),
-    ):
-        if not required:
-            continue
-        free = size - reserved(node, index, attrgetter(reserve))
-        passed = None if node.state != "ready" else False if free < required else True if tasks_listed else None
-        room = f"{free / 1e9:.3g} cpu free" if name == "cpu" else f"{free / 2**30:.3g} GiB free"
-        tests.append(Test(name, passed, room if passed is False else ""))
+    def test(name: str, required: int, free: int, room: str) -> Test:
+        if node.state == "ready" and free < required:
+            return Test(name, False, room)
+        return Test(name, True if node.state == "ready" and Kind.TASK in index.snapshot.listed else None)
+
+    tests, wants = [], service.resources
+    if wants.reserve_cpu:
+        free = node.nano_cpus - reserved(node, index, attrgetter("reserve_cpu"))
+        tests.append(test("cpu", wants.reserve_cpu, free, f"{free / 1e9:.3g} cpu free"))
+    if wants.reserve_memory:
+        free = node.memory - reserved(node, index, attrgetter("reserve_memory"))
+        tests.append(test("memory", wants.reserve_memory, free, f"{free / 2**30:.3g} GiB free"))
     for kind, required in wants.reserve_generic:
         size = dict(node.generic).get(kind, 0)
         free = size - reserved(node, index, generic_of(kind))
-        passed = None if node.state != "ready" else False if free < required else True if tasks_listed else None
-        room = f"{max(0, free)} {kind} free" if size else f"no {kind}"
-        tests.append(Test(kind, passed, room if passed is False else ""))
+        tests.append(test(kind, required, free, f"{max(0, free)} {kind} free" if size else f"no {kind}"))
     return tests
 
 

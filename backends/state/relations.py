@@ -161,10 +161,7 @@ class Relations(Struct, frozen=True):
 
     def attachment(self, container: Container, network: Network) -> Attachment | None:
         """Returns a container's endpoint on a network."""
-        for a in container.networks:
-            if a.network_id == network.id or (not a.network_id and a.network == network.name):
-                return a
-        return None
+        return next((a for a in container.networks if a.is_on(network.id, network.name)), None)
 
     def reaches(self, service: Service) -> tuple[ReachableService, ...]:
         """Returns the services that share a network with ``service``, sorted by name.

@@ -24,6 +24,7 @@ SETTLING = 30.0
 SCHEDULE_DELAY = 30.0
 #: A task that exits with 0 within this many seconds has not stayed up; after so many in a row its replica is in a loop.
 SHORT_RUN, LOOP_EXITS = 15.0, 3
+_ENDED_WORDS = {"complete": "complete", "failed": "failed", "rejected": "failed", "orphaned": "unknown"}
 EXIT_LOOP_FIX = (
     "Run the container's command in the foreground. If the command is meant to exit, use "
     f"--restart-condition on-failure, --mode replicated-job, or a --restart-delay of {SCHEDULE_DELAY:.0f}s or more."
@@ -89,18 +90,11 @@ def task_word(task: Task, node: Node | None = None) -> str:
     ``node`` is the task's node. While it is down, the last reported state may be outdated, so ``unknown`` is returned.
     """
     if task.is_over:
-        return {
-            "complete": "complete",
-            "failed": "failed",
-            "rejected": "failed",
-            "orphaned": "unknown",
-        }.get(task.state, "shutdown")
+        return _ENDED_WORDS.get(task.state, "shutdown")
     if node is not None and node.state == "down":
         return "unknown"
-    if task.state == "running":
-        return "running"
-    if task.state == "pending":
-        return "pending"
+    if task.state in ("running", "pending"):
+        return task.state
     return "waiting" if task.state in ("new", "allocated") else "starting"
 
 
@@ -181,16 +175,16 @@ def service_health(
         stopped = "scaled to 0" if not running else f"scaled to 0, {running} still running"
         return replace(base, state="stopped", reason=stopped)
     count = count_of(running, wanted, "replicas")
+    runs = f"{count} {'runs' if running == 1 else 'run'}"
     if running < wanted and (done := len(completed_tasks(service, tasks or (), nodes))) and running + done >= wanted:
         return _one_shot(base, service, done)
     # If older failures were dropped, the oldest remaining one is not the first, and changes with each new failure.
     first = _failed_at(failed[0]) if failed and not at_least else None
     if running < wanted and failed:
-        details = _describe_failures(slots, failed, at_least, nodes)
-        reason = f"{count} {'runs' if running == 1 else 'run'}; {details}"
+        reason = f"{runs}; {_describe_failures(slots, failed, at_least, nodes)}"
         return replace(base, state="failing", reason=reason, since=first)
     if (loop := exit_loop(service, slots, nodes, now)) is not None:
-        reason = f"{count} {'runs' if running == 1 else 'run'}; {loop.reason}"
+        reason = f"{runs}; {loop.reason}"
         until = loop.until if until is None else min(loop.until, until)
         return replace(base, state="failing", reason=reason, error=error or EXIT_LOOP_FIX, until=until)
     if running < wanted and waiting:
@@ -211,9 +205,7 @@ def service_health(
         return replace(base, state="starting", reason=reason, since=changed)
     settles = _recovery_time(slots, failed, now)
     if settles is not None:
-        reason = (
-            f"{count} {'runs' if running == 1 else 'run'} again; {_describe_failures(slots, failed, at_least, nodes)}"
-        )
+        reason = f"{runs} again; {_describe_failures(slots, failed, at_least, nodes)}"
         until = settles if until is None else min(settles, until)
         return replace(base, state="failing", reason=reason, since=first, until=until)
     return replace(base, reason=count if running == wanted else f"{running} running, {wanted} desired")

@@ -6,32 +6,16 @@ from typing import Literal
 
 Severity = Literal["ok", "chg", "warn", "err", "off"]
 
-#: The colour class of each state label.
-SEVERITIES: dict[str, Severity] = {
-    "running": "ok",
-    "healthy": "ok",
-    "ready": "ok",
-    "complete": "off",
-    "starting": "chg",
-    "updating": "chg",
-    "connecting": "chg",
-    "pending": "warn",
-    "waiting": "warn",
-    "filling": "warn",
-    "stale": "warn",
-    "degraded": "warn",
-    "failing": "err",
-    "failed": "err",
-    "down": "err",
-    "refused": "err",
-    "drained": "off",
-    "paused": "off",
-    "stopped": "off",
-    "shutdown": "off",
-    "unknown": "warn",
+#: The state labels of each colour class, worst class first.
+_STATES: dict[Severity, tuple[str, ...]] = {
+    "err": ("failing", "failed", "down", "refused"),
+    "warn": ("pending", "waiting", "filling", "stale", "degraded", "unknown"),
+    "chg": ("starting", "updating", "connecting"),
+    "ok": ("running", "healthy", "ready"),
+    "off": ("complete", "drained", "paused", "stopped", "shutdown"),
 }
-
-_RANK: dict[str, int] = {"err": 0, "warn": 1, "chg": 2, "ok": 3, "off": 4}
+SEVERITIES = {word: level for level, words in _STATES.items() for word in words}
+_RANK = {level: position for position, level in enumerate(_STATES)}
 
 
 def severity(word: str) -> Severity:

@@ -17,6 +17,8 @@ from backends.state.fold.fold import FoldResult, fold
 from backends.state.fold.inputs import EngineEvents, Input
 
 _ORDER = attrgetter("order")
+#: Minimum number of recent events remembered for spotting duplicates; Docker resends up to 256 after a reconnect.
+_MIN_MEMORY = 2048
 
 
 def identity(event: Event) -> int:
@@ -36,17 +38,13 @@ def identity(event: Event) -> int:
 class EventRing:
     """In-memory history of the newest ``capacity`` Docker events, without duplicates. Implements ``api.EventLog``."""
 
-    def __init__(self, capacity: int = 5000, memory: int = 2048) -> None:
-        """``memory`` is the minimum number of recent events to remember for spotting duplicates.
-
-        It must exceed 256, because Docker resends up to 256 events after a reconnect.
-        """
+    def __init__(self, capacity: int = 5000) -> None:
         self._capacity = capacity
-        self._total = 0
+        self.total = 0
         self._ordered: list[Event] = []
         """Sorted by time, with ties in order of arrival."""
         self._arrived: deque[Event] = deque(maxlen=capacity)
-        self._memory = max(capacity, memory)
+        self._memory = max(capacity, _MIN_MEMORY)
         self._seen: set[int] = set()
         self._seen_before: set[int] = set()
         """The contents of ``_seen`` when it last reached its capacity."""
@@ -55,10 +53,6 @@ class EventRing:
         self._newest = 0.0
         self._last_late = 0
         """Value of ``total`` just after the last out-of-order event was added."""
-
-    @property
-    def total(self) -> int:
-        return self._total
 
     def has(self, event: Event) -> bool:
         """Returns whether ``event``, or another engine's report of the same event, was added recently."""
@@ -82,12 +76,12 @@ class EventRing:
                 ordered.append(event)
             else:
                 insort(ordered, event, key=_ORDER)
-                self._last_late = self._total + added
+                self._last_late = self.total + added
             if event.time > self._newest:
                 self._newest = event.time
             self._arrived.append(event)
             self._unindexed.append(event)
-        self._total += added
+        self.total += added
         # Trim in batches: removing the first item one at a time would shift the whole list each time.
         if len(self._ordered) > self._capacity + self._capacity // 50:
             del self._ordered[: len(self._ordered) - self._capacity]
@@ -102,7 +96,7 @@ class EventRing:
 
         Pass the value that ``self.total`` had then.
         """
-        count = min(self._total - total, len(self._arrived))
+        count = min(self.total - total, len(self._arrived))
         if count <= 0:
             return []
         new = list(islice(reversed(self._arrived), count))[::-1]
@@ -120,10 +114,9 @@ class Store:
     Each store has its own caches, which all its snapshots share. Not thread-safe.
     """
 
-    def __init__(self, snapshot: Snapshot = EMPTY, *, capacity: int = 5000) -> None:
-        """``capacity`` is the number of events that are kept."""
+    def __init__(self, snapshot: Snapshot = EMPTY) -> None:
         self.snapshot = replace(snapshot, caches=Caches())
-        self.events = EventRing(capacity)
+        self.events = EventRing()
         self._listeners: list[Callable[[Changes], None]] = []
 
     def apply(self, inputs: Sequence[Input]) -> FoldResult:

@@ -77,9 +77,8 @@ def truncate_at_difference(old: str, new: str, width: int) -> tuple[str, str]:
     common = next((i for i, (a, b) in enumerate(zip(old, new, strict=False)) if a != b), min(len(old), len(new)))
     start = max(0, min(common - width // 3, max(len(old), len(new)) - width + 1))
     old, new = (f"…{text[start:]}" if start else text for text in (old, new))
-    return (old if len(old) <= width else f"{old[: width - 1]}…"), (
-        new if len(new) <= width else f"{new[: width - 1]}…"
-    )
+    old, new = (text if len(text) <= width else f"{text[: width - 1]}…" for text in (old, new))
+    return old, new
 
 
 def exit_text(code: int) -> str:

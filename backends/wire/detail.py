@@ -8,6 +8,7 @@ from backends.model import ContainerDetail, HealthProbe
 from backends.wire import rfc3339
 from backends.wire.container import EndpointSettings, Mount, attachments, mounts
 from backends.wire.lenient import StrList, StrMap, Wire, convert
+from backends.wire.service_json import HealthcheckWire
 
 if TYPE_CHECKING:
     from backends.api import Json
@@ -21,7 +22,6 @@ class _ProbeWire(Wire):
 
 
 class _HealthLogWire(Wire):
-    Status: str = ""
     FailingStreak: int = 0
     Log: list[_ProbeWire] | None = None
 
@@ -32,13 +32,8 @@ class _StateWire(Wire):
     Pid: int = 0
     ExitCode: int = 0
     Error: str = ""
-    StartedAt: str = ""
     FinishedAt: str = ""
     Health: _HealthLogWire | None = None
-
-
-class _CheckWire(Wire):
-    Test: StrList = None
 
 
 class _ConfigWire(Wire):
@@ -46,14 +41,12 @@ class _ConfigWire(Wire):
     User: str = ""
     Env: StrList = None
     Cmd: StrList = None
-    Image: str = ""
     WorkingDir: str = ""
     Entrypoint: StrList = None
     Tty: bool = False
-    OpenStdin: bool = False
     StopSignal: str = ""
     StopTimeout: int | None = None
-    Healthcheck: _CheckWire | None = None
+    Healthcheck: HealthcheckWire | None = None
 
 
 class _LogConfigWire(Wire):
@@ -94,6 +87,7 @@ class _HostSettingsWire(Wire):
     Memory: int = 0
     PidsLimit: int | None = None
     Sysctls: StrMap = None
+    Tmpfs: StrMap = None
     Ulimits: list[_UlimitWire] | None = None
     Devices: list[_DeviceWire] | None = None
 
@@ -106,11 +100,9 @@ class _NetworkSettingsWire(Wire):
 
 class _InspectWire(Wire):
     Id: str = ""
-    Name: str = ""
     Path: str = ""
     Args: StrList = None
     State: _StateWire | None = None
-    Image: str = ""
     RestartCount: int = 0
     Config: _ConfigWire | None = None
     HostConfig: _HostSettingsWire | None = None
@@ -142,19 +134,15 @@ def container_detail(json: Json) -> ContainerDetail:
     entrypoint, command = _process(c, config)
     return ContainerDetail(
         id=c.Id,
-        name=c.Name.removeprefix("/"),
         state=state.Status,
         error=state.Error,
         pid=state.Pid,
         sandbox_id=net.SandboxID,
         sandbox_key=net.SandboxKey,
-        started=rfc3339.parse(state.StartedAt),
         finished=rfc3339.parse(state.FinishedAt),
         exit_code=None if state.Status in ("running", "paused", "created") else state.ExitCode,
         oom_killed=state.OOMKilled,
         restart_count=c.RestartCount,
-        image=config.Image,
-        image_id=c.Image,
         entrypoint=entrypoint,
         command=command,
         user=config.User,
@@ -162,12 +150,10 @@ def container_detail(json: Json) -> ContainerDetail:
         hostname=config.Hostname,
         env=tuple(config.Env or ()),
         tty=config.Tty,
-        open_stdin=config.OpenStdin,
         stop_signal=config.StopSignal,
         stop_timeout=None if config.StopTimeout is None else float(config.StopTimeout),
         restart_policy=restart.Name,
         restart_max=restart.MaximumRetryCount,
-        health="" if health.Status == "none" else health.Status,
         health_failing_streak=health.FailingStreak,
         health_test=tuple(config.Healthcheck.Test or ()) if config.Healthcheck else (),
         health_log=tuple(
@@ -177,6 +163,7 @@ def container_detail(json: Json) -> ContainerDetail:
         log_driver=log.Type,
         log_options=log.Config or {},
         mounts=mounts(c.Mounts),
+        tmpfs=tuple(host.Tmpfs or ()),
         networks=attachments(net.Networks),
         network_mode=host.NetworkMode,
         dns=tuple(host.Dns or ()),

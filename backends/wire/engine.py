@@ -16,7 +16,6 @@ class _PluginsWire(Wire):
 
 
 class _IndexWire(Wire):
-    Name: str = ""
     Secure: bool = True
 
 

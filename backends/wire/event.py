@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
 from sys import intern
 
 from backends.model import Event
@@ -25,18 +24,24 @@ class _EventWire(Wire):
 
 
 _EVENT = ObjectDecoder(_EventWire)
-#: Redacting costs many times more than decoding an event, and health checks repeat the same few commands.
-_redacted_short = lru_cache(maxsize=1024)(redacted_text)
+#: Maximum number of remembered actions per stream, and maximum length of one.
+_MAX_KNOWN = _MAX_KNOWN_LENGTH = 1024
 
 
-def _action(action: str) -> str:
+def _action(action: str, known: dict[int, str]) -> str:
     """Redacts the command line that the action of an exec event contains."""
     if not action.startswith("exec_"):
         return action
-    return _redacted_short(action) if len(action) <= 1024 else redacted_text(action)
+    if len(action) > _MAX_KNOWN_LENGTH:
+        return redacted_text(action)
+    if (key := hash(action)) not in known:
+        if len(known) >= _MAX_KNOWN:
+            known.clear()
+        known[key] = redacted_text(action)
+    return known[key]
 
 
-def _event(e: _EventWire, node_id: str) -> Event:
+def _event(e: _EventWire, node_id: str, known: dict[int, str]) -> Event:
     actor = e.Actor or _ActorWire()
     attributes = actor.Attributes or {}
     return Event(
@@ -44,7 +49,7 @@ def _event(e: _EventWire, node_id: str) -> Event:
         time_nano=e.timeNano or e.time * 1_000_000_000,
         scope=intern(e.scope),
         type=intern(e.Type),
-        action=_action(e.Action),
+        action=_action(e.Action, known),
         id=actor.ID,
         name=attributes.get("name", ""),
         node_id=node_id,
@@ -52,9 +57,13 @@ def _event(e: _EventWire, node_id: str) -> Event:
     )
 
 
-def events(data: bytes, node_id: str) -> list[Event]:
+def events(data: bytes, node_id: str, known: dict[int, str] | None = None) -> list[Event]:
     """Parses lines of JSON from Docker's ``/events`` stream. ``node_id`` is the node that sent them.
 
     ``data`` must not end in a partial line. Raises ``BadResponse`` for a malformed line.
+
+    Pass the same ``known`` for all parts of a stream: redacting costs many times more than decoding an event, and
+    health checks repeat the same few commands. It maps an action's hash to the redacted action, so it keeps no secret.
     """
-    return [_event(e, node_id) for e in _EVENT.decode_lines(data) if e.Type]
+    known = {} if known is None else known
+    return [_event(e, node_id, known) for e in _EVENT.decode_lines(data) if e.Type]

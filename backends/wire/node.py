@@ -10,7 +10,6 @@ from backends.wire.service_json import LimitsWire, PlatformWire, generic
 
 
 class _NodeSpecWire(Wire):
-    Name: str = ""
     Role: str = "worker"
     Availability: str = "active"
     Labels: StrMap = None

@@ -16,32 +16,15 @@ from backends.model import (
     VirtualIP,
 )
 from backends.wire import rfc3339
+from backends.wire import service_json as api
 from backends.wire.common import seconds
 from backends.wire.lenient import ListDecoder
-from backends.wire.service_json import (
-    ContainerSpec,
-    EndpointSpecWire,
-    EndpointWire,
-    HealthcheckWire,
-    LimitsWire,
-    ModeWire,
-    MountWire,
-    PlacementWire,
-    PortWire,
-    ResourcesWire,
-    RestartPolicyWire,
-    RolloutWire,
-    ServiceSpec,
-    ServiceWire,
-    TaskTemplate,
-    UpdateStatusWire,
-    generic,
-)
+from backends.wire.service_json import generic
 
-_SERVICES = ListDecoder(ServiceWire)
+_SERVICES = ListDecoder(api.ServiceWire)
 
 
-def image_of(task: TaskTemplate | None) -> str:
+def image_of(task: api.TaskTemplate | None) -> str:
     """Returns the image of a task, or the remote plugin reference for a plugin service."""
     if task is None:
         return ""
@@ -50,7 +33,7 @@ def image_of(task: TaskTemplate | None) -> str:
     return task.PluginSpec.Remote if task.PluginSpec is not None else ""
 
 
-def _mode(mode: ModeWire | None) -> tuple[Mode, int | None]:
+def _mode(mode: api.ModeWire | None) -> tuple[Mode, int | None]:
     if mode is not None:
         if mode.Global is not None:
             return Mode.GLOBAL, None
@@ -66,14 +49,14 @@ def _mode(mode: ModeWire | None) -> tuple[Mode, int | None]:
     return Mode.REPLICATED, 1
 
 
-def _ports(ports: list[PortWire] | None) -> tuple[PublishedPort, ...]:
+def _ports(ports: list[api.PortWire] | None) -> tuple[PublishedPort, ...]:
     return tuple(
         PublishedPort(target=p.TargetPort, published=p.PublishedPort, protocol=p.Protocol, mode=p.PublishMode)
         for p in ports or ()
     )
 
 
-def _rollout(config: RolloutWire | None) -> RolloutConfig | None:
+def _rollout(config: api.RolloutWire | None) -> RolloutConfig | None:
     if config is None:
         return None
     return RolloutConfig(
@@ -86,7 +69,7 @@ def _rollout(config: RolloutWire | None) -> RolloutConfig | None:
     )
 
 
-def _restart(policy: RestartPolicyWire | None) -> RestartPolicy:
+def _restart(policy: api.RestartPolicyWire | None) -> RestartPolicy:
     if policy is None:
         return RestartPolicy()
     return RestartPolicy(
@@ -97,9 +80,9 @@ def _restart(policy: RestartPolicyWire | None) -> RestartPolicy:
     )
 
 
-def resources(wire: ResourcesWire | None) -> Resources:
-    limits = (wire and wire.Limits) or LimitsWire()
-    reserved = (wire and wire.Reservations) or LimitsWire()
+def resources(wire: api.ResourcesWire | None) -> Resources:
+    limits = (wire and wire.Limits) or api.LimitsWire()
+    reserved = (wire and wire.Reservations) or api.LimitsWire()
     return Resources(
         limit_cpu=limits.NanoCPUs,
         limit_memory=limits.MemoryBytes,
@@ -110,7 +93,7 @@ def resources(wire: ResourcesWire | None) -> Resources:
     )
 
 
-def _mount(mount: MountWire) -> MountSpec:
+def _mount(mount: api.MountWire) -> MountSpec:
     driver = mount.VolumeOptions.DriverConfig if mount.VolumeOptions is not None else None
     return MountSpec(
         type=mount.Type,
@@ -122,7 +105,7 @@ def _mount(mount: MountWire) -> MountSpec:
     )
 
 
-def _health(check: HealthcheckWire | None) -> Healthcheck | None:
+def _health(check: api.HealthcheckWire | None) -> Healthcheck | None:
     if check is None:
         return None
     return Healthcheck(
@@ -134,7 +117,7 @@ def _health(check: HealthcheckWire | None) -> Healthcheck | None:
     )
 
 
-def _update(status: UpdateStatusWire | None) -> UpdateStatus | None:
+def _update(status: api.UpdateStatusWire | None) -> UpdateStatus | None:
     if status is None or not status.State:
         return None
     return UpdateStatus(
@@ -145,13 +128,13 @@ def _update(status: UpdateStatusWire | None) -> UpdateStatus | None:
     )
 
 
-def _service(s: ServiceWire) -> Service:
-    spec = s.Spec or ServiceSpec()
-    task = spec.TaskTemplate or TaskTemplate()
-    container = task.ContainerSpec or ContainerSpec()
-    placement = task.Placement or PlacementWire()
-    endpoint = s.Endpoint or EndpointWire()
-    endpoint_spec = spec.EndpointSpec or endpoint.Spec or EndpointSpecWire()
+def _service(s: api.ServiceWire) -> Service:
+    spec = s.Spec or api.ServiceSpec()
+    task = spec.TaskTemplate or api.TaskTemplate()
+    container = task.ContainerSpec or api.ContainerSpec()
+    placement = task.Placement or api.PlacementWire()
+    endpoint = s.Endpoint or api.EndpointWire()
+    endpoint_spec = spec.EndpointSpec or endpoint.Spec or api.EndpointSpecWire()
     mode, replicas = _mode(spec.Mode)
     counts = s.ServiceStatus
     return Service(
@@ -204,7 +187,6 @@ def _service(s: ServiceWire) -> Service:
         log_driver=task.LogDriver.Name if task.LogDriver else "",
         update=_update(s.UpdateStatus),
         previous_image=image_of(s.PreviousSpec.TaskTemplate) if s.PreviousSpec else "",
-        force_update=task.ForceUpdate,
         iteration=s.JobStatus.JobIteration.Index if s.JobStatus and s.JobStatus.JobIteration else 0,
         created=rfc3339.parse(s.CreatedAt),
         updated=rfc3339.parse(s.UpdatedAt),

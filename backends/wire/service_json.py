@@ -172,7 +172,6 @@ class TaskTemplate(Wire):
     Placement: PlacementWire | None = None
     Networks: list[NetworkTargetWire] | None = None
     LogDriver: NameOnly | None = None
-    ForceUpdate: int = 0
 
 
 class ReplicatedWire(Wire):

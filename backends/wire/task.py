@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import cache
+
 from backends.model import Resources, Task, TaskAttachment
 from backends.model.task import ENDED
 from backends.wire import rfc3339
-from backends.wire.common import NameOnly, StringPool, Version
+from backends.wire.common import NameOnly, Version
 from backends.wire.lenient import ListDecoder, StrList, StrMap, Wire
 from backends.wire.service import resources
 from backends.wire.service_json import PluginSpecWire, ResourcesWire
@@ -76,8 +79,7 @@ def tasks(data: bytes) -> list[Task]:
     A task may have no service: Swarm creates one for each standalone container on an overlay network. The engine lists
     such tasks only with the filter ``runtime=attachment`` (moby ``daemon/cluster/tasks.go``).
     """
-    pool = StringPool()
-    share = pool.text
+    share = cache(str)  # equal texts become one object: ten thousand tasks repeat a few hundred images and nodes
     result = []
     shared: dict[Resources, Resources] = {_NONE: _NONE}
     for t in _TASKS.decode(data):
@@ -112,9 +114,9 @@ def tasks(data: bytes) -> list[Task]:
                 exit_code=container.ExitCode if container and container.ContainerID and status.State in ENDED else None,
                 pid=container.PID if container else 0,
                 image=share(image),
-                networks=_networks(t.NetworksAttachments, pool) if t.NetworksAttachments else (),
+                networks=_networks(t.NetworksAttachments, share) if t.NetworksAttachments else (),
                 resources=_resources(spec, shared),
-                labels=pool.map(t.Labels),
+                labels={share(name): share(value) for name, value in t.Labels.items()} if t.Labels else {},
                 created=rfc3339.parse(t.CreatedAt),
                 updated=rfc3339.parse(t.UpdatedAt),
                 since=rfc3339.parse(status.Timestamp),
@@ -130,11 +132,11 @@ def _resources(spec: _TaskSpecWire | None, shared: dict[Resources, Resources]) -
     return shared.setdefault(decoded, decoded)
 
 
-def _networks(attachments: list[_AttachmentWire], pool: StringPool) -> tuple[TaskAttachment, ...]:
+def _networks(attachments: list[_AttachmentWire], share: Callable[[str], str]) -> tuple[TaskAttachment, ...]:
     return tuple(
         TaskAttachment(
-            network_id=pool.text(a.Network.ID),
-            network_name=pool.text(a.Network.Spec.Name) if a.Network.Spec else "",
+            network_id=share(a.Network.ID),
+            network_name=share(a.Network.Spec.Name) if a.Network.Spec else "",
             addresses=tuple(a.Addresses or ()),
         )
         for a in attachments

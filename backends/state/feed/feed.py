@@ -8,11 +8,11 @@ from __future__ import annotations
 import asyncio
 import logging
 import random
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterable
 
 from msgspec.structs import replace
 
-from backends.api import Engine, Interest, RequestStats
+from backends.api import Engine, Interest
 from backends.errors import BackendError, BadAddress, PermissionRefused, TimedOut, Unreachable, Unsupported, WrongEngine
 from backends.model import Kind, Link, LinkState
 from backends.state.feed.clock import Clock, WakeableTimer
@@ -34,6 +34,14 @@ FIRST_WAIT, MAX_WAIT, JITTER = 0.5, 4.0, 0.2
 DENIED_WAIT = 10.0
 #: Maximum seconds for closing.
 CLOSE_TIMEOUT = 2.0
+
+
+async def _stop(running: Iterable[asyncio.Task[None]]) -> None:
+    tasks = tuple(running)
+    for task in tasks:
+        task.cancel()
+    if tasks:
+        await asyncio.wait(tasks, timeout=CLOSE_TIMEOUT)
 
 
 class Feed:
@@ -103,20 +111,12 @@ class Feed:
         self._timer.wake()
         self._retry.wake()
 
-    @property
-    def request_stats(self) -> RequestStats:
-        return self.engine.request_stats
-
     async def aclose(self) -> None:
         """Cancels the background asyncio tasks and closes the engine connection.
 
         Takes at most a few seconds, even if they hang.
         """
-        tasks = {t for t in (self._main, *self._tasks) if t is not None}
-        for task in tasks:
-            task.cancel()
-        if tasks:
-            await asyncio.wait(tasks, timeout=CLOSE_TIMEOUT)
+        await _stop(filter(None, (self._main, *self._tasks)))
         try:
             async with asyncio.timeout(CLOSE_TIMEOUT):
                 await self.engine.aclose()
@@ -157,7 +157,7 @@ class Feed:
         await self.engine.connect()
         info = await self.engine.info()
         self._fetcher.reset()
-        self._watchdog.reset()
+        self._watchdog.problem = ""
         inputs = self._status.start_session(info, first=not self._has_connected)
         self.schedule.on_sent(EngineQuery(Kind.ENGINE), self._clock.monotonic())
         self.schedule.on_response(EngineQuery(Kind.ENGINE), self._clock.monotonic(), 0, 1)
@@ -165,20 +165,15 @@ class Feed:
         self._store.apply([*inputs, *self._on_connected()])
         self._has_connected, self._up_since = True, self._clock.monotonic()
         broken: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        parts = (
-            self._listener.listen(),
-            self._listener.deliver(),
-            self._dispatch(broken),
-            self._watchdog.watch(),
-            self._wait_for(broken),
-        )
-        running = {self._spawn(part) for part in parts}
+        parts = (self._listener.listen(), self._listener.deliver(), self._dispatch(broken), self._watchdog.watch())
+        running = {broken, *map(self._spawn, parts)}
         try:
             done, _ = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
             for task in done:
                 task.result()
         finally:
-            await self._stop_tasks()
+            broken.cancel()
+            await _stop(self._tasks)
             for task in running:
                 if task.done() and not task.cancelled():
                     task.exception()  # mark as retrieved: the first error is raised, the others follow from it
@@ -190,16 +185,6 @@ class Feed:
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
-
-    async def _stop_tasks(self) -> None:
-        tasks = tuple(self._tasks)
-        for task in tasks:
-            task.cancel()
-        if tasks:
-            await asyncio.wait(tasks, timeout=CLOSE_TIMEOUT)
-
-    async def _wait_for(self, broken: asyncio.Future[None]) -> None:
-        await broken
 
     # -- queries ----------------------------------------------------------------------------------------
 

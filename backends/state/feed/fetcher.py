@@ -150,7 +150,7 @@ class Fetcher:
             self._store.apply([ManagerProblem(text)])
 
     async def _send_limited(self, query: EngineQuery) -> None:
-        if query.kind is Kind.CONTAINER or query.kind in (Kind.VOLUME, Kind.IMAGE):
+        if query.kind in (Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE):
             await self._send(query)
             return
         # All others may involve the managers.
@@ -168,7 +168,9 @@ class Fetcher:
         self._in_flight.append(sent_at)
         try:
             if query.network:
-                await self._endpoints(query, at)
+                network = await self._engine.network(query.network)
+                if isinstance(network, Network):
+                    self._store.apply([NetworkInspected(network, at, self.status.node_id)])
             elif query.kind is Kind.ENGINE:
                 await self._engine_info()
             elif query.kind is Kind.SWARM:
@@ -246,11 +248,6 @@ class Fetcher:
         if not isinstance(first, (Container, Volume, Image)) or first.node_id == node_id:
             return items
         return [replace(i, node_id=node_id) if isinstance(i, (Container, Volume, Image)) else i for i in items]
-
-    async def _endpoints(self, query: EngineQuery, at: float) -> None:
-        network = await self._engine.network(query.network)
-        if isinstance(network, Network):
-            self._store.apply([NetworkInspected(network, at, self.status.node_id)])
 
     async def _engine_info(self) -> None:
         info = await self._engine.info()

@@ -22,14 +22,13 @@ from backends.state.wording import duration
 #: Seconds between applying batches of events; a single event is applied immediately. After ``MANY`` events at once, the
 #: next batch is collected for longer, since each batch copies the snapshot maps that it changes.
 BATCH, LARGE_BATCH, MANY = 0.05, 0.1, 20
-#: After ``FLOOD_FOLDS`` large batches in a row, events are collected for ``FLOOD_BATCH`` seconds. At most
-#: ``MAX_PER_FOLD`` are applied at once, since applying them blocks keyboard input.
-FLOOD_FOLDS, FLOOD_BATCH, MAX_PER_FOLD = 10, 0.5, 800
+#: At most this many events are applied at once, since applying them blocks keyboard input.
+MAX_PER_FOLD = 800
 #: Once ``STEADY_RATE`` events a second have been exceeded for ``STEADY_AFTER`` seconds, events are collected for
 #: ``STEADY_BATCH`` seconds: waking up for a small batch costs more than applying it.
 STEADY_RATE, STEADY_AFTER, STEADY_BATCH = 50, 2.0, 0.3
-#: Seconds for which small batches do not end a flood: a throttled stream is read in bursts, each with a small tail.
-LULL = 0.3
+#: A steady stream of more than ``FLOOD_RATE`` events a second is collected for ``FLOOD_BATCH`` seconds instead.
+FLOOD_RATE, FLOOD_BATCH = 200, 0.5
 #: Seconds of history in the first replay: the last hour is worth showing, as far as the engine still has it.
 HISTORY = 3600.0
 #: Seconds by which a replay begins before the newest known event: an engine stops its replay at the first older event,
@@ -67,8 +66,6 @@ class EventListener:
         self.problem = ""
         """Error message if the engine responds but its event stream does not work; otherwise empty."""
         self._pending: list[Event] = []
-        self._large_folds, self._large_fold_at = 0, 0.0
-        """Number of consecutive large event batches, and the time of the last one."""
         self._busy_for = self._batch_at = 0.0
         """Seconds for which events have exceeded ``STEADY_RATE``, less the lulls; and the time of the last batch."""
         self._timer = WakeableTimer(clock)
@@ -141,28 +138,25 @@ class EventListener:
                     self._status.mark_alive()
                     self._pending += batch
                     self._timer.wake()
-                    self._measure_rate(len(batch))
-                    if len(batch) >= 2 * MAX_PER_FOLD:
-                        continue  # more events may be waiting
-                    if self._large_folds > FLOOD_FOLDS:
-                        if len(batch) >= MANY:
-                            await self._clock.sleep(FLOOD_BATCH)
-                    elif self._is_steady:
-                        await self._clock.sleep(STEADY_BATCH)
+                    pause = self._pause_after(len(batch))
+                    if pause and len(batch) < 2 * MAX_PER_FOLD:  # after a larger batch, more events may be waiting
+                        await self._clock.sleep(pause)
             finally:
                 self._last_session_end = self._status.engine_time()
         raise Disconnected("The engine ended the event stream.")
 
-    def _measure_rate(self, events: int) -> None:
-        """Records a batch of ``events``. However large it is, a single batch does not make a steady stream."""
+    def _pause_after(self, events: int) -> float:
+        """Records a batch of ``events``, and returns the seconds for which to collect the next; 0 for no delay.
+
+        However large it is, a single batch does not make a steady stream.
+        """
         now = self._clock.monotonic()
         elapsed, self._batch_at = now - self._batch_at, now
         gain = min(events / STEADY_RATE - elapsed, elapsed, STEADY_BATCH)
         self._busy_for = max(0.0, min(self._busy_for + gain, STEADY_AFTER + STEADY_BATCH))
-
-    @property
-    def _is_steady(self) -> bool:
-        return self._busy_for > STEADY_AFTER
+        if self._busy_for <= STEADY_AFTER:
+            return 0.0
+        return FLOOD_BATCH if events > FLOOD_RATE * elapsed else STEADY_BATCH
 
     async def deliver(self) -> None:
         """Applies incoming Docker events to the cached cluster state, at most once every ``BATCH`` seconds."""
@@ -171,20 +165,14 @@ class EventListener:
                 await self._timer.wait(max(0.0, self._replay_until - self._clock.monotonic()))
             else:
                 await self._timer.wait(None)
-            # The threshold is a rate, so it scales with the collection time.
-            flood = self._large_folds > FLOOD_FOLDS
-            collected = FLOOD_BATCH if flood else STEADY_BATCH if self._is_steady else LARGE_BATCH
-            if len(self._pending) >= MANY * collected / LARGE_BATCH:
-                self._large_folds, self._large_fold_at = self._large_folds + 1, self._clock.monotonic()
-            elif self._clock.monotonic() > self._large_fold_at + LULL:
-                self._large_folds = 0
+            pause = LARGE_BATCH if len(self._pending) >= MANY else BATCH
             for _ in range(len(self._pending) // MAX_PER_FOLD):
                 self.flush(MAX_PER_FOLD)
                 await self._clock.sleep(YIELD_DELAY)
             self.flush()
-            if self._replay_timed_out():
+            if self._possible_gap_since is not None and 0.0 < self._replay_until <= self._clock.monotonic():
                 self._resolve_gap(continuous=self._swarm_events_suffice(0))
-            await self._clock.sleep(LARGE_BATCH if self._large_folds else BATCH)
+            await self._clock.sleep(pause)
 
     def flush(self, max_events: int | None = None) -> None:
         """Applies the buffered Docker events to the cached cluster state, at most ``max_events`` if given."""
@@ -234,13 +222,6 @@ class EventListener:
         if len(self._seen) > 2 * _REMEMBERED:
             self._seen = dict(islice(self._seen.items(), len(self._seen) - _REMEMBERED, None))
         return self._seen
-
-    def _replay_timed_out(self) -> bool:
-        return (
-            self._possible_gap_since is not None
-            and self._replay_until > 0.0
-            and self._clock.monotonic() >= self._replay_until
-        )
 
     def went_down(self) -> None:
         """Records that the engine stopped listening on its socket, as it does during a restart.

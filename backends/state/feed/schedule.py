@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Collection, Iterable
 from itertools import islice
+from operator import itemgetter
 
 from backends.api import Interest
 from backends.model import Key, Kind, Snapshot
@@ -43,10 +44,6 @@ _SLACK = 0.001
 BASE = frozenset({Kind.NODE, Kind.SERVICE, Kind.SWARM, Kind.ENGINE})
 #: Kinds that only a manager with quorum can list.
 _MANAGED = SWARM_KINDS | {Kind.SWARM}
-
-
-def _due_time(candidate: tuple[float, EngineQuery]) -> float:
-    return candidate[0]
 
 
 class QuerySchedule:
@@ -219,7 +216,7 @@ class QuerySchedule:
             pace = COUNTS.interval(TYPICAL_SIZE[name] * len(visible))
             self._visible_services = visible
             repair = min(
-                repair, (self._visible_counted_at + pace, EngineQuery(name, Scope(ids=visible))), key=_due_time
+                repair, (self._visible_counted_at + pace, EngineQuery(name, Scope(ids=visible))), key=itemgetter(0)
             )
         if not kind.dirty:
             return repair
@@ -243,7 +240,7 @@ class QuerySchedule:
             return self._next_for_kind(name, kind, snapshot)
         if len(ids) > MAX_IDS:
             ids = frozenset(sorted(ids, key=lambda id: kind.dirty.get(id, NEVER))[:MAX_IDS])
-        return min((due, EngineQuery(name, Scope(ids=ids))), repair, key=_due_time) if ids else repair
+        return min((due, EngineQuery(name, Scope(ids=ids))), repair, key=itemgetter(0)) if ids else repair
 
     def _urgent_ids(self, name: Kind, kind: PollState, snapshot: Snapshot) -> set[str]:
         """Returns the IDs of the containers or services to refresh first when too many are changing at once."""

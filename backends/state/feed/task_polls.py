@@ -160,11 +160,8 @@ class TaskPolls:
 
 
 def _is_short_of_replicas(service: Service) -> bool:
-    if service.is_job:
-        desired = service.replicas if service.replicas is not None else service.desired
-        return service.has_counts and service.completed < desired
     desired = service.replicas if service.replicas is not None else service.desired
-    return service.has_counts and service.running < desired
+    return service.has_counts and (service.completed if service.is_job else service.running) < desired
 
 
 #: The builtin ``id`` gives an arbitrary order.

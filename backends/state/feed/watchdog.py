@@ -60,14 +60,6 @@ class EngineWatchdog:
         empty.
         """
 
-    def reset(self) -> None:
-        self.problem = ""
-
-    @property
-    def slow(self) -> bool:
-        """True if the connection was slow at the last ping."""
-        return self.problem == SLOW
-
     def _received(self) -> _Received:
         budget, shared = self._engine.request_stats, self._engine.shared
         return _Received(budget.bytes, budget.parts, shared.received if shared is not None else 0)
@@ -106,7 +98,7 @@ class EngineWatchdog:
             idle = self._clock.monotonic() - self._status.last_seen
             waited = self._fetcher.longest_wait
             recently_active = idle < (BUSY_BEFORE_PING if waited else max(IDLE_BEFORE_PING, min_idle))
-            if recently_active and waited < BUSY_BEFORE_PING and not self.slow:
+            if recently_active and waited < BUSY_BEFORE_PING and self.problem != SLOW:
                 continue
             if await self.ping(FIRST_PING_TIMEOUT):
                 continue

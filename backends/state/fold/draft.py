@@ -17,14 +17,12 @@ from backends.model import (
     Caches,
     Changes,
     ClockOffset,
-    Config,
     Container,
     Event,
     Key,
     Kind,
     Network,
     Node,
-    Secret,
     Service,
     Snapshot,
     Stack,
@@ -33,37 +31,6 @@ from backends.model import (
 )
 from backends.state.fold.inputs import LOCAL_KINDS, Dirty
 from backends.state.grouping import Grouping, replaced
-
-
-def stacks_of(
-    services: Iterable[Service],
-    networks: Iterable[Network],
-    configs: Iterable[Config],
-    secrets: Iterable[Secret],
-) -> dict[str, Stack]:
-    """Groups the objects of all stacks by stack name."""
-    parts: dict[str, tuple[list[str], list[str], list[str], list[str]]] = {}
-    created: dict[str, float] = {}
-    kinds: tuple[Iterable[Service | Network | Config | Secret], ...] = (services, networks, configs, secrets)
-    for position, objects in enumerate(kinds):
-        for item in objects:
-            if not (name := item.stack):
-                continue
-            parts.setdefault(name, ([], [], [], []))[position].append(item.id)
-            if position == 0 and item.created is not None:
-                created[name] = min(item.created, created.get(name, item.created))
-    return {
-        name: Stack(
-            name=name,
-            services=tuple(sorted(ids[0])),
-            networks=tuple(sorted(ids[1])),
-            configs=tuple(sorted(ids[2])),
-            secrets=tuple(sorted(ids[3])),
-            created=created.get(name),
-        )
-        for name, ids in parts.items()
-    }
-
 
 K = TypeVar("K")
 V = TypeVar("V")
@@ -80,7 +47,7 @@ FIELDS = {
     Kind.CONFIG: "configs",
     Kind.SECRET: "secrets",
 }
-_STACKED = frozenset({Kind.SERVICE, Kind.NETWORK, Kind.CONFIG, Kind.SECRET})
+_STACKED = (Kind.SERVICE, Kind.NETWORK, Kind.CONFIG, Kind.SECRET)
 #: Seconds after which a removed object is forgotten entirely: no request is in flight for that long.
 TOMBSTONE_TTL = 600.0
 #: ``Snapshot.as_of`` is swept for such objects each time it has grown by this many entries.
@@ -130,7 +97,8 @@ class SnapshotDraft:
         """IDs of the objects that were stored or removed."""
         self._keys: set[Key] = set()
         self._kinds: set[Kind] = set()
-        self._links = False
+        self.links_changed = False
+        """True if an engine's status changed, e.g. it disconnected, so that subscribers are notified."""
         self._restack = False
 
     # -- reading ----------------------------------------------------------------------------------------
@@ -236,6 +204,7 @@ class SnapshotDraft:
 
         This keeps a slow response to an earlier request from overwriting the object with stale data.
         """
+        self.touch(at)
         previous = self.reported_at(key)
         if previous is None or previous < at:
             as_of = self.map("as_of")
@@ -258,14 +227,10 @@ class SnapshotDraft:
         """
         self._kinds.add(kind)
 
-    def link_changed(self) -> None:
-        """Flags that an engine's status changed, e.g. it disconnected, so that snapshot subscribers are notified."""
-        self._links = True
-
     def touch(self, at: float) -> None:
         """Advances the snapshot's timestamp to ``at``, unless it is already later."""
         if at > self.field("taken"):
-            self._values["taken"] = self._fields["taken"] = at
+            self.set("taken", at)
 
     # -- the result -------------------------------------------------------------------------------------
 
@@ -289,27 +254,31 @@ class SnapshotDraft:
 
         Call ``self.snapshot()`` first, because that call detects which stacks have changed.
         """
-        return Changes(frozenset(self._keys), frozenset(self._kinds), self._links, len(self.events))
+        return Changes(frozenset(self._keys), frozenset(self._kinds), self.links_changed, len(self.events))
 
     def _rebuild_stacks(self) -> None:
-        new = stacks_of(
-            self.services.values(),
-            self.networks.values(),
-            cast("Mapping[str, Config]", self.field("configs")).values(),
-            cast("Mapping[str, Secret]", self.field("secrets")).values(),
-        )
+        members: dict[str, dict[str, list[Any]]] = defaultdict(lambda: defaultdict(list))
+        for field in map(FIELDS.__getitem__, _STACKED):
+            for item in self.field(field).values():
+                if item.stack:
+                    members[item.stack][field].append(item)
+        new = {name: _stack(name, parts) for name, parts in members.items()}
         old = self.base.stacks
         for name in old.keys() | new.keys():
             if old.get(name) != new.get(name):
                 self.changed(Key(Kind.STACK, name))
-            elif name in old:
+                self._maps["stacks"] = new
+            else:
                 new[name] = old[name]
-        if any(old.get(name) is not stack for name, stack in new.items()) or len(old) != len(new):
-            self._maps["stacks"] = new
+
+
+def _stack(name: str, parts: Mapping[str, Sequence[Any]]) -> Stack:
+    """Builds a stack from its objects, given by field name, such as ``services``."""
+    ids = {field: tuple(sorted(item.id for item in items)) for field, items in parts.items()}
+    created = min((one.created for one in parts.get("services", ()) if one.created is not None), default=None)
+    return Stack(name=name, created=created, **ids)
 
 
 def _stack_of(value: Value | None) -> tuple[str, float | None]:
-    if value is None:
-        return ("", None)
     stack = getattr(value, "stack", "")
     return (stack, getattr(value, "created", None)) if stack else ("", None)

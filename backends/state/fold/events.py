@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from msgspec.structs import replace
 
 from backends.model import Attachment, Container, Event, EventSource, Key, Kind
-from backends.state.describe import base_action, describe
+from backends.state.describe import base_action, describe, exit_code
 from backends.state.event_times import leader_of, stamped_by
 from backends.state.fold.draft import TOMBSTONE_TTL, SnapshotDraft
 from backends.state.fold.inputs import Dirty
@@ -50,7 +50,6 @@ def _remove(draft: SnapshotDraft, event: Event, kind: Kind, id: str) -> None:
             return
     draft.drop(kind, id)
     draft.mark(Key(kind, id), event.time)
-    draft.touch(event.time)
 
 
 def _is_outdated(draft: SnapshotDraft, event: Event, key: Key) -> bool:
@@ -65,14 +64,6 @@ def _is_outdated(draft: SnapshotDraft, event: Event, key: Key) -> bool:
 # -- containers -----------------------------------------------------------------------------------------
 
 
-def _exit_code(event: Event) -> int | None:
-    code = event.attributes.get("exitCode", "")
-    try:
-        return int(code)
-    except ValueError:
-        return None
-
-
 def _started(c: Container, e: Event) -> Container:
     return replace(c, state="running", since=e.time, exit_code=None, health="", status="")
 
@@ -82,7 +73,7 @@ def _restarted(c: Container, e: Event) -> Container:
 
 
 def _died(c: Container, e: Event) -> Container:
-    return replace(c, state="exited", since=e.time, exit_code=_exit_code(e), health="", status="")
+    return replace(c, state="exited", since=e.time, exit_code=exit_code(e), health="", status="")
 
 
 def _stopped(c: Container, e: Event) -> Container:
@@ -150,7 +141,6 @@ def _container(draft: SnapshotDraft, event: Event) -> None:
         return
     draft.put(Kind.CONTAINER, event.id, change(container, event))
     draft.mark(key, event.time)
-    draft.touch(event.time)
     if action == "start" and any(_lacks_address(a) for a in container.networks):
         # A container gets its addresses between "connect" and "start", and no event reports them.
         draft.dirty.add(Dirty(Kind.CONTAINER, "id", event.id, event.node_id))
@@ -208,20 +198,14 @@ def _attachment(draft: SnapshotDraft, event: Event, joined: bool) -> None:
             draft.dirty.add(Dirty(Kind.NETWORK, "endpoints", event.id, event.node_id))
         return
     if container is not None:
-        left = tuple(a for a in container.networks if not _is_event_network(a.network_id, a.network, event))
+        left = tuple(a for a in container.networks if not a.is_on(event.id, event.name))
         if len(left) != len(container.networks):
             draft.put(Kind.CONTAINER, id, replace(container, networks=left))
             draft.mark(key, event.time)
-            draft.touch(event.time)
     if network is not None and network.endpoints and any(e.container_id == id for e in network.endpoints):
         rest = tuple(e for e in network.endpoints if e.container_id != id)
         draft.put(Kind.NETWORK, event.id, replace(network, endpoints=rest))
         draft.mark(network.key, event.time)
-        draft.touch(event.time)
-
-
-def _is_event_network(network_id: str, name: str, event: Event) -> bool:
-    return network_id == event.id if network_id else name == event.name
 
 
 def _volume(draft: SnapshotDraft, event: Event) -> None:
@@ -238,7 +222,6 @@ def _volume(draft: SnapshotDraft, event: Event) -> None:
         return
     draft.drop(Kind.VOLUME, id)
     draft.mark(key, event.time)
-    draft.touch(event.time)
 
 
 def _image(draft: SnapshotDraft, event: Event) -> None:

@@ -80,7 +80,7 @@ def _fold(draft: SnapshotDraft, item: Input) -> None:
         case ManagerProblem():
             if draft.field("manager_problem") != item.text:
                 draft.set("manager_problem", item.text)
-                draft.link_changed()
+                draft.links_changed = True
         case ClockChanged():
             _clock(draft, item)
         case ClockMeasured():
@@ -99,10 +99,10 @@ def _link(draft: SnapshotDraft, change: LinkChanged) -> None:
     if not change.node_id:
         if draft.field("link") != change.link:
             draft.set("link", change.link)
-            draft.link_changed()
+            draft.links_changed = True
     elif draft.field("links").get(change.node_id) != change.link:
         draft.map("links")[change.node_id] = change.link
-        draft.link_changed()
+        draft.links_changed = True
 
 
 def _engine(draft: SnapshotDraft, received: EngineInfoReceived) -> None:
@@ -113,7 +113,7 @@ def _engine(draft: SnapshotDraft, received: EngineInfoReceived) -> None:
         if known is None or not _same_except_clock(known, info):
             draft.map("engines")[info.swarm.node_id] = info
             draft.changed(info.key)
-            draft.link_changed()
+            draft.links_changed = True
         return
     known = draft.field("engine")
     # The clock always differs, and is not worth a new snapshot.
@@ -121,7 +121,7 @@ def _engine(draft: SnapshotDraft, received: EngineInfoReceived) -> None:
         return
     draft.set("engine", info)
     draft.changed(info.key)
-    draft.link_changed()
+    draft.links_changed = True
     if known is None:
         return
     if known.swarm.node_id != info.swarm.node_id:
@@ -167,15 +167,14 @@ def _forget_node(draft: SnapshotDraft, node_id: str) -> None:
     for name in ("links", "engines", "clocks"):
         if node_id in draft.field(name):
             del draft.map(name)[node_id]
-            draft.link_changed()
+            draft.links_changed = True
 
 
 def _forget_swarm(draft: SnapshotDraft) -> None:
     """Drops all swarm objects from the snapshot, after the connected engine has left that swarm."""
     for kind in SWARM_KINDS:
-        if draft.all(kind):
-            for id in list(draft.all(kind)):
-                draft.drop(kind, id)
+        for id in list(draft.all(kind)):
+            draft.drop(kind, id)
         if kind in draft.field("listed"):
             del draft.map("listed")[kind]
     for id, network in list(draft.networks.items()):
@@ -206,7 +205,7 @@ def _clock_measured(draft: SnapshotDraft, measurement: ClockMeasured) -> None:
     draft.map("clocks")[measurement.node_id] = measurement.clock
     # Users see the offset in whole seconds.
     if abs((old.significant if old is not None else 0.0) - measurement.clock.significant) >= 1.0:
-        draft.link_changed()
+        draft.links_changed = True
 
 
 def _inspected(draft: SnapshotDraft, inspection: NetworkInspected) -> None:
@@ -230,32 +229,16 @@ def _inspected(draft: SnapshotDraft, inspection: NetworkInspected) -> None:
     if network != old:
         draft.put(Kind.NETWORK, network.id, network)
     draft.mark(key, inspection.at)
-    draft.touch(inspection.at)
 
 
 def _mark(mark: StreamMark) -> Event:
-    return Event(
-        time=mark.at,
-        time_nano=int(mark.at * 1e9),
-        source=EventSource.STREAM,
-        type="stream",
-        action="ended" if mark.ended else "back",
-        node_id=mark.node_id,
-        text=mark.text,
-        severity="warn" if mark.ended else "ok",
+    action, severity = ("ended", "warn") if mark.ended else ("back", "ok")
+    return Event.marker(
+        EventSource.STREAM, mark.at, mark.node_id, mark.text, type="stream", action=action, severity=severity
     )
 
 
 def _gap(gap: Gap) -> Event:
     text = gap.text or f"{duration(gap.end - gap.start)} of events may be missing"
-    return Event(
-        time=gap.end,
-        time_nano=int(gap.end * 1e9),
-        source=EventSource.GAP,
-        type="stream",
-        action="gap",
-        node_id=gap.node_id,
-        attributes={"start": repr(gap.start), "end": repr(gap.end)},
-        text=text,
-        severity="warn",
-    )
+    span = {"start": repr(gap.start), "end": repr(gap.end)}
+    return Event.marker(EventSource.GAP, gap.end, gap.node_id, text, type="stream", action="gap", attributes=span)

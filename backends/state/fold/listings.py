@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from itertools import filterfalse
 from operator import attrgetter
-from typing import TypeVar, cast
+from typing import cast
 
 from msgspec.structs import replace
 
@@ -18,8 +18,6 @@ from backends.state.event_times import leader_of, stamped_by
 from backends.state.fold.draft import TOMBSTONE_TTL, SnapshotDraft
 from backends.state.fold.inputs import LOCAL_KINDS, Dirty, Listing
 from backends.state.wording import exit_text, short_image
-
-V = TypeVar("V", bound=Value)
 
 #: Seconds for which removals are remembered after a listing, for in-flight listings of other nodes.
 _REMOVAL_TTL = 60.0
@@ -41,8 +39,7 @@ def fold_listing(draft: SnapshotDraft, listing: Listing) -> None:
 
 def _objects(draft: SnapshotDraft, listing: Listing) -> None:
     kind, at = listing.kind, listing.at
-    if not listing.complete:
-        assert listing.scope is not None
+    if listing.scope is not None:
         for item in listing.items:
             if _id(item) in listing.scope.ids:
                 _apply_item(draft, listing, item)
@@ -293,12 +290,11 @@ def derive_task_events(draft: SnapshotDraft, differing: Sequence[tuple[Task | No
 
 def _event(draft: SnapshotDraft, task: Task, action: str, time: float, severity: str, text: str) -> Event:
     service = draft.services.get(task.service_id)
-    node = draft.nodes.get(task.node_id)
     name = service.name if service is not None else task.service_id[:12]
     if task.slot:
         name = f"{name}.{task.slot}"
     elif task.node_id:
-        name = f"{name}.{node.name if node is not None else task.node_id[:12]}"
+        name = f"{name}.{_node(draft, task.node_id)}"
     return Event(
         time=time,
         time_nano=int(time * 1e9),

@@ -299,9 +299,9 @@ def test_the_list_of_contexts(tmp_path: Path) -> None:
     make_context(tmp_path, "bad", "npipe:////./pipe/docker")
     use_context(tmp_path, "prod")
     default, bad, prod = list_contexts({}, tmp_path)
-    assert (default.name, default.url, default.current) == ("default", f"unix://{DEFAULT_SOCKET}", False)
+    assert (default.name, default.url) == ("default", f"unix://{DEFAULT_SOCKET}")
     assert bad.problem
-    assert (prod.name, prod.url, prod.description, prod.current) == ("prod", "tcp://prod:2375", "about prod", True)
+    assert (prod.name, prod.url, prod.description) == ("prod", "tcp://prod:2375", "about prod")
 
 
 def test_proxies_for_new_containers_are_read(tmp_path: Path) -> None:

@@ -51,7 +51,7 @@ async def test_prefetched_response_is_used_once() -> None:
     async with engine_double() as double:
         double.replies("GET /containers/json", [])
         responses = prefetch(double.socket_path, ["/version", "/info", LISTING])
-        await asyncio.to_thread(lambda: [responses.wait(path, 10) for path in ("/version", "/info", LISTING)])
+        await asyncio.to_thread(responses.wait_all, 30)
         request_count = len(double.requests)
         async with double.engine(prefetch=responses) as engine:
             await engine.info()
@@ -65,7 +65,7 @@ async def test_prefetched_response_is_used_once() -> None:
 async def test_expired_response_is_discarded(monkeypatch: pytest.MonkeyPatch) -> None:
     async with engine_double() as double:
         responses = prefetch(double.socket_path, ["/version"])
-        assert await asyncio.to_thread(responses.wait, "/version", 10)
+        assert await asyncio.to_thread(responses.wait_all, 10)
         monkeypatch.setattr(prefetches, "MAX_AGE", -1.0)
         assert await asyncio.to_thread(responses.take, "/version", 10) is None
 
@@ -98,7 +98,7 @@ async def test_event_stream_waits_for_the_first_paint() -> None:
         # GIVEN an engine whose first responses are already prefetched
         double.on("GET /events", listen)
         responses = prefetch(double.socket_path, ["/version", "/info"])
-        await asyncio.to_thread(lambda: [responses.wait(path, 10) for path in ("/version", "/info")])
+        await asyncio.to_thread(responses.wait_all, 30)
         async with double.engine(prefetch=responses) as engine:
             # WHEN the event stream is opened, THEN the request waits until those responses are on screen
             stream = engine.events()
@@ -117,7 +117,7 @@ async def test_small_prefetched_response_needs_no_thread(monkeypatch: pytest.Mon
         # GIVEN two prefetched responses, one of them large
         double.replies("GET /containers/json", [])
         responses = prefetch(double.socket_path, ["/version", LISTING])
-        await asyncio.to_thread(lambda: [responses.wait(path, 10) for path in ("/version", LISTING)])
+        await asyncio.to_thread(responses.wait_all, 30)
         monkeypatch.setattr(prefetches, "MAX_INLINE_BYTES", 10)
         # THEN the small one is returned immediately, and the large one is left for a thread
         assert responses.take_small(LISTING) == b"[]"

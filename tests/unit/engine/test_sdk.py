@@ -17,6 +17,8 @@ from backends.errors import Disconnected, NotFound, TimedOut
 from tests.unit.engine.engine_double import Exchange, engine_double
 from tests.unit.ssh.ssh_double import until
 
+SERVICE = {"Name": "web", "TaskTemplate": {"ContainerSpec": {"Image": "nginx"}}, "Mode": {"Global": {}}}
+
 
 @pytest.mark.parametrize(
     ("line", "body", "method"),
@@ -40,15 +42,34 @@ from tests.unit.ssh.ssh_double import until
         ("DELETE /volumes/data", None, "remove_volume"),
         ("DELETE /secrets/s", None, "remove_secret"),
         ("DELETE /configs/c", None, "remove_config"),
+        ("POST /containers/web/stop?signal=INT&t=5", None, "stop"),
+        ("PUT /containers/web/archive?noOverwriteDirNonDir=true&path=%2F", print, "put_archive"),
+        ("DELETE /volumes/data?force=1", None, "remove_volume"),
+        ("DELETE /containers/web", None, "remove_container"),
+        ("DELETE /containers/web?force=1&v=1", None, "remove_container"),
+        ("DELETE /images/shop/api:1?noprune=1", None, "remove_image"),
+        ("DELETE /nodes/n1?force=1", None, "remove_node"),
+        ("POST /images/create?fromImage=docker.io%2Flibrary%2Fnginx&platform=linux%2Farm64&tag=1", None, "pull"),
+        ("POST /images/create?fromImage=host%3A5000%2Fapp&tag=sha256%3Aab", None, "pull"),
+        ("POST /images/create?fromImage=nginx", None, "pull"),
+        ("POST /images/create?fromSrc=-&repo=a&tag=1&changes=LABEL+a%3D1", b"\xff", "import_image_from_data"),
+        ("POST /services/create", SERVICE, "create_service"),
+        ("POST /services/s1/update?registryAuthFrom=spec&version=7", SERVICE, "update_service"),
+        ("POST /networks/net/disconnect", {"Container": "web", "Force": True}, "disconnect_container_from_network"),
+        ("POST /volumes/create", {"Name": "data", "Driver": "local", "DriverOpts": {"a": "b"}}, "create_volume"),
+        ("POST /secrets/create", {"Name": "s", "Labels": {}, "Data": "/w=="}, "create_secret"),
+        ("POST /configs/create", {"Name": "c", "Data": "YQ==", "Templating": {"Name": "golang"}}, "create_config"),
+        ("POST /swarm/update?rotateManagerToken=false&rotateWorkerToken=true&version=7", {"Name": "a"}, "update_swarm"),
+        ("POST /swarm/leave", None, "leave_swarm"),
+        ("POST /swarm/leave?force=1", None, "leave_swarm"),
         # The SDK's methods would lose or alter a part of these.
         ("POST /containers/create", {"Image": "nginx", "Cmd": None}, ""),
-        ("POST /containers/web/stop?signal=INT&t=5", None, ""),
-        ("PUT /containers/web/archive?noOverwriteDirNonDir=true&path=%2F", print, ""),
         ("GET /containers/web/archive?path=%2F%FF", None, ""),
-        ("DELETE /volumes/data?force=1", None, ""),
         ("DELETE /networks/..%2Fx", None, ""),
-        ("DELETE /containers/web", None, ""),
-        ("POST /services/create", {"Name": "web", "Labels": None}, ""),
+        ("POST /images/nginx/tag?repo=a&tag=1", None, ""),
+        ("POST /networks/net/disconnect", {"Container": "web", "Force": False}, ""),
+        ("POST /services/create", {**SERVICE, "Labels": None}, ""),
+        ("POST /services/s1/update?version=7", {**SERVICE, "FromTheFuture": 1}, ""),
     ],
 )
 def test_public_method_is_used_only_if_it_sends_the_same(
@@ -61,6 +82,8 @@ def test_public_method_is_used_only_if_it_sends_the_same(
         sent.append(request)
         return EngineResponse(200, b"{}", {})
 
+    # A method that reads docker's configuration fails, and so does not count as having succeeded.
+    monkeypatch.delattr("docker.auth.load_config")
     if method:
         real = getattr(docker.APIClient, method)
         monkeypatch.setattr(docker.APIClient, method, lambda *a, **k: (real(*a, **k), succeeded.append(method)))

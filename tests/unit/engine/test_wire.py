@@ -179,7 +179,7 @@ SERVICE: dict[str, Any] = {
 
 def test_service() -> None:
     [s] = decode.services(dump([SERVICE]))
-    assert (s.name, s.version, s.image, s.previous_image, s.force_update) == ("web", 12, "web:2@sha256:ab", "web:1", 3)
+    assert (s.name, s.version, s.image, s.previous_image) == ("web", 12, "web:2@sha256:ab", "web:1")
     assert (s.mode, s.replicas, s.running, s.desired, s.has_counts) == (Mode.REPLICATED, 3, 2, 3, True)
     assert s.networks == (ServiceNetwork(target="n1", aliases=("w",)),)
     assert s.ports == (PublishedPort(target=80, published=30001),)
@@ -451,8 +451,8 @@ def test_container_detail() -> None:
             "Mounts": None,
         }
     )
-    assert (d.name, d.pid, d.running, d.sandbox_id, d.exit_code) == ("web", 42, True, "sb", None)
-    assert (d.health, d.health_log[0].output, d.finished) == ("unhealthy", "no", None)
+    assert (d.id, d.pid, d.state, d.sandbox_id, d.exit_code) == ("c", 42, "running", "sb", None)
+    assert (d.health_failing_streak, d.health_log[0].output, d.finished) == (2, "no", None)
     with pytest.raises(BadResponse):
         decode.container_detail([])
 

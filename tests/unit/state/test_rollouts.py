@@ -43,7 +43,7 @@ def test_rollout_in_progress_reports_each_replica() -> None:
     assert steps(run) == [ReplicaStep.DONE, ReplicaStep.RETRYING, ReplicaStep.WAITING, ReplicaStep.WAITING]
     assert (run.failures, run.allowed, run.action) == (1, 1, "rollback")
     assert [t.error for t in run.replicas[1].failed_attempts] == [REJECTED]
-    assert run.replicas[1].attempts == 2
+    assert run.replicas[1].current not in (None, *run.replicas[1].failed_attempts)
     assert run.convergence.failures == (REJECTED,)
     # AND the ETA is extrapolated from the progress so far
     assert run.eta(NOW) == pytest.approx(43.0 * 3)
