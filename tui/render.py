@@ -63,6 +63,10 @@ class RenderContext:
         """Returns the key to show in a key hint: the default ``key``, or the key that the user has bound instead."""
         return self.keys.get(key, key)
 
+    def key_hint(self, key: str, label: str) -> Line:
+        """Formats a key hint such as ``c copy``, with the key that the user has bound."""
+        return ((self.hint(key), "strong bold"), (f" {label}", "muted"))
+
 
 class Detail(Struct, frozen=True):
     """Content of the detail pane for a row: a readable description, not JSON."""

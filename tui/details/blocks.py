@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import accumulate, groupby
+from operator import itemgetter
 
 from msgspec import Struct
 
 from tui.details.sheet import spaced
-from tui.text.fit import cut_line, fit, line_width
-from tui.text.span import BLANK, Line, line
+from tui.text.clean import clean
+from tui.text.fit import cut_line, cut_text, fit, line_width, width
+from tui.text.span import BLANK, Line, Span, line
 
 
 class Block(Struct, frozen=True):
@@ -37,50 +40,35 @@ def rule(blocks: Sequence[Block], widths: Sequence[int], above: Sequence[int] = 
     """
     total = sum(widths) + len(widths) - 1
     cells: list[tuple[str, str]] = [("─", "line")] * total
-    start = 0
-    starts: list[int] = []
-    for block, width in zip(blocks, widths, strict=True):
-        starts.append(start)
-        left, right = f" {block.title} ", f" {block.right} " if block.right else ""
-        room = max(width - 4, 0)
-        shown = fit(((left, "muted"),), min(line_width(((left, ""),)), room))
-        _write(cells, start + 2, shown)
-        if right and line_width(shown) + line_width(((right, ""),)) + 3 <= room:
-            _write(cells, start + width - 2 - line_width(((right, ""),)), ((right, "muted"),))
-        start += width + 1
-    below = {s - 1 for s in starts[1:]}
-    for column in below | set(above):
+    below = divider_columns(widths)
+    for block, size, start in zip(blocks, widths, (0, *(x + 1 for x in below)), strict=True):
+        title, right = cut_text(clean(f" {block.title} "), max(size - 4, 0)), f" {block.right} "
+        write(cells, start + 2, title, "muted")
+        if block.right and width(title) + width(right) + 3 <= size - 4:
+            write(cells, start + size - 2 - width(right), right, "muted")
+    for column in {*below, *above}:
         if 0 <= column < total and cells[column][1] == "line":
             joint = "┼" if column in below and column in above else "┬" if column in below else "┴"
             cells[column] = (joint, "line")
     return merge_cells(cells)
 
 
-def _write(cells: list[tuple[str, str]], at: int, row: Line) -> None:
-    """Writes the styled text ``row`` into ``cells``, starting at column ``at``.
+def write(cells: list[Span], at: int, text: str, style: str) -> None:
+    """Writes ``text`` into ``cells``, starting at column ``at``.
 
     ``cells`` has one (character, style) pair per column. A wide character takes two columns.
     """
-    for text, style in row:
-        for char in text:
-            size = max(line_width(((char, ""),)), 1)
-            if at + size > len(cells):
-                return
-            cells[at] = (char, style)
-            for extra in range(1, size):
-                cells[at + extra] = ("", style)
-            at += size
+    for char in text:
+        size = max(width(char), 1)
+        if not 0 <= at <= len(cells) - size:
+            return
+        cells[at : at + size] = [(char, style), ("", style)][:size]
+        at += size
 
 
 def merge_cells(cells: Sequence[tuple[str, str]]) -> Line:
     """Joins (character, style) pairs into a line of styled text, merging neighbors that have the same style."""
-    out: list[tuple[str, str]] = []
-    for char, style in cells:
-        if out and out[-1][1] == style:
-            out[-1] = (out[-1][0] + char, style)
-        else:
-            out.append((char, style))
-    return tuple(out)
+    return tuple(("".join(char for char, _ in run), style) for style, run in groupby(cells, key=itemgetter(1)))
 
 
 def divider_columns(widths: Sequence[int]) -> tuple[int, ...]:
@@ -88,37 +76,41 @@ def divider_columns(widths: Sequence[int]) -> tuple[int, ...]:
 
     Each line is one character wide, so widths ``(10, 20, 5)`` give ``(10, 31)``.
     """
-    out: list[int] = []
-    at = 0
-    for width in widths[:-1]:
-        at += width
-        out.append(at)
-        at += 1
-    return tuple(out)
+    return tuple(end - 1 for end in accumulate(size + 1 for size in widths[:-1]))
 
 
-def side_by_side(blocks: Sequence[Block], widths: Sequence[int], height: int, above: Sequence[int] = ()) -> list[Line]:
+def share(cells: int, parts: Sequence[int]) -> tuple[int, ...]:
+    """Splits ``cells`` into column widths in the proportions of ``parts``, leaving one cell for each divider."""
+    room = cells - len(parts) + 1
+    sizes = [room * part // sum(parts) for part in parts[:-1]]
+    return (*sizes, room - sum(sizes))
+
+
+def side_by_side(
+    blocks: Sequence[Block], widths: Sequence[int], height: int = 0, above: Sequence[int] = ()
+) -> list[Line]:
     """Renders ``blocks`` side by side, under a horizontal line that shows their titles.
 
-    The result has exactly ``height`` rows. A block that is too tall is cut off, and its last row says how many rows are
-    hidden.
+    The result has exactly ``height`` rows; by default, as many as the tallest block needs. A block that is too tall is
+    cut off, and its last row says how many rows are hidden.
 
     ``above`` lists the x positions where vertical dividers from the blocks above join the horizontal line.
     """
+    height = height or max(len(block.rows) for block in blocks) + 1
     out = [rule(blocks, widths, above)]
     bodies = [clip_rows(block.rows, height - 1) for block in blocks]
     for index in range(height - 1):
         row: list[tuple[str, str]] = []
-        for column, (body, width) in enumerate(zip(bodies, widths, strict=True)):
+        for column, (body, size) in enumerate(zip(bodies, widths, strict=True)):
             inner = body[index] if index < len(body) else BLANK
             if column:
                 row.append(("├" if isinstance(inner, Block) else "│", "line"))
             if isinstance(inner, Block):
-                row += rule((inner,), (width,))
+                row += rule((inner,), (size,))
                 continue
-            text = cut_line(inner, text_cells(width))
+            text = cut_line(inner, text_cells(size))
             # Padding at the end of a row would be truncated to "…" as soon as the pane has a scroll bar.
-            row += [(" " * MARGIN, ""), *(fit(text, width - MARGIN) if column < len(widths) - 1 else text)]
+            row += [(" " * MARGIN, ""), *(fit(text, size - MARGIN) if column < len(widths) - 1 else text)]
         out.append(tuple(row))
     return out
 

@@ -11,14 +11,14 @@ from backends.state.relations import relations
 from backends.state.wording import EXIT_MEANINGS, listing, short_image
 from tui.details.command import check_line
 from tui.details.errors import error_text
-from tui.details.load import load_block, load_row
+from tui.details.load import load_block, load_row, traffic_block
 from tui.details.machines.access import access_line
-from tui.details.sheet import Sheet, host, labelled, one_row, spaced
+from tui.details.sheet import NONE, Sheet, commas, host, labelled, one_row, pairs, spaced
 from tui.details.spec_text import capabilities, format_resources, mount_line
 from tui.details.task import explain_error
 from tui.render import Detail, RenderContext
 from tui.text.ago import age, ago, clock, duration, plural
-from tui.text.fit import image_line, wrap
+from tui.text.fit import image_line, wrapped
 from tui.text.span import Line, line
 from tui.text.symbols import health_state, state, sym
 
@@ -29,6 +29,12 @@ def container_name(container: Container, snapshot: Snapshot) -> str:
     name = related.short_name(container.name, container.task_id)
     task = related.task_of(container) if name == container.name else None  # renamed, or not a replica
     return related.task_name(task) if task is not None else name or container.id[:12]
+
+
+def host_name(node_id: str, snapshot: Snapshot) -> str:
+    """Returns the name of the node that holds a container, volume or image; without a node, the engine's name."""
+    holder = snapshot.nodes.get(node_id) or snapshot.engine
+    return holder.name if holder else ""
 
 
 def is_past(container: Container, snapshot: Snapshot) -> bool:
@@ -93,45 +99,30 @@ def container_detail(
 
     ``extra`` is the container's ``docker inspect`` data, if available.
     """
-    snapshot = ctx.snapshot
     sheet = Sheet(ctx, cells, full=full)
     _summary(sheet, container, extra)
     _error(sheet, container, extra)
     load_block(sheet, container.key)
     _networks(sheet, container, extra)
     _ports(sheet, container)
-    sheet.traffic(container.key)
+    traffic_block(sheet, container.key)
     mounts = extra.mounts if extra is not None else container.mounts
-    if mounts:
-        sheet.head("Mounts")
-        for mount in mounts:
-            sheet.text(mount_line(mount), hang=2)
+    sheet.section("Mounts", *map(mount_line, mounts), hang=2)
     if extra is not None:
         _configuration(sheet, container, extra)
         _probes(sheet, extra)
     else:
         sheet.head("Configuration")
         sheet.fact("command", redacted_text(container.command))
-    if container.labels:
-        if full:
-            sheet.head("Labels")
-            sheet.pairs("", container.labels)
-        elif not container.service_id:
-            sheet.head("Labels", plural(len(container.labels), "label"))
-            sheet.text((listing(sorted(container.labels), max_items=4), "muted"))
+    if full:
+        sheet.section("Labels", *pairs(container.labels), hang=2)
+    elif container.labels and not container.service_id:
+        sheet.head("Labels", plural(len(container.labels), "label"))
+        sheet.note(listing(sorted(container.labels), max_items=4))
+    name, compact = container_name(container, ctx.snapshot), _compact(container, ctx, cells, extra)
     if container.service_id:
-        command = command_line("docker inspect", container.name or container.id[:12])
-        sheet.command(command)
-    else:
-        command = sheet.creation_command(container.key, "docker run")
-    name = container_name(container, snapshot)
-    return Detail(
-        name,
-        sheet.lines,
-        _compact(container, ctx, cells, extra),
-        command,
-        None if container.service_id else container.key,
-    )
+        return sheet.detail(name, compact, command_line("docker inspect", container.name or container.id[:12]))
+    return sheet.recreating_detail(name, compact, container.key, "docker run")
 
 
 def _summary(sheet: Sheet, container: Container, extra: ContainerDetail | None) -> None:
@@ -147,7 +138,7 @@ def _summary(sheet: Sheet, container: Container, extra: ContainerDetail | None) 
     sheet.fact("image", spaced(image_line(short_image(container.image)), (digest, "muted")))
     node = snapshot.nodes.get(container.node_id)
     is_local = container.node_id == snapshot.node_id
-    where = node.name if node else (snapshot.engine.name if snapshot.engine else "")
+    where = host_name(container.node_id, snapshot)
     connection = access_line(node, ctx) if node is not None and not is_local and node.id in snapshot.links else ()
     address = (node.address if node else "", "muted")
     sheet.fact("node", spaced(where, address, "this node" if is_local and node else connection))
@@ -155,7 +146,7 @@ def _summary(sheet: Sheet, container: Container, extra: ContainerDetail | None) 
     if container.service_name:
         slot = f" slot {task.slot}" if task and task.slot else ""
         owner = line((container.service_name, "bold"), slot)
-        sheet.fact("belongs to", spaced(owner, labelled("stack", container.stack) if container.stack else ""))
+        sheet.fact("belongs to", spaced(owner, labelled("stack", container.stack)))
     elif container.project:
         sheet.fact("belongs to", "compose project ", (container.project, "bold"))
     pid = f"pid {extra.pid}" if extra is not None and extra.pid else ""
@@ -168,20 +159,22 @@ def _summary(sheet: Sheet, container: Container, extra: ContainerDetail | None) 
         sheet.fact("ended", spaced(clock(extra.finished, ctx.now), f"exit {code}", (explanation, "muted")))
 
 
+def _error_text(container: Container, snapshot: Snapshot, extra: ContainerDetail | None) -> str:
+    task = relations(snapshot).task_of(container)
+    return (extra.error if extra else "") or (error_text(task) if task and task.failed else "")
+
+
 def _error(sheet: Sheet, container: Container, extra: ContainerDetail | None) -> None:
-    task = relations(sheet.ctx.snapshot).task_of(container)
-    text = (extra.error if extra else "") or (error_text(task) if task and task.failed else "")
+    text = _error_text(container, sheet.ctx.snapshot, extra)
     code = container.exit_code if container.state != "running" else None
     killed = extra is not None and extra.oom_killed
-    if not text and not killed and code not in (137,):
+    if not text and not killed and code != 137:
         return
     sheet.head("Error")
-    if text:
-        sheet.verbatim(text, "err")
+    sheet.verbatim(text, "err")
     if killed:
         sheet.text(("Out of memory: it exceeded its limit and the kernel killed it.", "err"))
-    explanation = explain_error(text, code)
-    if explanation and not killed:
+    elif explanation := explain_error(text, code):
         sheet.text(explanation)
 
 
@@ -190,7 +183,7 @@ def _networks(sheet: Sheet, container: Container, extra: ContainerDetail | None)
     attached = extra.networks if extra is not None and extra.networks else container.networks
     if mode == "host":
         sheet.head("Networks", "host")
-        sheet.text(("No separate network namespace: it uses the node's interfaces and ports.", "muted"))
+        sheet.note("No separate network namespace: it uses the node's interfaces and ports.")
         return
     if mode.startswith("container:"):
         sheet.head("Networks", "of another container")
@@ -202,12 +195,11 @@ def _networks(sheet: Sheet, container: Container, extra: ContainerDetail | None)
     rows = [(line(a.network), line(_address(a)), ((a.mac if sheet.full else a.gateway, "muted"),)) for a in attached]
     sheet.grid(("Networks", "address", "MAC" if sheet.full else "gateway"), rows, cuts="m")
     aliases = sorted({alias for a in attached for alias in a.aliases if not container.id.startswith(alias)})
-    names = line(("aliases ", "muted"), listing(aliases, max_items=6)) if aliases else ()
-    sandbox = line(("sandbox ", "muted"), extra.sandbox_id[:12]) if extra is not None and extra.sandbox_id else ()
-    sheet.text(spaced(sandbox, names), hang=2)
+    sandbox = labelled("sandbox", extra.sandbox_id[:12] if extra is not None else "")
+    sheet.text(spaced(sandbox, labelled("aliases", listing(aliases, max_items=6))), hang=2)
     if sheet.full and extra is not None:
-        sheet.text(labelled("namespace", extra.sandbox_key) if extra.sandbox_key else ())
-    if extra is not None and (extra.dns or extra.dns_search or extra.extra_hosts):
+        sheet.text(labelled("namespace", extra.sandbox_key))
+    if extra is not None:
         sheet.fact("dns", ", ".join(extra.dns))
         sheet.fact("search", ", ".join(extra.dns_search))
         sheet.fact("hosts", ", ".join(extra.extra_hosts))
@@ -215,7 +207,7 @@ def _networks(sheet: Sheet, container: Container, extra: ContainerDetail | None)
 
 def _address(attached: Attachment) -> str:
     v4 = f"{attached.ipv4}/{attached.prefix}" if attached.ipv4 and attached.prefix else attached.ipv4
-    return ", ".join(filter(None, (v4, attached.ipv6))) or "-"
+    return commas(v4, attached.ipv6) or "-"
 
 
 def _ports(sheet: Sheet, container: Container) -> None:
@@ -234,25 +226,17 @@ def _ports(sheet: Sheet, container: Container) -> None:
             target_text = line(f"{published.target}/{published.protocol}", ("    ingress, on every node", "muted"))
             rows.pop(((f"{published.target}/{published.protocol}", ""), ("   not published", "muted")), None)
             rows[line(shown, target_text)] = None
-    if rows:
-        sheet.head("Ports")
-        for row in rows:
-            sheet.text(row)
+    sheet.section("Ports", *rows)
 
 
 def _configuration(sheet: Sheet, container: Container, extra: ContainerDetail) -> None:
     sheet.head("Configuration")
     command = join(redacted_arguments((*extra.entrypoint, *extra.command))) or redacted_text(container.command)
     sheet.fact("command", command)
-    where = labelled("in", extra.workdir) if extra.workdir else ""
-    sheet.fact("user", spaced(extra.user or "image's USER, else root", where))
+    sheet.fact("user", spaced(extra.user or "image's USER, else root", labelled("in", extra.workdir)))
     sheet.fact("hostname", extra.hostname if not container.id.startswith(extra.hostname or "?") else "")
     sheet.environment(extra.env)
-    limits = (
-        format_resources(extra.nano_cpus, extra.memory),
-        f"{extra.pids_limit} processes" if extra.pids_limit > 0 else "",
-    )
-    sheet.fact("limits", ", ".join(filter(None, limits)) or ("none", "muted"))
+    sheet.fact("limits", format_resources(extra.nano_cpus, extra.memory, extra.pids_limit) or NONE)
     special = {
         "privileged": extra.privileged,
         "read-only rootfs": extra.read_only,
@@ -273,7 +257,7 @@ def _configuration(sheet: Sheet, container: Container, extra: ContainerDetail) -
     if sheet.full:
         sheet.fact("runtime", extra.runtime)
         sheet.fact("stop", spaced(extra.stop_signal, duration(extra.stop_timeout) if extra.stop_timeout else ""))
-        sheet.pairs("sysctls", extra.sysctls)
+        sheet.facts("sysctls", pairs(extra.sysctls))
         sheet.fact("devices", ", ".join(extra.devices))
         sheet.fact("ulimits", ", ".join(f"{n} {soft}:{hard}" for n, soft, hard in extra.ulimits))
 
@@ -293,25 +277,19 @@ def _probes(sheet: Sheet, extra: ContainerDetail) -> None:
 def _compact(container: Container, ctx: RenderContext, cells: int, extra: ContainerDetail | None) -> tuple[Line, ...]:
     snapshot = ctx.snapshot
     task = relations(snapshot).task_of(container)
-    rows: list[Line] = []
-    error = (extra.error if extra else "") or (error_text(task) if task and task.failed else "")
-    if error:
-        rows += [((row, "err"),) for row in wrap(error, cells, limit=2)]
-    node = snapshot.nodes.get(container.node_id)
-    where = node.name if node else (snapshot.engine.name if snapshot.engine else "")
+    rows = wrapped(_error_text(container, snapshot, extra), cells, "err", limit=2)
+    where = host_name(container.node_id, snapshot)
     slot = f"{container.service_name}{f' slot {task.slot}' if task and task.slot else ''}"
     owner = labelled("task of", slot) if container.service_name else ""
     rows.append(one_row("node", spaced(where, owner, labelled("id", container.id[:12])), cells=cells))
     if load := load_row(ctx, container.key, cells):
         rows.append(load)
     networks = [f"{a.network} {host(a.ipv4 or a.ipv6)}".strip() for a in container.networks]
-    rows.append(one_row("networks", spaced(*networks) or (container.network_mode or "none", "muted"), cells=cells))
-    ports = sorted(
-        {f"{p.host_port} {sym('to')} {p.container_port}/{p.protocol}" for p in container.ports if p.host_port}
-    )
-    rows.append(one_row("ports", spaced(*ports) or ("none", "muted"), cells=cells))
-    rows.append(one_row("command", redacted_text(container.command) or ("unknown", "muted"), cells=cells))
+    ports = {f"{p.host_port} {sym('to')} {p.container_port}/{p.protocol}" for p in container.ports if p.host_port}
     mounts = [f"{m.destination} ({m.name or m.type})" for m in container.mounts]
-    rows.append(one_row("mounts", ", ".join(mounts) or ("none", "muted"), cells=cells))
+    rows.append(one_row("networks", spaced(*networks) or (container.network_mode or "none", "muted"), cells=cells))
+    rows.append(one_row("ports", spaced(*sorted(ports)) or NONE, cells=cells))
+    rows.append(one_row("command", redacted_text(container.command) or ("unknown", "muted"), cells=cells))
+    rows.append(one_row("mounts", ", ".join(mounts) or NONE, cells=cells))
     rows.append(one_row("image", image_line(short_image(container.image)), cells=cells))
     return tuple(rows[:6])

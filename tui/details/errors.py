@@ -55,11 +55,11 @@ def error_block(sheet: Sheet, tasks: Sequence[Task], title: str = "Last errors",
     recent = sum(1 for t in errored if t.failed and now - state_time(t) <= 600)
     day = sum(1 for t in errored if t.failed and now - state_time(t) <= 86400)
     sheet.head(title, f"{recent} in 10 min" if recent else f"{day} in 24 h" if day else "")
-    shown = list(groups.values()) if sheet.full else list(groups.values())[:_MAX_ERRORS]
+    shown = sheet.first(list(groups.values()), _MAX_ERRORS)
     for members in shown:
         _error_group(sheet, members, on_node)
     if len(groups) > len(shown):
-        sheet.text((f"{len(groups) - len(shown)} earlier errors", "muted"))
+        sheet.note(f"{len(groups) - len(shown)} earlier errors")
 
 
 def _error_group(sheet: Sheet, members: Sequence[Task], on_node: bool) -> None:
@@ -102,9 +102,9 @@ def last_log_block(sheet: Sheet, tasks: Iterable[Task], *, whole: bool = False) 
     if task is None:
         return
     tail = logs[task.id]
-    sheet.head("Last log lines", ((sheet.ctx.hint("l"), "strong bold"), (" logs", "muted")))
+    sheet.head("Last log lines", sheet.ctx.key_hint("l", "logs"))
     if tail.loading or not tail.lines:
-        sheet.text(("loading" if tail.loading else tail.problem or "empty", "muted"))
+        sheet.note("loading" if tail.loading else tail.problem or "empty")
     for text in tail.lines if whole or sheet.full else tail.lines[-_LOG_ROWS:]:
         sheet.verbatim(text)
 

@@ -72,14 +72,6 @@ def event_action(event: Event) -> Line:
     return ((f"{symbol} {action}", "muted"),)
 
 
-def event_time(event: Event, ctx: RenderContext, fine: bool = False) -> Line:
-    """Formats an event's local time, or its date if it is not from today. ``fine`` adds milliseconds."""
-    text = clock(event.at, ctx.now)
-    if fine and ":" in text[:3] and len(text) == 8:
-        return line((text, "muted"), (f".{int(event.at * 1000) % 1000:03d}", "faint"))
-    return ((text, "muted"),)
-
-
 def format_clock_skew(ahead: float) -> str:
     """Formats a clock offset, given in seconds, as ``37 s ahead`` or ``1 h 2 min behind``.
 

@@ -4,20 +4,21 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Sequence
+from itertools import zip_longest
 
-from backends.model import EngineInfo, Node, Plugin
+from backends.model import EngineInfo, Node
 from backends.quoting import command_line
 from backends.state.drivers import readable
 from backends.state.health import quorum
 from backends.state.wording import listing
-from tui.details.blocks import Block, side_by_side, text_cells
+from tui.details.blocks import Block, share, side_by_side, text_cells
 from tui.details.sheet import Sheet, labelled, spaced
 from tui.details.warnings import UnusualSetting, unusual_settings
 from tui.render import RenderContext
 from tui.text.ago import duration, number, plural, size
 from tui.text.fit import fit, width, wrap_line
-from tui.text.span import BLANK, Line, line
-from tui.text.symbols import state, sym
+from tui.text.span import BLANK, Line, line, muted
+from tui.text.symbols import bullet, state, sym
 
 #: Minimum widths for the three- and two-column layouts.
 THREE_COLUMN_WIDTH, TWO_COLUMN_WIDTH = 150, 100
@@ -36,32 +37,16 @@ def info(ctx: RenderContext, cells: int) -> tuple[Line, ...]:
         return (BLANK, line("  ", ("No engine has responded yet.", "strong bold")))
     out = [*_unusual(unusual_settings(engine), cells), BLANK]
     columns = 3 if cells >= THREE_COLUMN_WIDTH else 2 if cells >= TWO_COLUMN_WIDTH else 1
-    widths = _widths(cells, columns)
-    room = [text_cells(w) for w in widths]
+    widths = share(cells, (1,) * columns)
+    room = [text_cells(size) for size in widths]
+    own, swarm = _engine(ctx, engine, room[0]), _swarm(ctx, engine, room[min(1, columns - 1)])
     if columns == 3:
-        blocks = [_engine(ctx, engine, room[0]), _swarm(ctx, engine, room[1]), _node_differences(ctx, room[2])]
-        out += _side(blocks, widths)
-    elif columns == 2:
-        blocks = [_engine(ctx, engine, room[0]), _swarm(ctx, engine, room[1])]
-        out += _side(blocks, widths)
-        out += _side([_node_differences(ctx, text_cells(cells))], (cells,))
+        return (*out, *side_by_side([own, swarm, _node_differences(ctx, room[2])], widths))
+    if columns == 2:
+        out += side_by_side([own, swarm], widths)
     else:
-        for make in (_engine, _swarm):
-            out += _side([make(ctx, engine, room[0])], widths)
-            out.append(BLANK)
-        out += _side([_node_differences(ctx, room[0])], widths)
-    return tuple(out)
-
-
-def _widths(cells: int, columns: int) -> tuple[int, ...]:
-    room = cells - columns + 1
-    sizes = [room // columns] * columns
-    sizes[-1] += room - sum(sizes)
-    return tuple(sizes)
-
-
-def _side(blocks: Sequence[Block], widths: Sequence[int]) -> list[Line]:
-    return side_by_side(blocks, widths, max(len(b.rows) for b in blocks) + 1)
+        out += [*side_by_side([own], widths), BLANK, *side_by_side([swarm], widths), BLANK]
+    return (*out, *side_by_side([_node_differences(ctx, text_cells(cells))], (cells,)))
 
 
 def _unusual(settings: Sequence[UnusualSetting], cells: int) -> list[Line]:
@@ -89,9 +74,7 @@ def _unusual(settings: Sequence[UnusualSetting], cells: int) -> list[Line]:
             rows += [(("    ", ""), *part) for part in head]
             rows += [(("      ", ""), *part) for part in explanation if part]
             continue
-        for index in range(max(len(head), len(explanation))):
-            left = head[index] if index < len(head) else BLANK
-            right = explanation[index] if index < len(explanation) else BLANK
+        for left, right in zip_longest(head, explanation, fillvalue=BLANK):
             rows.append((("    ", ""), *fit(left, names), ("    ", ""), *right))
     return rows
 
@@ -111,9 +94,7 @@ def _engine(ctx: RenderContext, e: EngineInfo, cells: int) -> Block:
     s.fact("size", f"{e.cpus} cpu, {size(e.memory)}" if e.memory else "")
     also = [r for r in e.runtimes if r != e.default_runtime and "runc.v2" not in r]
     version = f" {e.runc[:12]}" if e.default_runtime == "runc" and e.runc else ""
-    s.fact(
-        "runtime", spaced(f"{e.default_runtime}{version}".strip(), labelled("also", ", ".join(also)) if also else "")
-    )
+    s.fact("runtime", spaced(f"{e.default_runtime}{version}".strip(), labelled("also", ", ".join(also))))
     s.fact("containerd", e.containerd[:20])
     s.fact("init", e.init_binary)
     s.fact("live restore", _on(e.live_restore), ("" if e.live_restore else ", as required by a swarm", "muted"))
@@ -176,12 +157,8 @@ def _swarm(ctx: RenderContext, e: EngineInfo, cells: int) -> Block:
             "heartbeat", duration(swarm.heartbeat) if swarm.heartbeat else "", ("   how often nodes report", "muted")
         )
         s.head("Certificates")
-        s.fact(
-            "autolock",
-            spaced(
-                _on(swarm.autolock), ("managers need the unlock key after a restart" if swarm.autolock else "", "muted")
-            ),
-        )
+        locked = "managers need the unlock key after a restart" if swarm.autolock else ""
+        s.fact("autolock", spaced(_on(swarm.autolock), (locked, "muted")))
         left = swarm.ca_expires - ctx.now if swarm.ca_expires is not None else None
         ends = "unknown" if left is None else f"in {duration(left)}" if left > 0 else "expired"
         nodes = f"node certificates {duration(swarm.cert_expiry)}" if swarm.cert_expiry else ""
@@ -189,12 +166,7 @@ def _swarm(ctx: RenderContext, e: EngineInfo, cells: int) -> Block:
         s.fact("rotation", "the root CA is being rotated" if swarm.root_rotation else "")
     s.head("Network plugins", line((":drivers", "strong bold"), (" for details", "muted")))
     s.fact("drivers", " ".join(e.network_plugins))
-    forwarding = line(
-        state(
-            "ready" if e.ipv4_forwarding else "failed",
-            "IPv4 forwarding on" if e.ipv4_forwarding else "IPv4 forwarding off",
-        )
-    )
+    forwarding = state("ready" if e.ipv4_forwarding else "failed", f"IPv4 forwarding {_on(e.ipv4_forwarding)}")
     s.fact("firewall", spaced(e.firewall or ("unknown", "muted"), forwarding))
     s.command("docker info")
     return Block("Swarm", s.lines)
@@ -211,32 +183,20 @@ def _membership(s: Sheet, ctx: RenderContext, e: EngineInfo) -> None:
     s.fact("node id", m.node_id)
     s.fact("cluster id", m.cluster_id)
     if q.managers:
-        s.fact(
-            "managers",
-            spaced(
-                f"{q.managers} of {plural(m.nodes, 'node')}",
-                (f"quorum needs {q.needed}, {q.survives} can fail", "muted"),
-            ),
-        )
+        needs = f"quorum needs {q.needed}, {q.survives} can fail"
+        s.fact("managers", spaced(f"{q.managers} of {plural(m.nodes, 'node')}", (needs, "muted")))
     s.fact("address", m.node_addr)
     if snapshot.swarm is not None:
         s.fact("data path", f"UDP {snapshot.swarm.data_path_port or 4789}")
     s.fact("peers", " ".join(address for _, address in m.remote_managers))
 
 
-_Read = Callable[[Node], str]
-
-
 def _plugins(node: Node) -> str:
     usual = {"bridge", "host", "ipvlan", "macvlan", "null", "overlay"}
-    return " ".join(sorted(p.name for p in node.plugins if _extra(p, usual))) or "none"
+    return " ".join(sorted(p.name for p in node.plugins if p.type == "Network" and p.name not in usual)) or "none"
 
 
-def _extra(plugin: Plugin, usual: set[str]) -> bool:
-    return plugin.type == "Network" and plugin.name not in usual
-
-
-_COMPARED: tuple[tuple[str, _Read], ...] = (
+_COMPARED: tuple[tuple[str, Callable[[Node], str]], ...] = (
     ("version", lambda n: n.engine_version),
     ("system", lambda n: f"{n.os}/{n.architecture}".strip("/")),
     ("cpu", lambda n: f"{n.nano_cpus / 1e9:g}" if n.nano_cpus else ""),
@@ -271,37 +231,24 @@ def _node_differences(ctx: RenderContext, cells: int) -> Block:
             line((value, "warn" if name == "version" else ""), ("  " + listing(who, max_items=2), "muted"))
             for value, who in others[:3]
         ]
-        for index, row in enumerate(outliers):
-            first = index == 0
-            rows.append(
-                (
-                    ((name if first else "", "muted"),),
-                    line(majority if first else "", (f", {count}" if first else "", "muted")),
-                    row,
-                )
-            )
+        rows.append((muted(name), line(majority, (f", {count}", "muted")), outliers[0]))
+        rows += [(BLANK, BLANK, row) for row in outliers[1:]]
     if rows:
-        s.grid(
-            ("", "", ""),
-            [(((("VALUE"), "muted"),), (("MOST NODES", "muted"),), (("OTHERS", "muted"),)), *rows],
-            cuts="mmm",
-        )
+        s.grid((), [(muted("VALUE"), muted("MOST NODES"), muted("OTHERS")), *rows], cuts="mmm")
     else:
         s.text((sym("check"), "ok"), " No differences.")
     if versions:
         s.head("Consequences")
         for value, who in versions[:3]:
             runs = f"{listing(who, max_items=4)} {'runs' if len(who) == 1 else 'run'} {value}: "
-            s.text(
-                (f"{sym('look')} ", "warn"), runs, "this version silently ignores features of newer engines.", hang=2
-            )
+            s.text(bullet("look"), runs, "this version silently ignores features of newer engines.", hang=2)
     if same:
         s.head("Same on all nodes")
-        s.text((", ".join(same), "muted"))
+        s.note(", ".join(same))
     connected = set(ctx.snapshot.engines) | {ctx.snapshot.node_id}
     unconnected = [n.name for n in nodes if n.id not in connected]
     if unconnected:
         s.head("Not connected")
-        s.text((listing(unconnected, max_items=6), "muted"))
-        s.text(("Data comes from the managers only, not from these nodes' engines.", "muted"))
+        s.note(listing(unconnected, max_items=6))
+        s.note("Data comes from the managers only, not from these nodes' engines.")
     return Block("Differences between nodes", s.lines, plural(len(nodes), "node"))

@@ -1,29 +1,33 @@
-"""Formats CPU, memory, network and disk usage as text and graphs."""
+"""Formats CPU, memory, network and disk usage as text and graphs, and names the peers of network traffic."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING
 
-from backends.model import Container, Key, Kind, Service, Task
+from backends.model import Container, Key, Kind, Snapshot, Task
 from backends.model.load import Load, NodeLoad
-from backends.state.load import history_key, load_of, replicas
+from backends.state.load import history_key, load_of
 from backends.state.relations import relations
+from backends.state.wording import listing
 from backends.watcher.history import STEP
-from tui.details.sheet import Sheet, one_row, spaced
+from tui.details.sheet import NONE, Sheet, one_row, spaced
 from tui.details.spec_text import format_resources
 from tui.render import RenderContext
 from tui.text.ago import plural, size, span
 from tui.text.span import Line, line
-from tui.text.symbols import histogram, sym
+from tui.text.symbols import bullet, histogram
+
+if TYPE_CHECKING:
+    from backends.traffic.flow import FlowEndpoint
 
 #: Why network metrics of containers are unavailable.
 HIDDEN = "/proc is mounted with hidepid on the node, so only root can read them"
-#: Maximum width of a metric's graph, and the width of a replica's graph, in cells.
-_GRAPH, _SMALL = 60, 12
-#: A replica is an outlier if its CPU exceeds the median by this factor and by this many percentage points.
-_OUTLIER_FACTOR, _OUTLIER_MARGIN = 3.0, 5.0
-#: Maximum number of replicas compared; the busiest are shown.
-_REPLICAS = 12
+#: Maximum width of a metric's graph, in cells.
+_GRAPH = 60
+#: Maximum number of peers named in each direction.
+_MAX_PEERS = 6
 
 
 def percent(value: float) -> str:
@@ -65,7 +69,7 @@ def rate_line(value: float) -> Line:
 
 def metric_line(text: str, near_limit: bool, quiet: bool = False) -> Line:
     """Styles a metric, with a warning symbol if it is near its limit."""
-    return ((f"{sym('look')} ", "warn"), (text, "warn bold")) if near_limit else ((text, "muted" if quiet else ""),)
+    return (bullet("look"), (text, "warn bold")) if near_limit else ((text, "muted" if quiet else ""),)
 
 
 def load_block(sheet: Sheet, key: Key) -> None:
@@ -74,7 +78,8 @@ def load_block(sheet: Sheet, key: Key) -> None:
     For a node, the section also shows free disk space.
     """
     ctx = sheet.ctx
-    load, node = load_of(ctx.snapshot, key), _node(ctx, key)
+    workload: Container | Task | None = ctx.snapshot.containers.get(key.id) or ctx.snapshot.tasks.get(key.id)
+    load, node = load_of(ctx.snapshot, key), ctx.snapshot.load.get(key.id if workload is None else workload.node_id)
     if load is None:
         if key.kind is Kind.NODE and node is not None:
             sheet.head("Load", f"unavailable: {node.problem}" if node.problem else "unknown")
@@ -91,8 +96,7 @@ def load_block(sheet: Sheet, key: Key) -> None:
     killed = f"{plural(load.killed, 'process', 'processes')} OOM-killed" if load.killed else ""
     _series(sheet, "memory", [one.memory for one in past], line(*memory_line(load), of), load.memory_limit)
     sheet.fact("", (killed, "err"))
-    service = _service(ctx, key)
-    if service is not None:
+    if workload is not None and (service := ctx.snapshot.services.get(workload.service_id)):
         sheet.fact("reserved", format_resources(service.resources.reserve_cpu, service.resources.reserve_memory))
     if node is not None and node.network_hidden:
         sheet.fact("network", (f"hidden: {HIDDEN}", "muted"))
@@ -113,19 +117,6 @@ def _series(sheet: Sheet, name: str, values: Sequence[float], current: Line, top
     sheet.fact(name, line(*graph[0], "  ") if graph else "", current)
 
 
-def _node(ctx: RenderContext, key: Key) -> NodeLoad | None:
-    snapshot = ctx.snapshot
-    workload: Container | Task | None = snapshot.containers.get(key.id) or snapshot.tasks.get(key.id)
-    return snapshot.load.get(key.id if workload is None else workload.node_id)
-
-
-def _service(ctx: RenderContext, key: Key) -> Service | None:
-    """Returns the service that owns a container or task; resource reservations are defined on the service."""
-    snapshot = ctx.snapshot
-    workload: Container | Task | None = snapshot.containers.get(key.id) or snapshot.tasks.get(key.id)
-    return snapshot.services.get(workload.service_id) if workload is not None else None
-
-
 def sampling_summary(node: NodeLoad) -> str:
     """Describes how often a node's load is sampled and at what CPU cost: ``every 2s, overhead 0.4 % of a core``.
 
@@ -133,36 +124,6 @@ def sampling_summary(node: NodeLoad) -> str:
     """
     by = {"awk": " via awk", "docker": " via docker stats"}.get(node.collector, "")
     return f"every {span(node.interval)}{by}, overhead {percent(node.cost)} of a core"
-
-
-def replicas_block(sheet: Sheet, key: Key) -> None:
-    """Adds a table of a service's busiest replicas to a detail pane. Unusually high CPU usage is highlighted."""
-    from tui.details.container import container_name
-
-    ctx = sheet.ctx
-    loads = sorted(replicas(ctx.snapshot, key), key=lambda one: -one[1].cpu)
-    if not loads:
-        return
-    from statistics import median
-
-    median_cpu, related = median(load.cpu for _, load in loads), relations(ctx.snapshot)
-    named = [
-        (related.task_name(one) if isinstance(one, Task) else container_name(one, ctx.snapshot), one, load)
-        for one, load in (loads if sheet.full else loads[:_REPLICAS])
-    ]
-    named.sort(key=lambda one: (len(one[0]), one[0]))
-    histories = [
-        [past.cpu for past in ctx.history(history_key(ctx.snapshot, one.key))][-_SMALL:] for _, one, _ in named
-    ]
-    top = max((value for past in histories for value in past), default=0.0)
-    rows: list[tuple[Line | str, ...]] = []
-    for (name, _, load), past in zip(named, histories, strict=True):
-        outlier = len(loads) > 2 and load.cpu > median_cpu * _OUTLIER_FACTOR and load.cpu > median_cpu + _OUTLIER_MARGIN
-        graph = histogram(past, _SMALL, top=top)[0]
-        cpu = metric_line(percent(load.cpu), True) if outlier else cpu_line(load)
-        rows.append((name.rpartition(".")[2], graph, cpu, memory_line(load), rate_line(load.network)))
-    sheet.grid(("Load", "last 1m", "cpu", "memory", "network"), rows, aligns="llrrr", cuts="m")
-    sheet.more(len(loads) - len(rows))
 
 
 def load_row(ctx: RenderContext, key: Key, cells: int) -> Line:
@@ -178,11 +139,42 @@ def load_row(ctx: RenderContext, key: Key, cells: int) -> Line:
     disk = f"disk {rate(load.disk)}"
     if node is not None:
         disk = f"{size(node.disk_free)} disk free" if node.disk else ""
-    parts = spaced(
-        (*graph, *cpu_line(load)),
-        line(*memory_line(load), of),
-        f"net {rate(load.network)}",
-        disk,
-        gap=2,
-    )
+    parts = spaced((*graph, *cpu_line(load)), line(*memory_line(load), of), f"net {rate(load.network)}", disk, gap=2)
     return one_row("load", parts, cells=cells)
+
+
+def sides_of(key: Key, snapshot: Snapshot) -> frozenset[Key]:
+    """Returns the keys of all objects whose network traffic counts as traffic of the object ``key``.
+
+    For a task, this includes its container, and vice versa. For a node, it includes all of its tasks and containers.
+    """
+    related, task, container = relations(snapshot), snapshot.tasks.get(key.id), snapshot.containers.get(key.id)
+    if key.kind is Kind.NODE:
+        return frozenset(
+            {key, *(t.key for t in related.tasks_on(key.id)), *(c.key for c in related.containers_on(key.id))}
+        )
+    if task is not None:
+        return frozenset({key, Key(Kind.CONTAINER, task.container_id)})
+    return frozenset({key, Key(Kind.TASK, container.task_id)} if container is not None else {key})
+
+
+def traffic_block(sheet: Sheet, key: Key) -> None:
+    """Adds who connects to an object, and whom it connects to. Adds nothing until traffic has been sampled."""
+    traffic = sheet.ctx.traffic(key.kind is not Kind.SERVICE)
+    if traffic is None:
+        return
+    own = sides_of(key, sheet.ctx.snapshot)
+    callers = _counts((flow.caller, flow.now) for flow in traffic.flows if flow.called.key in own)
+    called = _counts((flow.called, flow.now) for flow in traffic.flows if flow.caller.key in own)
+    if callers or called:
+        sheet.head("Traffic (last sample)", sheet.ctx.key_hint("m", "live"))
+        sheet.fact("inbound", callers or NONE)
+        sheet.fact("outbound", called or NONE)
+
+
+def _counts(peers: Iterable[tuple[FlowEndpoint, int]]) -> str:
+    """Formats peers with their connection counts: ``shop_web 89, observe_prometheus 8``."""
+    counts = Counter[str]()
+    for flow_endpoint, now in peers:
+        counts["external" if flow_endpoint.key is None else flow_endpoint.name] += now
+    return listing([f"{name} {count}" for name, count in counts.most_common()], max_items=_MAX_PEERS)

@@ -16,8 +16,8 @@ from backends.state.wording import listing, plural
 from tui.details.command import command_lines
 from tui.details.sheet import Sheet
 from tui.render import Detail, RenderContext
-from tui.text.span import Line, Span, line
-from tui.text.symbols import sym
+from tui.text.span import Line, Span, line, muted
+from tui.text.symbols import bullet, sym
 
 SIGNS = {
     NameState.WRONG: ("fail", "err"),
@@ -73,7 +73,7 @@ def detail(row: NameComparison, names: DnsReport, ctx: RenderContext, cells: int
     """Builds the detail pane of a DNS name, including any problem found and the command that fixes it."""
     sheet, fault, host = Sheet(ctx, cells), row.fault, row.entry.host
     if names.problem:
-        sheet.text((f"{sym('look')} ", "warn"), f"Not queried: {names.problem}", hang=2)
+        sheet.text(bullet("look"), f"Not queried: {names.problem}", hang=2)
     if fault is not None:
         sheet.text((f"{sym(SIGNS[row.state][0])} ", SIGNS[row.state][1]), (fault.message, "strong bold"), hang=2)
     if fault is not None and fault.fix:
@@ -81,24 +81,17 @@ def detail(row: NameComparison, names: DnsReport, ctx: RenderContext, cells: int
         sheet.rows += command_lines(fault.fix, cells, "strong")
         restarts = "service update --" in fault.fix and "--publish" not in fault.fix
         side_effect = " (replaces its tasks one by one)" if restarts else ""
-        sheet.text(
-            (f"run this{on} to fix it{side_effect}; ", "muted"), (ctx.hint("c"), "strong bold"), (" copy", "muted")
-        )
+        sheet.text((f"run this{on} to fix it{side_effect}; ", "muted"), ctx.key_hint("c", "copy"))
     compact = sheet.lines
     if fault is not None:
         for text in fault.evidence:
-            sheet.text((text, "muted"), hang=2)
+            sheet.note(text, hang=2)
     if host is not None:
         sheet.fact("used by", host.variable, (f", port {host.port}" if host.port else "", "muted"))
-    rows = [
-        (
-            lookup.name,
-            listing(lookup.addresses, 3) or lookup.result,
-            line((lookup.by if lookup.by != "hosts" else "/etc/hosts", "muted")),
-            f"{lookup.ms:.0f} ms",
-        )
-        for lookup in row.answers
-    ]
+    rows: list[tuple[str | Line, ...]] = []
+    for lookup in row.answers:
+        source = muted("/etc/hosts" if lookup.by == "hosts" else lookup.by)
+        rows.append((lookup.name, listing(lookup.addresses, 3) or lookup.result, source, f"{lookup.ms:.0f} ms"))
     sheet.grid(("Query", "answer", "source", "time"), rows, "lllr")
     inside = names.inside
     if inside is not None:
@@ -106,8 +99,7 @@ def detail(row: NameComparison, names: DnsReport, ctx: RenderContext, cells: int
         if inside.servers or "resolv.conf" not in inside.warning:
             sheet.fact("servers", listing(inside.servers) or "none", _resolver_note(inside.servers))
             sheet.fact("search", listing(inside.domains) or "none")
-        if inside.warning:
-            sheet.verbatim(inside.warning, "warn")
+        sheet.verbatim(inside.warning, "warn")
     return Detail(row.entry.name, sheet.lines, compact, fault.fix if fault is not None else "")
 
 
@@ -126,28 +118,20 @@ def targets(balanced: Sequence[BackendSet], names: DnsReport, ctx: RenderContext
         all_tasks = {**entry.addresses.tasks, **entry.addresses.changing}
         states = {(node, address): entry.state(view, node, address) for node in entry.nodes for address in all_tasks}
         wide = len(entry.nodes) * _NODE_WIDTH <= cells - _FIXED_WIDTH
-        heads = [view.name(node) for node in entry.nodes] if wide else ["reachability"]
+        nodes = [view.name(node) for node in entry.nodes]
+        heads = nodes if wide else ["reachability"]
         where = {address: view.name(node) for address, node in _nodes_by_address(entry, names).items()}
         rows: list[Sequence[Line | str]] = []
         for address, task in sorted(all_tasks.items(), key=lambda item: (len(item[1]), item[1])):
             node_states = [states[node, address] for node in entry.nodes]
-            state_cells = (
-                [_cell(state) for state in node_states]
-                if wide
-                else [_summary_cell(node_states, [view.name(n) for n in entry.nodes])]
-            )
+            state_cells = [_cell(state) for state in node_states] if wide else [_summary_cell(node_states, nodes)]
             rows.append((address, task, where.get(address, ""), *state_cells))
         sheet.grid((f"Targets of {entry.what}", "task", "runs on", *heads), rows)
     if any(one.nodes for one in balanced):
         lacking = {view.name(node) for (node, _), balancer in view.balancers.items() if not balancer.has_ipvs}
         why = f"the node can reach the task; load balancing not checked (no IPVS on {listing(sorted(lacking))})"
-        sheet.text(
-            (
-                f"{sym('check')} {why if lacking else 'the node has the task in its IPVS table and can reach it'}",
-                "muted",
-            ),
-            hang=2,
-        )
+        meaning = why if lacking else "the node has the task in its IPVS table and can reach it"
+        sheet.note(f"{sym('check')} {meaning}", hang=2)
     return sheet.lines
 
 
@@ -179,11 +163,8 @@ def _summary_cell(states: Sequence[str], nodes: Sequence[str]) -> Line:
     for state, node in zip(states, nodes, strict=True):
         nodes_by_state[state].append(node)
     if not nodes_by_state or set(nodes_by_state) == {OK}:
-        return line((f"{sym('check')} ", "ok"), f"all {plural(len(nodes), 'node')}") if nodes else ()
-    worst = next(
-        (state for state in nodes_by_state if state not in (OK, CHANGING, UNKNOWN)),
-        next(s for s in nodes_by_state if s != OK),
-    )
+        return line(bullet("check"), f"all {plural(len(nodes), 'node')}") if nodes else ()
+    worst = min((state for state in nodes_by_state if state != OK), key=lambda state: state in (CHANGING, UNKNOWN))
     return (*_cell(worst), (f" from {listing(nodes_by_state[worst], 3)}", ""))
 
 
@@ -194,11 +175,7 @@ def sibling_rows(names: DnsReport, ctx: RenderContext, cells: int) -> Sequence[L
         difference = sibling.problem or (f"different answers for {listing(sibling.differs)}" if sibling.differs else "")
         groups[names.view.name(sibling.endpoint.node_id), difference].append(sibling.endpoint.name)
     rows = [
-        (
-            listing(replicas, 4),
-            node,
-            line(state_symbol(NameState.WARNING if difference else NameState.OK), f" {difference or 'same'}"),
-        )
+        (listing(replicas, 4), node, line(bullet("look" if difference else "ok"), difference or "same"))
         for (node, difference), replicas in groups.items()
     ]
     if rows:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from backends.model import Kind, Node, Snapshot, Task
 from backends.quoting import command_line
-from backends.redaction import redacted_value
 from backends.state.health import node_health
 from backends.state.relations import relations
 from backends.state.severity import rank
@@ -13,11 +12,11 @@ from tui.details.errors import error_block
 from tui.details.events import format_clock_skew
 from tui.details.load import load_block, load_row
 from tui.details.machines.access import access_block, access_line
-from tui.details.sheet import Sheet, labelled, one_row, spaced
-from tui.details.task import task_state
+from tui.details.sheet import NONE, Sheet, labelled, one_row, pairs, spaced
+from tui.details.task import task_state, task_state_line
 from tui.render import Detail, RenderContext
 from tui.text.ago import age, ago, duration, size
-from tui.text.span import Line, line
+from tui.text.span import Line, line, muted, plain
 from tui.text.symbols import gauge, health_state, sym
 
 #: Tasks shown in a pane; the describe page shows all.
@@ -48,6 +47,11 @@ def role_line(node: Node) -> Line:
     if node.is_leader:
         return line((sym("leader"), "accent"), " leader")
     return ((node.role, "" if node.role == "manager" else "muted"),)
+
+
+def node_order(node: Node) -> tuple[int, str]:
+    """Returns a sort key: the leader, then managers, then workers, each by name."""
+    return (0 if node.is_leader else 1 if node.role == "manager" else 2, node.name)
 
 
 def running_on(node_id: str, snapshot: Snapshot) -> tuple[Task, ...]:
@@ -92,9 +96,7 @@ def node_detail(node: Node, ctx: RenderContext, cells: int, *, full: bool = Fals
     _tasks(sheet, node)
     _reservations(sheet, node)
     _plugins(sheet, node)
-    command = command_line("docker node inspect --pretty", node.name)
-    sheet.command(command)
-    return Detail(node.name, sheet.lines, _compact(node, ctx, cells), command)
+    return sheet.detail(node.name, _compact(node, ctx, cells), command_line("docker node inspect --pretty", node.name))
 
 
 def _clock(node: Node, ctx: RenderContext) -> Line:
@@ -114,9 +116,9 @@ def _role(node: Node) -> Line:
     if node.manager is None:
         return line(node.role)
     if node.is_leader:
-        return line((sym("leader"), "accent"), " leader")
+        return role_line(node)
     reach = node.manager.reachability
-    return line("manager, ", ("", ""), (reach, "" if reach == "reachable" else "err"))
+    return line("manager, ", (reach, "" if reach == "reachable" else "err"))
 
 
 def _raft_address(node: Node) -> Line:
@@ -127,10 +129,9 @@ def _raft_address(node: Node) -> Line:
 def _labels(sheet: Sheet, node: Node) -> None:
     if node.labels or node.engine_labels:
         sheet.head("Labels")
-        parts = [line((f"{key}=", "muted"), redacted_value(key, value)) for key, value in sorted(node.labels.items())]
-        if parts:
-            sheet.text(spaced(*parts))
-        sheet.pairs("engine", node.engine_labels)
+        if node.labels:
+            sheet.text(spaced(*pairs(node.labels)))
+        sheet.facts("engine", pairs(node.engine_labels))
 
 
 def _tasks(sheet: Sheet, node: Node) -> None:
@@ -145,12 +146,8 @@ def _tasks(sheet: Sheet, node: Node) -> None:
         sheet.head("Tasks", "none")
     else:
         ordered = sorted(tasks, key=lambda t: (rank(task_state(t, ctx)), related.task_name(t)))
-        shown = ordered if sheet.full else ordered[:_TASKS]
-        rows = []
-        for task in sorted(shown, key=related.task_name):
-            status = task_state(task, ctx)
-            symbol = health_state(status)
-            rows.append((line(related.task_name(task)), symbol, ((age(task.since, ctx.now), "muted"),)))
+        shown = sorted(sheet.first(ordered, _TASKS), key=related.task_name)
+        rows = [(related.task_name(t), task_state_line(t, ctx), muted(age(t.since, ctx.now))) for t in shown]
         sheet.grid(("Tasks", "state", "age"), rows, aligns="llr", cuts="m")
         sheet.more(len(ordered) - len(shown))
     error_block(sheet, failed, on_node=True)
@@ -191,17 +188,17 @@ def _compact(node: Node, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     troubled = [t for t in tasks if task_state(t, ctx) not in ("running", "complete")]
     counts = str(len(tasks)) if tasks_known(ctx.snapshot) else "not loaded yet"
     trouble = f"{len(troubled)} not running" if troubled else ""
-    labels = listing([f"{k}={redacted_value(k, v)}" for k, v in sorted(node.labels.items())], max_items=5)
+    labels = listing([plain(pair) for pair in pairs(node.labels)], max_items=5)
     rows = [
         one_row("state", node_state_line(node, ctx), f", {_availability_text(node)}", cells=cells),
         one_row("", h.reason, cells=cells) if h.severity in ("err", "warn") and h.reason else (),
         load_row(ctx, node.key, cells),
         one_row("role", _role(node), cells=cells),
-        one_row("engine", spaced(node.engine_version, labelled("address", node.address)), cells=cells),
+        one_row("engine", spaced(node.engine_version, line(("address ", "muted"), node.address)), cells=cells),
         one_row("clock", clock, cells=cells) if (clock := _clock(node, ctx)) else (),
         one_row("size", f"{node.nano_cpus / 1e9:g} cpu, {size(node.memory)}" if node.memory else "", cells=cells),
         one_row("tasks", spaced(counts, (trouble, "warn")), cells=cells),
-        one_row("labels", labels or ("none", "muted"), cells=cells),
+        one_row("labels", labels or NONE, cells=cells),
         one_row("access", access_line(node, ctx), cells=cells),
     ]
     return tuple(row for row in rows if row)[:6]

@@ -52,12 +52,8 @@ def names(snapshot: Snapshot, kinds: Iterable[Kind]) -> Iterator[tuple[str, Key]
     """
     for kind in kinds:
         for obj in all_of(snapshot, kind).values():
-            if isinstance(obj, Task):
-                if not obj.is_over:
-                    yield relations(snapshot).task_name(obj), obj.key
-            else:
-                key: Key = obj.key
-                yield name_of(snapshot, key), key
+            if not (isinstance(obj, Task) and obj.is_over):
+                yield name_of(snapshot, obj.key), obj.key
 
 
 def keys_named(snapshot: Snapshot, name: str, kind: Kind) -> list[Key]:
@@ -75,7 +71,6 @@ def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
     Returns an error message if nothing matches or the name is ambiguous.
     """
     ordered = tuple(kinds)
-    near: list[str] = []
     for kind in ordered:
         exact = keys_named(snapshot, name, kind)
         if not exact and kind is Kind.NODE and name == "self" and snapshot.node_id in snapshot.nodes:
@@ -97,13 +92,10 @@ def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
     loading = snapshot.is_manager and not snapshot.services and Kind.SERVICE not in snapshot.listed
     if loading and Kind.SERVICE in ordered:
         return f"Cannot look up {name}: the services are not loaded yet."
-    for kind in ordered:
-        near += [known for known, _ in names(snapshot, (kind,))]
+    near = [known for known, _ in names(snapshot, ordered)]
     listed = sum(kind is Kind.CONTAINER for kind, _ in snapshot.listed_on)
-    if Kind.CONTAINER in ordered and 0 < listed < len(snapshot.nodes):
-        note = f" Containers are listed for only {listed} of {len(snapshot.nodes)} nodes."
-    else:
-        note = ""
+    partial = Kind.CONTAINER in ordered and 0 < listed < len(snapshot.nodes)
+    note = f" Containers are listed for only {listed} of {len(snapshot.nodes)} nodes." if partial else ""
     return f"There is no {format_kinds(ordered)} {name}.{nearest(name, near)}{note}"
 
 
@@ -125,13 +117,8 @@ def _by_id_prefix(snapshot: Snapshot, prefix: str, kind: Kind) -> Iterator[Key]:
 
 
 def _ambiguous_error(snapshot: Snapshot, name: str, keys: list[Key]) -> str:
-    nodes = sorted(
-        {
-            snapshot.node_name(node_id)
-            for obj in (get(snapshot, key) for key in keys)
-            if (node_id := getattr(obj, "node_id", ""))
-        }
-    )
+    node_ids = (getattr(get(snapshot, key), "node_id", "") for key in keys)
+    nodes = sorted({snapshot.node_name(node_id) for node_id in node_ids if node_id})
     where = f" (on {', '.join(nodes[:4])})" if len(nodes) > 1 else ""
     ids = " or ".join(key.id.rpartition("/")[2].removeprefix("sha256:")[:12] for key in keys[:4])
     return f"{len(keys)} {keys[0].kind.value}s are named {name}{where}; use the ID: {ids}."

@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from difflib import SequenceMatcher
+from itertools import zip_longest
+from os.path import commonprefix
 
 from backends.exec_results import ExecResult, ResultGroup, grouped
-from tui.details.sheet import grid
+from tui.details.sheet import commas, grid
 from tui.text.ago import plural, size
 from tui.text.clean import clean
-from tui.text.fit import cut_line, fit, wrap
+from tui.text.fit import cut_line, fit, wrap, wrapped
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import state
 
@@ -64,10 +66,7 @@ def align_lines(columns: Sequence[Sequence[str]]) -> list[ComparedLine]:
     for column in columns[1:]:
         own: list[str | None] = [None] * len(first)
         more: dict[int, list[str]] = {}
-        for tag, a1, a2, b1, b2 in SequenceMatcher(None, first, list(column), autojunk=False).get_opcodes():
-            if tag == "equal":
-                own[a1:a2] = column[b1:b2]
-                continue
+        for _, a1, a2, b1, b2 in SequenceMatcher(None, first, list(column), autojunk=False).get_opcodes():
             pairs = min(a2 - a1, b2 - b1)
             own[a1 : a1 + pairs] = column[b1 : b1 + pairs]
             if b2 - b1 > pairs:
@@ -78,9 +77,7 @@ def align_lines(columns: Sequence[Sequence[str]]) -> list[ComparedLine]:
     for at in range(-1, len(first)):
         if at >= 0:
             rows.append(ComparedLine((first[at], *(own[at] for own in aligned))))
-        extra = [more.get(at, []) for more in inserted]
-        for number in range(max((len(one) for one in extra), default=0)):
-            rows.append(ComparedLine((None, *(one[number] if number < len(one) else None for one in extra))))
+        rows += [ComparedLine((None, *texts)) for texts in zip_longest(*(more.get(at, []) for more in inserted))]
     return rows
 
 
@@ -126,7 +123,7 @@ def _single_output(number: int, group: ResultGroup, cells: int, baseline: Result
     rows = output_lines(group.result)
     common = set(output_lines(baseline.result)) if baseline is not None else set()
     body: list[Line] = [((text, ""),) for row in rows if row not in common for text in wrap(row, cells)]
-    who: list[Line] = [((text, "muted"),) for text in wrap(_target_names(group), cells)]
+    who = wrapped(_target_names(group), cells, "muted")
     return [_head(number, group), *who, BLANK, *(body or [(("no output", "faint"),)]), BLANK]
 
 
@@ -171,18 +168,9 @@ def _parts(first: str | None, text: str) -> list[tuple[str, bool]]:
     """
     if not first:
         return [(text, True)]
-    start = 0
-    while start < min(len(first), len(text)) and first[start] == text[start]:
-        start += 1
-    end = 0
-    while end < min(len(first), len(text)) - start and first[-1 - end] == text[-1 - end]:
-        end += 1
-    middle = text[start : len(text) - end]
-    return [
-        (part, other)
-        for part, other in ((text[:start], False), (middle, True), (text[len(text) - end :], False))
-        if part
-    ]
+    start = len(commonprefix([first, text]))  # noqa: RUF071
+    end = len(text) - len(commonprefix([first[start:][::-1], text[start:][::-1]]))  # noqa: RUF071
+    return [part for part in ((text[:start], False), (text[start:end], True), (text[end:], False)) if part[0]]
 
 
 def _side_by_side(cells: Sequence[Line], width: int) -> Line:
@@ -202,7 +190,7 @@ def _table(results: Sequence[ExecResult], groups: Sequence[ResultGroup], cells: 
         number = number_of.get(id(result))
         errors = plural(len(result.stderr.splitlines()), "line") if result.stderr else ""
         cut = f"{size(result.skipped)} omitted" if result.skipped else ""
-        note = result.problem or ", ".join(part for part in (errors, cut) if part)
+        note = result.problem or commas(errors, cut)
         exit_ = _exit(result.code)
         node: list[Line | str] = [] if on_nodes else [result.node]
         rows.append([result.name, "" if number is None else group_label(number), exit_, *node, ((note, "muted"),)])

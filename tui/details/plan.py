@@ -20,8 +20,8 @@ from backends.redaction import redacted_body
 from backends.state.wording import image_change, listing, plural, truncate_at_difference
 from tui.details.sheet import grid, hanging_rows
 from tui.text.fit import cut_line, line_width, wrap
-from tui.text.span import BLANK, Line, line
-from tui.text.symbols import sym
+from tui.text.span import BLANK, Line, line, muted
+from tui.text.symbols import bullet, sym
 
 #: Width of the label column, in cells.
 LABEL_WIDTH = 12
@@ -53,14 +53,14 @@ def plan_rows(plan: Plan, cells: int) -> list[Line]:
 def _summary(plan: Plan, cells: int) -> list[Line]:
     """Renders a summary of what a docker command will do, or the reason why dnet-tui will not run it."""
     if plan.refusal is not None:
-        return hanging_rows((f"{sym('fail')} ", "err"), plan.refusal.message, cells, "strong bold", limit=3)
+        return hanging_rows(bullet("fail"), plan.refusal.message, cells, "strong bold", limit=3)
     # The quorum has a table of its own.
     texts = [text for text in plan.main if plan.quorum is None or text != plan.quorum.message]
     return [((row, ""),) for text in texts for row in wrap(text, cells, limit=4)]
 
 
 def _errors(plan: Plan, cells: int) -> list[Line]:
-    mark = (f"{sym('fail')} ", "err")
+    mark = bullet("fail")
     return [
         row for finding in plan.errors for row in hanging_rows(mark, format_diagnostic(finding), cells, "err", limit=3)
     ]
@@ -75,7 +75,7 @@ def _notes(plan: Plan, cells: int) -> list[Line]:
 def _warnings(texts: Sequence[str], cells: int) -> list[Line]:
     out: list[Line] = [BLANK] if texts else []
     if len(texts) > 1:
-        out.append(line((f"{sym('look')} ", "warn"), (f"{len(texts)} warnings", "strong bold")))
+        out.append(line(bullet("look"), (f"{len(texts)} warnings", "strong bold")))
     mark = (f"{sym('look')} " if len(texts) == 1 else "- ", "warn")
     return [*out, *(row for text in texts for row in hanging_rows(mark, text, cells, limit=3))]
 
@@ -209,11 +209,8 @@ def _note(moved: DisplacedTasks) -> Line:
         return ((f"{sym('fail')} data stays behind", "err"),)
     if moved.ports:
         return ((f"port {listing(moved.ports, 2)} moves too", "warn"),)
-    return (
-        ((f"{moved.other_tasks} of {moved.other_tasks + len(moved.tasks)} tasks stay up", "muted"),)
-        if moved.other_tasks
-        else ()
-    )
+    total = moved.other_tasks + len(moved.tasks)
+    return muted(f"{moved.other_tasks} of {total} tasks stay up") if moved.other_tasks else ()
 
 
 def _alternatives(plan: Plan, cells: int) -> list[Line]:

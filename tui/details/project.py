@@ -10,7 +10,7 @@ from backends.state.wording import listing, short_image
 from tui.details.container import container_state_line, container_status
 from tui.details.sheet import Sheet, tally
 from tui.render import Detail, RenderContext
-from tui.text.span import Line, line
+from tui.text.span import Line, muted
 
 
 def project_state_counts(project: Project, ctx: RenderContext) -> Mapping[str, int]:
@@ -31,14 +31,6 @@ def project_detail(project: Project, ctx: RenderContext, cells: int, *, full: bo
     sheet.fact("services", listing(project.services, max_items=99 if full else 6))
     sheet.fact("file", project.files.replace(",", ", ") or ("unknown", "muted"))
     compact = sheet.lines
-    rows = [
-        (
-            line(service_of(container)),
-            container_state_line(container, ctx),
-            line((short_image(container.image), "muted")),
-        )
-        for container in project.containers
-    ]
+    rows = [(service_of(c), container_state_line(c, ctx), muted(short_image(c.image))) for c in project.containers]
     sheet.grid(("Containers", "state", "image"), rows, cuts="m l")
-    sheet.command(project.command)
-    return Detail(project.name, sheet.lines, compact[:6], project.command)
+    return sheet.detail(project.name, compact[:6], project.command)

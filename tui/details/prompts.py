@@ -12,6 +12,7 @@ from backends.state.evaluation import listed_tasks
 from backends.state.placement import Limit, capacity
 from backends.state.relations import relations
 from backends.state.wording import listing, plural, short_image
+from tui.details.sheet import commas, spaced
 from tui.render import RenderContext
 from tui.text.ago import ago, duration
 from tui.text.fit import cut_line, wrap
@@ -73,12 +74,7 @@ def _capacity_rows(service: Service, more: int, snapshot: Snapshot, cells: int) 
         warning = f"no node has capacity for another task: {fits.reason}" if fits.node_count else "no nodes known"
         return _warning_rows(warning, cells)
     nodes = (f"{len(fits.nodes)} of " if len(fits.nodes) < fits.node_count else "") + plural(fits.node_count, "node")
-    parts: list[Line] = [line(nodes)]
-    parts += [_limit(limit, more) for limit in fits.limits]
-    out: list[Span] = []
-    for part in parts:
-        out += [*([("   ", "")] if out else []), *part]
-    rows = [cut_line(labelled("capacity", tuple(out)), cells)]
+    rows = [cut_line(labelled("capacity", spaced(nodes, *(_limit(limit, more) for limit in fits.limits))), cells)]
     limit, left = fits.tightest, fits.more
     if left is not None and limit is not None and more > left:
         rows += _warning_rows(
@@ -123,9 +119,8 @@ def tags(service: Service, typed: str, images: Iterable[Image], ctx: RenderConte
                 images_by_tag.setdefault(tag, []).append(image)
     suggestions: dict[str, str] = {}
     if before and before != current and (typed == current or before.startswith(typed)):
-        suggestions[before] = "previous image" + (
-            f", {_availability(images_by_tag[before], ctx)}" if before in images_by_tag else ""
-        )
+        known = _availability(images_by_tag[before], ctx) if before in images_by_tag else ""
+        suggestions[before] = commas("previous image", known)
     suggestions |= {
         tag: _availability(images_by_tag[tag], ctx) for tag in sorted(images_by_tag) if tag not in suggestions
     }
@@ -141,7 +136,7 @@ def _availability(images: Sequence[Image], ctx: RenderContext) -> str:
     created = ago(max((i.created for i in images if i.created is not None), default=None), ctx.now)
     nodes = {image.node_id for image in images}
     where = "on this node" if nodes <= {"", snapshot.node_id} else f"on {plural(len(nodes), 'node')}"
-    return ", ".join(part for part in (f"created {created}" if created else "", where) if part)
+    return commas(f"created {created}" if created else "", where)
 
 
 def rollout_estimate(service: Service) -> str:

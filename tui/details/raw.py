@@ -39,12 +39,9 @@ class RawDocument:
 
 def _names(snapshot: Snapshot) -> dict[str, str]:
     """Maps the IDs that appear in engine JSON to names."""
-    names: dict[str, str] = {}
-    for objects in (snapshot.nodes, snapshot.services, snapshot.networks, snapshot.configs, snapshot.secrets):
-        for value in objects.values():
-            names[value.id] = value.name
-    for container in snapshot.containers.values():
-        names[container.id] = container.name
+    named = (snapshot.nodes, snapshot.services, snapshot.networks, snapshot.configs, snapshot.secrets)
+    names = {id: value.name for objects in named for id, value in objects.items()}
+    names |= {container.id: container.name for container in snapshot.containers.values()}
     for task in snapshot.tasks.values():
         service = snapshot.services.get(task.service_id)
         if service:

@@ -4,64 +4,70 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from backends.model import Mode, Service, Snapshot, Task
+from backends.model import Key, Mode, Service, Snapshot, Task
 from backends.quoting import command_line, join
 from backends.redaction import redacted_arguments
 from backends.state.evaluation import listed_tasks, services_health
+from backends.state.load import history_key, replicas
 from backends.state.placement import placement
 from backends.state.relations import relations
 from backends.state.service_health import ServiceHealth, SlotHealth, service_health
 from backends.state.wording import count_of, image_change, listing, short_image
+from tui.details import spec_text
+from tui.details.container import container_name
 from tui.details.errors import error_block, last_log_block
-from tui.details.load import load_row, replicas_block
-from tui.details.sheet import Sheet, host, labelled, one_row, spaced
-from tui.details.spec_text import (
-    capabilities,
-    format_healthcheck,
-    format_restart_policy,
-    format_update_config,
-    limits,
-    mode,
-    mount_line,
-    port_line,
-    replica_noun,
-)
+from tui.details.load import cpu_line, load_row, memory_line, metric_line, percent, rate_line, traffic_block
+from tui.details.sheet import NONE, Sheet, host, labelled, one_row, pairs, spaced
 from tui.details.task import task_state
 from tui.render import Detail, RenderContext
 from tui.text.ago import age, ago, duration, plural
-from tui.text.fit import image_line, width, wrap
-from tui.text.span import Line, line
-from tui.text.symbols import health_state, sym
+from tui.text.fit import image_line, width, wrap, wrapped
+from tui.text.span import Line, line, muted
+from tui.text.symbols import health_state, histogram, sym
 
 #: Replicas shown in a pane; the describe page shows all.
 _REPLICAS = 12
+_UPDATE_STATES = {
+    "updating": "running",
+    "rollback_started": "rolling back",
+    "rollback_paused": "rollback paused",
+    "rollback_completed": "rolled back",
+}
+#: Width of a replica's CPU graph, in cells.
+_SMALL = 12
+#: A replica is an outlier if its CPU exceeds the median by this factor and by this many percentage points.
+_OUTLIER_FACTOR, _OUTLIER_MARGIN = 3.0, 5.0
+
+
+def health(service: Service, ctx: RenderContext) -> ServiceHealth:
+    """Returns a service's current health, cached until the service changes."""
+    cached = services_health(ctx.snapshot, ctx.now).get(service.id)
+    return cached or service_health(service, None, ctx.snapshot.nodes, ctx.now)
 
 
 def service_detail(service: Service, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
     """Builds a service's detail view; ``full`` selects the longer version that fills a whole page."""
-    h = services_health(ctx.snapshot, ctx.now).get(service.id)
-    h = h or service_health(service, None, ctx.snapshot.nodes, ctx.now)
+    h = health(service, ctx)
     sheet = Sheet(ctx, cells, full=full)
     _summary(sheet, service, h)
     _replicas(sheet, service, h)
     failing = h.severity == "err"
     if failing:
         _errors(sheet, service)
-    replicas_block(sheet, service.key)
+    _replica_loads(sheet, service.key)
     _networks(sheet, service)
     _ports(sheet, service)
-    sheet.traffic(service.key)
+    traffic_block(sheet, service.key)
     _update(sheet, service)
     if not failing:
         _errors(sheet, service)
     _settings(sheet, service)
-    command = sheet.creation_command(service.key, "docker service create")
-    return Detail(service.name, sheet.lines, _compact(service, h, ctx, cells), command, service.key)
+    return sheet.recreating_detail(service.name, _compact(service, h, ctx, cells), service.key, "docker service create")
 
 
 def service_state_line(service: Service, h: ServiceHealth) -> Line:
     """Formats a service's state: ``● healthy, 3 of 3 replicas, 3 nodes``."""
-    summary = h.reason or count_of(h.running, h.wanted, replica_noun(service))
+    summary = h.reason or count_of(h.running, h.wanted, "replicas" if service.mode is Mode.REPLICATED else "tasks")
     nodes = {s.node_id for s in h.slots if s.state == "running" and s.node_id}
     if h.state == "healthy" and nodes:
         summary += f", {plural(len(nodes), 'node')}"
@@ -78,7 +84,7 @@ def _summary(sheet: Sheet, service: Service, h: ServiceHealth) -> None:
     sheet.fact("image", spaced(shown, (digest if sheet.full else digest[:19], "muted")))
     stack = service.stack or "none"
     endpoint = labelled("endpoint", service.endpoint_mode) if not service.is_job else ""
-    sheet.fact("mode", spaced(mode(service), endpoint, labelled("stack", stack)))
+    sheet.fact("mode", spaced(service.mode.value.replace("-", " "), endpoint, labelled("stack", stack)))
     created = line(ago(service.created, now) or "unknown")
     changed = labelled("updated", ago(service.updated, now)) if service.updated and service.version else ()
     sheet.fact("created", spaced(created, changed))
@@ -102,16 +108,9 @@ def _replicas(sheet: Sheet, service: Service, h: ServiceHealth) -> None:
         number = f"{slot.slot}  " if slot.slot else ""
         status = task_state(task, sheet.ctx) if task else slot.state
         addresses = _addresses(task, sheet.full) if task else ""
-        node = snapshot.nodes.get(slot.node_id)
         since = age(task.since, sheet.ctx.now) if task else ""
-        rows.append(
-            (
-                line((number, ""), health_state(status)),
-                line(node.name if node else slot.node_id[:12]),
-                line(addresses),
-                ((since, "muted"),),
-            )
-        )
+        node = snapshot.node_name(slot.node_id) if slot.node_id else ""
+        rows.append((line(number, health_state(status)), line(node), line(addresses), muted(since)))
     title = "Replicas" if service.mode is Mode.REPLICATED else "Tasks"
     sheet.grid((title, "node", "address", "age"), rows, aligns="lllr", cuts="rmr")
     sheet.more(len(h.slots) - len(shown))
@@ -123,12 +122,7 @@ def _loading() -> Line:
 
 def _in_order(slots: Iterable[SlotHealth], snapshot: Snapshot) -> list[SlotHealth]:
     """Sorts a service's replicas by slot number, or by node name for a global service."""
-
-    def sort_key(slot: SlotHealth) -> tuple[int, str, str]:
-        node = snapshot.nodes.get(slot.node_id) if not slot.slot else None
-        return (slot.slot, node.name if node else "", slot.node_id)
-
-    return sorted(slots, key=sort_key)
+    return sorted(slots, key=lambda one: (one.slot, "" if one.slot else snapshot.node_name(one.node_id), one.node_id))
 
 
 def _problems_first(slot: SlotHealth) -> tuple[int, int, str]:
@@ -139,6 +133,34 @@ def _addresses(task: Task, show_all: bool) -> str:
     own = [a for a in task.networks if a.network_name != "ingress"] or list(task.networks)
     ips = [host(a) for network in own for a in network.addresses]
     return ", ".join(ips) if show_all else ips[0] if ips else ""
+
+
+def _replica_loads(sheet: Sheet, key: Key) -> None:
+    """Adds a table of a service's busiest replicas to a detail pane. Unusually high CPU usage is highlighted."""
+    ctx = sheet.ctx
+    loads = sorted(replicas(ctx.snapshot, key), key=lambda one: -one[1].cpu)
+    if not loads:
+        return
+    from statistics import median
+
+    median_cpu, related = median(load.cpu for _, load in loads), relations(ctx.snapshot)
+    named = [
+        (related.task_name(one) if isinstance(one, Task) else container_name(one, ctx.snapshot), one, load)
+        for one, load in sheet.first(loads, _REPLICAS)
+    ]
+    named.sort(key=lambda one: (len(one[0]), one[0]))
+    histories = [
+        [past.cpu for past in ctx.history(history_key(ctx.snapshot, one.key))][-_SMALL:] for _, one, _ in named
+    ]
+    top = max((value for past in histories for value in past), default=0.0)
+    rows: list[tuple[Line | str, ...]] = []
+    for (name, _, load), past in zip(named, histories, strict=True):
+        outlier = len(loads) > 2 and load.cpu > median_cpu * _OUTLIER_FACTOR and load.cpu > median_cpu + _OUTLIER_MARGIN
+        graph = histogram(past, _SMALL, top=top)[0]
+        cpu = metric_line(percent(load.cpu), True) if outlier else cpu_line(load)
+        rows.append((name.rpartition(".")[2], graph, cpu, memory_line(load), rate_line(load.network)))
+    sheet.grid(("Load", "last 1m", "cpu", "memory", "network"), rows, aligns="llrrr", cuts="m")
+    sheet.more(len(loads) - len(rows))
 
 
 def _networks(sheet: Sheet, service: Service) -> None:
@@ -177,7 +199,7 @@ def _ports(sheet: Sheet, service: Service) -> None:
         (p.port, p.protocol): p.conflict for p in relations(sheet.ctx.snapshot).ports_of(service.key) if p.conflict
     }
     for port in service.ports:
-        sheet.text(port_line(port), hang=2)
+        sheet.text(spec_text.port_line(port), hang=2)
         conflict = conflicts.get((port.published, port.protocol))
         if conflict:
             sheet.text((f"{sym('look')} {conflict}", "warn"), indent=2, hang=2)
@@ -190,14 +212,7 @@ def _update(sheet: Sheet, service: Service) -> None:
         return
     when = ""
     if update is not None:
-        status = {
-            "updating": "running",
-            "paused": "paused",
-            "completed": "completed",
-            "rollback_started": "rolling back",
-            "rollback_paused": "rollback paused",
-            "rollback_completed": "rolled back",
-        }.get(update.state, update.state)
+        status = _UPDATE_STATES.get(update.state, update.state)
         when = f"{status} {ago(update.completed or update.started, now)}".strip()
     sheet.head("Last update", when)
     took = ""
@@ -210,9 +225,9 @@ def _update(sheet: Sheet, service: Service) -> None:
         sheet.text("same image, new settings", (f"   {took}", "muted"))
     if update is not None and update.message and update.state not in ("completed", "updating"):
         sheet.verbatim(update.message, "warn" if "paused" in update.state else "muted")
-    update_policy = format_update_config(service.update_config)
+    update_policy = spec_text.format_update_config(service.update_config)
     if update_policy:
-        sheet.text((update_policy, "muted"), hang=2)
+        sheet.note(update_policy, hang=2)
     if changed:
         sheet.text(("to undo  ", "muted"), command_line("docker service rollback", service.name), hang=2)
 
@@ -234,33 +249,26 @@ def _settings(sheet: Sheet, service: Service) -> None:
     if s.max_per_node:
         sheet.fact("per node", f"at most {s.max_per_node}")
     sheet.fact("platforms", ", ".join(s.platforms) if sheet.full else "")
-    sheet.fact("limits", limits(s.resources))
-    if s.command or s.args:
-        sheet.fact("command", join(redacted_arguments((*s.command, *s.args))))
-    sheet.fact("user", spaced(s.user, labelled("in", s.workdir) if s.workdir else ""))
+    sheet.fact("limits", spec_text.limits(s.resources))
+    sheet.fact("command", join(redacted_arguments((*s.command, *s.args))))
+    sheet.fact("user", spaced(s.user, labelled("in", s.workdir)))
     sheet.fact("hostname", s.hostname)
     sheet.fact("options", ", ".join(word for word, on in (("read-only rootfs", s.read_only), ("init", s.init)) if on))
-    sheet.fact("caps", capabilities(s))
+    sheet.fact("caps", spec_text.capabilities(s))
     for name, path in s.configs:
         sheet.fact("config", name, (f" {sym('to')} {path}" if path else "", "muted"))
     for name, file in s.secrets:
         sheet.fact("secret", name, (f" {sym('to')} /run/secrets/{file}" if file not in ("", name) else "", "muted"))
-    for index, mount in enumerate(s.mounts):
-        sheet.fact("mounts" if index == 0 else "", mount_line(mount))
+    sheet.facts("mounts", map(spec_text.mount_line, s.mounts))
     sheet.environment(s.env)
-    sheet.fact("health", format_healthcheck(s.healthcheck))
-    sheet.fact("restart", format_restart_policy(s.restart, s.is_job))
+    sheet.fact("health", spec_text.format_healthcheck(s.healthcheck))
+    sheet.fact("restart", spec_text.format_restart_policy(s.restart, s.is_job))
     sheet.fact("logs", s.log_driver or "engine default")
-    for label, text in (
-        ("updates", format_update_config(s.update_config)),
-        ("rollbacks", format_update_config(s.rollback_config)),
-    ):
-        sheet.fact(label, text if sheet.full else "")
     if sheet.full:
-        sheet.pairs("labels", s.labels)
-        if s.container_labels:
-            sheet.head("Container labels")
-            sheet.pairs("", s.container_labels)
+        sheet.fact("updates", spec_text.format_update_config(s.update_config))
+        sheet.fact("rollbacks", spec_text.format_update_config(s.rollback_config))
+        sheet.facts("labels", pairs(s.labels))
+        sheet.section("Container labels", *pairs(s.container_labels), hang=2)
 
 
 def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
@@ -268,19 +276,18 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
     related = relations(ctx.snapshot)
     rows: list[Line] = []
     if h.severity in ("err", "warn", "chg") and (h.error or h.reason):
-        rows += [((row, ""),) for row in wrap(h.reason, cells, limit=2)]
+        rows += wrapped(h.reason, cells, limit=2)
         if h.error and h.error not in h.reason:
-            rows += [((row, "err" if h.severity == "err" else ""),) for row in wrap(h.error, cells, limit=3)]
-    replicas: list[Line] = []
+            rows += wrapped(h.error, cells, "err" if h.severity == "err" else "", limit=3)
+    slots: list[Line] = []
     for slot in _in_order(h.slots, ctx.snapshot):
         address = _addresses(slot.current, False) if slot.current else ""
-        node = ctx.snapshot.nodes.get(slot.node_id)
         status = task_state(slot.current, ctx) if slot.current else slot.state
         symbol = health_state(status)[0]
-        node_name = node.name if node else slot.node_id[:12] or status
-        replicas.append(line(f"#{slot.slot} " if slot.slot else "", symbol, f" {node_name}", (f" {address}", "muted")))
+        node_name = ctx.snapshot.node_name(slot.node_id) if slot.node_id else status
+        slots.append(line(f"#{slot.slot} " if slot.slot else "", symbol, f" {node_name}", (f" {address}", "muted")))
     unread = listed_tasks(service, ctx.snapshot) is None
-    rows.append(one_row("replicas", _loading() if unread else spaced(*replicas), cells=cells))
+    rows.append(one_row("replicas", _loading() if unread else spaced(*slots), cells=cells))
     if load := load_row(ctx, service.key, cells):
         rows.append(load)
     vips = {v.network_id: host(v.address) for v in service.virtual_ips}
@@ -291,11 +298,11 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
     if width("; ".join(network_texts)) > cells - 10:
         # All networks without subnets are more useful than a few with them.
         network_texts = [n.name + (f" {vips[n.id]}" if n.id in vips else "") for n in networks]
-    rows.append(one_row("networks", "; ".join(network_texts) or ("none", "muted"), cells=cells))
+    rows.append(one_row("networks", "; ".join(network_texts) or NONE, cells=cells))
     others = [r.service.name for r in related.reaches(service)]
     below = len(rows)
     if service.ports:
-        rows.append(one_row("ports", spaced(*(port_line(p) for p in service.ports)), cells=cells))
+        rows.append(one_row("ports", spaced(*(spec_text.port_line(p) for p in service.ports)), cells=cells))
     if service.update is not None:
         change = image_change(service.previous_image, service.image) if service.previous_image else ""
         when = f"{service.update.state} {ago(service.update.completed or service.update.started, ctx.now)}".strip()

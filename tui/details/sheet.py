@@ -3,22 +3,30 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from typing import TypeVar
 
-from backends.model import Key, Kind
+from backends.model import Key
 from backends.redaction import redacted_value
 from backends.state.severity import rank
 from backends.state.wording import listing
 from tui.details.command import command_lines
-from tui.render import RenderContext
+from tui.render import Detail, RenderContext
 from tui.text.fit import cut_line, fit, line_width, wrap, wrap_line
 from tui.text.fit import width as text_width
+from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, Span, line
-from tui.text.symbols import health_state
+from tui.text.symbols import health_state, sym
 
 #: Cells from the start of a label to its value.
 LABEL = 11
 #: Minimum width of a grid column.
 _MIN_COLUMN_WIDTH = 5
+#: Number of dots shown for hidden input, regardless of its length.
+_DOTS = 12
+#: Shown instead of an empty list.
+NONE: Span = ("none", "muted")
+
+T = TypeVar("T")
 
 
 class Sheet:
@@ -49,6 +57,11 @@ class Sheet:
             head = label if index == 0 else ""
             self.rows.append((*fit(((head, "muted"),), self.label - 1), (" ", ""), *part))
 
+    def facts(self, label: str, values: Iterable[str | Span | Line]) -> None:
+        """Adds a row for each value, with the label on the first."""
+        for index, value in enumerate(values):
+            self.fact("" if index else label, value)
+
     def head(self, title: str, right: str | Line = "") -> None:
         """Starts a section with a heading. ``right`` is a right-aligned note on the heading's row."""
         self.gap()
@@ -69,6 +82,23 @@ class Sheet:
         for part in wrap_line(line(*parts), max(self.cells - indent, 8), indent=hang):
             self.rows.append((*pad, *part))
 
+    def note(self, text: str, indent: int = 0, hang: int = 0) -> None:
+        """Adds muted text."""
+        self.text((text, "muted"), indent=indent, hang=hang)
+
+    def section(self, title: str, *paragraphs: str | Line, right: str | Line = "", hang: int = 0) -> None:
+        """Adds a heading and its paragraphs, unless they are all empty."""
+        if any(paragraphs):
+            self.head(title, right)
+            for paragraph in paragraphs:
+                self.text(paragraph, hang=hang)
+
+    def quote(self, title: str, text: str, style: str = "", right: str = "") -> None:
+        """Adds a heading and ``verbatim`` text, unless the text is empty."""
+        if text:
+            self.head(title, right)
+            self.verbatim(text, style)
+
     def verbatim(self, text: str, style: str = "", indent: int = 0) -> None:
         """Adds text, such as an error message, without shortening it. Keeps its line breaks and wraps long lines."""
         pad: Line = ((" " * indent, ""),) if indent else ()
@@ -85,77 +115,54 @@ class Sheet:
         self.gap()
         self.rows += grid(heads, rows, self.cells, aligns, cuts)
 
+    def first(self, items: Sequence[T], limit: int) -> Sequence[T]:
+        """Returns the first ``limit`` items for a pane, or all of them for the full-screen view."""
+        return items if self.full else items[:limit]
+
     def more(self, count: int) -> None:
         """Adds a row such as ``12 more`` below a shortened list; does nothing unless ``count`` is positive."""
         if count > 0:
-            self.text((f"{count} more", "muted"))
+            self.note(f"{count} more")
 
     def environment(self, env: Sequence[str]) -> None:
         """Adds a row with the names of the first few environment variables.
 
         If ``self.full`` is set, lists every variable with its value instead. Secret values are redacted.
         """
-        if not self.full:
-            self.fact("env", listing([pair.partition("=")[0] for pair in env], max_items=6) if env else "")
-            return
-        for index, pair in enumerate(env):
-            name, equals, value = pair.partition("=")
-            self.fact("env" if index == 0 else "", (name + equals, "muted"), redacted_value(name, value))
-
-    def pairs(self, label: str, values: Mapping[str, str]) -> None:
-        """Adds ``key=value`` rows, such as Docker labels or driver options, with secrets redacted.
-
-        ``label`` is shown to their left; if it is empty, the rows are not indented.
-        """
-        for index, (key, value) in enumerate(sorted(values.items())):
-            value = redacted_value(key, value)
-            if label:
-                self.fact(label if index == 0 else "", (f"{key}=", "muted"), value)
-            else:
-                self.text((f"{key}=", "muted"), value, hang=2)
-
-    def traffic(self, key: Key) -> None:
-        """Adds the inbound and outbound network connections of the object ``key`` to the detail pane.
-
-        Adds nothing if no traffic has been measured yet.
-        """
-        sample = self.ctx.traffic(key.kind is not Kind.SERVICE)
-        if sample is not None:
-            from tui.details.traffic import traffic_summary
-
-            traffic_summary(self, sample, key)
+        pairs = [pair.partition("=") for pair in env]
+        if self.full:
+            self.facts("env", (line((name + eq, "muted"), redacted_value(name, value)) for name, eq, value in pairs))
+        else:
+            self.fact("env", listing([name for name, _, _ in pairs], max_items=6))
 
     def command(self, command: str) -> None:
-        """Adds the "Equivalent command" section, which shows a docker command at the end of the pane."""
-        if not command:
-            return
-        self._command_head()
-        self.rows += command_lines(command, self.cells)
-
-    def _command_head(self) -> None:
-        """Adds the heading "Equivalent command", with a hint that the ``c`` key copies the command.
+        """Adds the "Equivalent command" section, with a hint that the ``c`` key copies the command.
 
         The hint is omitted on the full-screen page of an object, because ``c`` copies the whole page there.
         """
-        key = ((self.ctx.hint("c"), "strong bold"), (" copy", "muted"))
-        self.head("Equivalent command", () if self.full else key)
+        if command:
+            self.head("Equivalent command", () if self.full else self.ctx.key_hint("c", "copy"))
+            self.rows += command_lines(command, self.cells)
 
-    def creation_command(self, key: Key, start: str) -> str:
-        """Shows the docker command that would recreate an object, and returns it (empty until it has loaded).
+    def detail(self, title: str, compact: Iterable[Line], command: str) -> Detail:
+        """Ends the text with the equivalent ``command``, and returns the pane."""
+        self.command(command)
+        return Detail(title, self.lines, tuple(compact), command)
 
-        Meanwhile, ``start`` is shown as a placeholder, such as ``docker run``.
+    def recreating_detail(self, title: str, compact: Iterable[Line], key: Key, start: str) -> Detail:
+        """Ends the text with the docker command that would recreate the object ``key``, and returns the pane.
+
+        Until the command has loaded, ``start`` is shown as a placeholder, such as ``docker run``.
         """
         command, note = self.ctx.commands.get(key, ("", ""))
-        hint = self.ctx.hint
-        self._command_head()
-        self.rows += command_lines(command or f"{start} …", self.cells)
+        self.command(command or f"{start} …")
         if note:
             self.text((note, "warn"))
         if command:
-            self.text((hint("^y"), "strong bold"), (" copy including secrets", "muted"))
+            self.text(self.ctx.key_hint("^y", "copy including secrets"))
         elif not self.full:
-            self.text((hint("d"), "strong bold"), (" show full command", "muted"))
-        return command
+            self.text(self.ctx.key_hint("d", "show full command"))
+        return Detail(title, self.lines, tuple(compact), command, key)
 
 
 def grid(
@@ -178,7 +185,7 @@ def grid(
             break
         sizes[widest] -= 1
     spare = cells - sum(sizes) - gap * (count - 1)
-    if spare > 0 and count > 1 and _at(aligns, count - 1, "l") == "r":
+    if spare > 0 and count > 1 and aligns[count - 1 : count] == "r":
         sizes[-2] += spare
     out: list[Line] = []
     for row in table:
@@ -186,15 +193,11 @@ def grid(
         for index, cell in enumerate(row):
             if index:
                 spans.append((" " * gap, ""))
-            align, cut = _at(aligns, index, "l"), _at(cuts, index, "r")
+            align, cut = aligns[index : index + 1], cuts[index : index + 1]
             shown = cut_line(cell, sizes[index], "l" if cut == "l" else "m" if cut == "m" else "r")
             spans += fit(shown, sizes[index], "r" if align == "r" else "l")
         out.append(cut_line(tuple(spans), cells))
     return out
-
-
-def _at(marks: str, index: int, default: str) -> str:
-    return marks[index] if index < len(marks) and marks[index] != " " else default
 
 
 def spaced(*parts: str | Span | Line, gap: int = 3) -> Line:
@@ -217,8 +220,18 @@ def hanging_rows(mark: Span, text: str, cells: int, style: str = "", *, limit: i
 
 
 def labelled(label: str, value: str | Line) -> Line:
-    """Formats a muted label followed by a space and ``value``."""
-    return line((f"{label} ", "muted"), value)
+    """Formats a muted label followed by a space and ``value``; empty if ``value`` is."""
+    return line((f"{label} ", "muted"), value) if value else ()
+
+
+def commas(*parts: str) -> str:
+    """Joins the non-empty parts with commas."""
+    return ", ".join(filter(None, parts))
+
+
+def pairs(values: Mapping[str, str]) -> list[Line]:
+    """Formats Docker labels or driver options as ``key=value``, sorted, with secrets redacted."""
+    return [line((f"{key}=", "muted"), redacted_value(key, value)) for key, value in sorted(values.items())]
 
 
 def tally(counts: Mapping[str, int]) -> Line:
@@ -232,13 +245,26 @@ def one_row(label: str, *value: str | Span | Line, cells: int, width: int = 10) 
     return cut_line((*fit(((label, "muted"),), max(width, len(label) + 1)), *line(*value)), cells)
 
 
+def field_row(edit: LineEdit, cells: int, *, hidden: bool, active: bool) -> Line:
+    """Renders an input line on a tinted background.
+
+    With ``hidden``, as for a password, the text is shown as a fixed number of dots.
+    """
+    style = "strong on_fieldf" if active else "on_field"
+    room = max(4, cells - 2)
+    bar = (sym("cursor") if active else " ", f"accent {style.split()[-1]}")
+    if hidden:
+        text = "•" * _DOTS if edit.text else ""
+        cursor = (" ", f"reverse {style}") if active else (" ", style)
+        return line(bar, (text, style), cursor, (" " * max(0, room - len(text)), style))
+    before, at, after = edit.parts
+    before = before[-room:]
+    after = after[: max(0, room - len(before) - 1)]
+    under = (at or " ", f"reverse {style}") if active else (at or " ", style)
+    used = len(before) + 1 + len(after)
+    return line(bar, (before, style), under, (after, style), (" " * max(0, room + 1 - used), style))
+
+
 def host(address: str) -> str:
     """Strips the prefix length from an address such as ``10.0.9.5/24``."""
     return address.partition("/")[0]
-
-
-def last_octet(address: str) -> str:
-    """Returns the last part of an address with its separator: ``.5`` for IPv4, ``:5`` for IPv6."""
-    plain = host(address)
-    sign = ":" if ":" in plain else "."
-    return sign + plain.rpartition(sign)[2] if plain else ""

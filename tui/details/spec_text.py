@@ -6,7 +6,6 @@ from backends.model import (
     ContainerDetail,
     ContainerMount,
     Healthcheck,
-    Mode,
     MountSpec,
     PublishedPort,
     Resources,
@@ -15,6 +14,7 @@ from backends.model import (
     Service,
 )
 from tui.details.command import check_line
+from tui.details.sheet import commas, labelled, spaced
 from tui.text.ago import cpu, duration, size
 from tui.text.span import Line, line
 from tui.text.symbols import sym
@@ -27,14 +27,17 @@ def format_update_config(config: RolloutConfig | None) -> str:
     """
     if config is None:
         return ""
-    parts = ["all at once" if not config.parallelism else f"{config.parallelism} at a time"]
-    if config.delay and config.parallelism:
-        parts.append(f"{duration(config.delay)} apart")
-    parts.append("start first" if config.order == "start-first" else "")
-    parts.append(f"{config.failure_action} on failure")
-    if config.max_failure_ratio:
-        parts.append(f"{config.max_failure_ratio:.0%} of tasks may fail")
-    return ", ".join(part for part in parts if part)
+    return commas(
+        format_pace(config),
+        f"{duration(config.delay)} apart" if config.delay and config.parallelism else "",
+        "start first" if config.order == "start-first" else "",
+        f"{config.failure_action} on failure",
+        f"{config.max_failure_ratio:.0%} of tasks may fail" if config.max_failure_ratio else "",
+    )
+
+
+def format_pace(config: RolloutConfig) -> str:
+    return f"{config.parallelism} at a time" if config.parallelism else "all at once"
 
 
 def format_restart_policy(policy: RestartPolicy, job: bool = False) -> str:
@@ -48,26 +51,16 @@ def format_restart_policy(policy: RestartPolicy, job: bool = False) -> str:
     return f"{when}, after {duration(policy.delay)}, {limit}"
 
 
-def mode(service: Service) -> str:
-    """Formats a service's mode, such as ``replicated``, ``global`` or ``replicated job``."""
-    return service.mode.value.replace("-", " ")
-
-
 def limits(resources: Resources) -> Line:
     """Formats resource limits and reservations: ``0.50 cpu, 256 MiB   reserved 128 MiB``; empty if none are set."""
-    limit = format_resources(resources.limit_cpu, resources.limit_memory)
-    if resources.limit_pids:
-        limit = ", ".join(filter(None, (limit, f"{resources.limit_pids} processes")))
+    limit = format_resources(resources.limit_cpu, resources.limit_memory, resources.limit_pids)
     reserve = format_resources(resources.reserve_cpu, resources.reserve_memory)
-    out: Line = ((limit, ""),) if limit else ()
-    if reserve:
-        out = line(out, "   " if limit else "none   ", ("reserved ", "muted"), reserve)
-    return out
+    return spaced(limit or "none", labelled("reserved", reserve)) if reserve else line(limit)
 
 
-def format_resources(cpus: int, memory: int) -> str:
-    """Formats nano-CPUs and bytes of memory as ``0.50 cpu, 256 MiB``; empty if both are zero."""
-    return ", ".join(filter(None, (cpu(cpus) if cpus else "", size(memory) if memory else "")))
+def format_resources(cpus: int, memory: int, pids: int = 0) -> str:
+    """Formats nano-CPUs, bytes of memory and processes as ``0.50 cpu, 256 MiB, 64 processes``, omitting zeros."""
+    return commas(cpu(cpus) if cpus else "", size(memory) if memory else "", f"{pids} processes" if pids > 0 else "")
 
 
 def mount_line(mount: MountSpec | ContainerMount) -> Line:
@@ -77,13 +70,8 @@ def mount_line(mount: MountSpec | ContainerMount) -> Line:
     else:
         source, target = mount.name or mount.source, mount.destination
     shown = source or ("anonymous" if mount.type == "volume" else "")
-    parts: list[tuple[str, str]] = [(mount.type, "muted")]
-    if shown:
-        parts.append((f" {shown}", ""))
-    parts += [(f" {sym('to')} ", "muted"), (target, "")]
-    if mount.read_only:
-        parts.append(("   read-only", "muted"))
-    return tuple(parts)
+    access = ("   read-only" if mount.read_only else "", "muted")
+    return line((mount.type, "muted"), f" {shown}" if shown else "", (f" {sym('to')} ", "muted"), target, access)
 
 
 def capabilities(owner: ContainerDetail | Service) -> str:
@@ -98,13 +86,12 @@ def format_healthcheck(healthcheck: Healthcheck | None) -> Line:
         return line(("from the image, if any", "muted"))
     if healthcheck.test[0] == "NONE":
         return line("disabled")
-    parts = [
+    timing = commas(
         f"every {duration(healthcheck.interval)}" if healthcheck.interval else "",
         f"timeout {duration(healthcheck.timeout)}" if healthcheck.timeout else "",
         f"unhealthy after {healthcheck.retries} failures" if healthcheck.retries else "",
         f"start period {duration(healthcheck.start_period)}" if healthcheck.start_period else "",
-    ]
-    timing = ", ".join(part for part in parts if part)
+    )
     return line(check_line(healthcheck.test), (f"   {timing}" if timing else "", "muted"))
 
 
@@ -113,8 +100,3 @@ def port_line(port: PublishedPort) -> Line:
     where = "ingress, on every node" if port.mode == "ingress" else "host, on the nodes that run a task"
     shown = (str(port.published), "strong bold") if port.published else ("a free port", "muted")
     return line(shown, (f" {sym('to')} ", "muted"), f"{port.target}/{port.protocol}", (f"    {where}", "muted"))
-
-
-def replica_noun(service: Service) -> str:
-    """Returns ``tasks`` for a global service or a job, otherwise ``replicas``."""
-    return "replicas" if service.mode is Mode.REPLICATED else "tasks"

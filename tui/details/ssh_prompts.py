@@ -11,13 +11,13 @@ from backends.model import Node
 from backends.quoting import command_line
 from backends.state.wording import listing
 from tui.details.machines.access import address, host_label, question_of
-from tui.details.sheet import Sheet
+from tui.details.sheet import Sheet, field_row
 from tui.render import RenderContext
 from tui.text.ago import duration
-from tui.text.fit import wrap
+from tui.text.fit import wrapped
 from tui.text.line_edit import LineEdit
-from tui.text.span import BLANK, Line, line
-from tui.text.symbols import sym
+from tui.text.span import BLANK, Line
+from tui.text.symbols import bullet
 
 if TYPE_CHECKING:
     from backends.access.questions import Question
@@ -25,8 +25,6 @@ if TYPE_CHECKING:
 
 #: Width of the label column in a dialog, in cells.
 LABEL = 13
-#: Number of dots shown for hidden input, regardless of its length.
-DOTS = 12
 #: OpenSSH's public host key file per algorithm (sshd_config(5), ``HostKey``).
 _FILES = {
     "ssh-ed25519": "ssh_host_ed25519_key.pub",
@@ -45,12 +43,8 @@ def compare_command(algorithm: str) -> str:
 def waiting_nodes(question: Question, ctx: RenderContext) -> list[Node]:
     """Returns the nodes whose SSH login is waiting for the answer to ``question``, sorted by name."""
     nodes = ctx.snapshot.nodes
-    waiting = [
-        nodes[i]
-        for i, access_status in ctx.access_status.items()
-        if i in nodes and question_of(access_status, ctx) == question
-    ]
-    return sorted(waiting, key=lambda node: node.name)
+    waiting = (id for id, status in ctx.access_status.items() if question_of(status, ctx) == question)
+    return sorted((nodes[id] for id in waiting if id in nodes), key=lambda node: node.name)
 
 
 def question_title(question: Question, ctx: RenderContext) -> str:
@@ -70,7 +64,6 @@ def secret_rows(
 ) -> list[Line]:
     """Renders an SSH prompt, such as for a password: the host, the input line, and how long the answer is kept."""
     sheet = Sheet(ctx, cells, label=LABEL)
-    sheet.gap()
     nodes = waiting_nodes(question, ctx)
     sheet.rows.append(BLANK)
     sheet.fact("host", question.wanted_by, (f" via {question.via}" if question.via else "", "muted"))
@@ -78,57 +71,32 @@ def secret_rows(
     if question.kind == "passphrase":
         sheet.fact("key file", short_path(question.what))
         sheet.fact("", question.algorithm)
-        if question.fingerprint:
-            _fingerprint(sheet, "", question.fingerprint, "muted")
+        _fingerprint(sheet, "", question.fingerprint, "muted")
     if question.instruction:
         sheet.gap()
         sheet.verbatim(question.instruction, "muted")
     if question.problem:
         sheet.gap()
-        sheet.text((f"{sym('fail')} ", "err"), question.problem, hang=2)
+        sheet.text(bullet("fail"), question.problem, hang=2)
     sheet.gap()
     label = {"passphrase": "Passphrase", "password": "Password"}.get(question.kind, "Answer")
     prompt_text = question.prompt.strip().rstrip(":") if question.prompt else ""
-    sheet.text(
-        (label, "strong bold"),
-        (f"   prompt: {prompt_text}" if prompt_text and question.kind != "passphrase" else "", "muted"),
-    )
+    prompt_note = f"   prompt: {prompt_text}" if prompt_text and question.kind != "passphrase" else ""
+    sheet.text((label, "strong bold"), (prompt_note, "muted"))
     sheet.rows.append(field_row(edit, cells, hidden=not (shown or question.echo), active=active))
     sheet.gap()
     if question.kind == "prompt":
-        sheet.text(("Sent once, then forgotten: never stored, never logged.", "muted"))
+        sheet.note("Sent once, then forgotten: never stored, never logged.")
     else:
         scope = "key" if question.kind == "passphrase" else "login"
-        sheet.text(
-            (f"Kept in memory until you quit, for this {scope} only: never stored, logged or passed on.", "muted")
-        )
-        sheet.text(("If it is rejected, it is not retried.", "muted"))
+        sheet.note(f"Kept in memory until you quit, for this {scope} only: never stored, logged or passed on.")
+        sheet.note("If it is rejected, it is not retried.")
     if question.kind == "passphrase":
         sheet.gap()
         sheet.text(
             ("To skip this prompt next time: ", "muted"), f"ssh-add {quoting.quote_path(short_path(question.what))}"
         )
     return list(sheet.lines)
-
-
-def field_row(edit: LineEdit, cells: int, *, hidden: bool, active: bool) -> Line:
-    """Renders an input line on a tinted background.
-
-    With ``hidden``, as for a password, the text is shown as a fixed number of dots.
-    """
-    style = "strong on_fieldf" if active else "on_field"
-    room = max(4, cells - 2)
-    bar = (sym("cursor") if active else " ", f"accent {style.split()[-1]}")
-    if hidden:
-        text = "•" * DOTS if edit.text else ""
-        cursor = (" ", f"reverse {style}") if active else (" ", style)
-        return line(bar, (text, style), cursor, (" " * max(0, room - len(text)), style))
-    before, at, after = edit.parts
-    before = before[-room:]
-    after = after[: max(0, room - len(before) - 1)]
-    under = (at or " ", f"reverse {style}") if active else (at or " ", style)
-    used = len(before) + 1 + len(after)
-    return line(bar, (before, style), under, (after, style), (" " * max(0, room + 1 - used), style))
 
 
 def unknown_key_rows(question: Question, ctx: RenderContext, cells: int) -> list[Line]:
@@ -139,9 +107,9 @@ def unknown_key_rows(question: Question, ctx: RenderContext, cells: int) -> list
     sheet = Sheet(ctx, cells, label=LABEL)
     nodes = waiting_nodes(question, ctx)
     sheet.rows.append(BLANK)
-    sheet.text((f"{sym('look')} ", "warn"), "First connection to this host. Nothing has been sent to it yet.", hang=2)
+    sheet.text(bullet("look"), "First connection to this host. Nothing has been sent to it yet.", hang=2)
     if mount_hint := own_container.hint(own_container.HostResource.SSH):
-        sheet.text((f"{sym('look')} ", "warn"), mount_hint, hang=2)
+        sheet.text(bullet("look"), mount_hint, hang=2)
     sheet.gap()
     via = f"   via {question.via}" if question.via else ""
     sheet.fact("host", question.wanted_by, (via, "muted"))
@@ -150,28 +118,18 @@ def unknown_key_rows(question: Question, ctx: RenderContext, cells: int) -> list
     _fingerprint(sheet, "fingerprint", question.fingerprint)
     sheet.fact("server", (question.server, "muted"))
     sheet.gap()
-    sheet.text(
-        (
-            "To verify, run this on the host's console or in an open session; it must print the same fingerprint:",
-            "muted",
-        )
-    )
+    sheet.note("To verify, run this on the host's console or in an open session; it must print the same fingerprint:")
     sheet.text(compare_command(question.algorithm), indent=2)
     sheet.gap()
     files = [short_path(path) for path in question.files]
     sheet.fact("searched", ", ".join(files) + ": no entry found" if files else "no file")
     if question.known_as:
-        sheet.fact("same key", (f"{sym('look')} ", "warn"), f"also used by {listing(question.known_as, max_items=3)}")
+        sheet.fact("same key", bullet("look"), f"also used by {listing(question.known_as, max_items=3)}")
     else:
-        sheet.fact("same key", (f"{sym('check')} ", "ok"), "no other known host uses this key")
+        sheet.fact("same key", bullet("check"), "no other known host uses this key")
     if files:
         sheet.gap()
-        sheet.text(
-            (
-                f"If you trust it, the key is added to {files[0]} (also used by ssh) and the connection continues.",
-                "muted",
-            )
-        )
+        sheet.note(f"If you trust it, the key is added to {files[0]} (also used by ssh) and the connection continues.")
     return list(sheet.lines)
 
 
@@ -181,7 +139,7 @@ def _fingerprint(sheet: Sheet, label: str, fingerprint: str, style: str = "stron
         sheet.fact(label, (fingerprint, style))
         return
     if label:
-        sheet.text((label, "muted"))
+        sheet.note(label)
     for start in range(0, len(fingerprint), sheet.cells):
         sheet.rows.append(((fingerprint[start : start + sheet.cells], style),))
 
@@ -192,11 +150,8 @@ def changed_key_rows(
     """Renders the warning that a node's SSH host key has changed: both keys, possible causes and what to do."""
     sheet = Sheet(ctx, cells, label=LABEL)
     sheet.rows.append(BLANK)
-    sheet.text(
-        (f"{sym('fail')} ", "err"),
-        f"The host key of {node.name} has changed. It is not connected, and nothing was sent to it.",
-        hang=2,
-    )
+    warning = f"The host key of {node.name} has changed. It is not connected, and nothing was sent to it."
+    sheet.text(bullet("fail"), warning, hang=2)
     sheet.gap()
     sheet.fact("known", error.old_algorithm)
     _fingerprint(sheet, "", error.old_fingerprint)
@@ -223,11 +178,7 @@ def changed_key_rows(
             "address", f"{node.address} is its address in the swarm" + ("" if same else f"; connected to {target.host}")
         )
     if error.known_as:
-        sheet.fact(
-            "same key",
-            (f"{sym('look')} ", "warn"),
-            f"the new key is also used by {listing(error.known_as, max_items=3)}",
-        )
+        sheet.fact("same key", bullet("look"), f"the new key is also used by {listing(error.known_as, max_items=3)}")
     else:
         sheet.fact("same key", "no other known host uses the new key")
     sheet.head("Manual steps")
@@ -270,18 +221,15 @@ def known_key_rows(node: Node, access_status: NodeAccessStatus | None, ctx: Rend
         sheet.fact("key", error.algorithm)
         _fingerprint(sheet, "new", error.fingerprint)
         sheet.gap()
-        for row in wrap(str(error), cells):
-            sheet.rows.append(((row, "err"),))
-        for row in wrap(error.hint, cells):
-            sheet.rows.append(((row, "muted"),))
+        sheet.rows += [*wrapped(str(error), cells, "err"), *wrapped(error.hint, cells, "muted")]
         sheet.gap()
-        sheet.text((f"Press {ctx.hint('t')} to be prompted again.", "muted"))
+        sheet.note(f"Press {ctx.hint('t')} to be prompted again.")
     else:
         shown = next((step.text for step in report.steps if step.name == "host key" and step.ok), "")
         sheet.fact("key", shown.partition(" ")[0])
         _fingerprint(sheet, "fingerprint", report.fingerprint or shown.partition(" ")[2] or "not received yet")
         if report.fingerprint:
-            sheet.fact("", (f"{sym('check')} ", "ok"), "known, unchanged")
+            sheet.fact("", bullet("check"), "known, unchanged")
     files = (*report.target.known_hosts, *report.target.system_known_hosts)
     sheet.fact("searched", (", ".join(map(short_path, files)), "muted"))
     sheet.fact("server", (report.server, "muted"))

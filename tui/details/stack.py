@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from backends.model import Service, Snapshot, Stack
 from backends.quoting import command_line
@@ -11,11 +11,11 @@ from backends.state.evaluation import services_health
 from backends.state.relations import relations
 from backends.state.service_health import ServiceHealth
 from backends.state.wording import count_of, image_change, listing, short_image
-from tui.details.network.network import addresses, used_line
-from tui.details.sheet import Sheet, one_row, spaced, tally
+from tui.details.network.network import used_line
+from tui.details.sheet import NONE, Sheet, one_row, spaced, tally
 from tui.render import Detail, RenderContext
 from tui.text.ago import age, ago
-from tui.text.span import Line, line
+from tui.text.span import Line, line, muted
 from tui.text.symbols import health_state, state
 
 #: Label in which ``docker stack deploy`` records the image from the Compose file.
@@ -75,84 +75,57 @@ def stack_detail(stack: Stack, ctx: RenderContext, cells: int, *, full: bool = F
                 sheet.verbatim(h.error, "err" if h.severity == "err" else "")
     _resources(sheet, stack)
     _drift(sheet, services, stack.name)
-    command = command_line("docker stack services", stack.name)
-    sheet.command(command)
-    return Detail(stack.name, sheet.lines, _compact(stack, ctx, cells), command)
+    return sheet.detail(stack.name, _compact(stack, ctx, cells), command_line("docker stack services", stack.name))
 
 
 def _short(name: str, stack: str) -> str:
     return name.removeprefix(f"{stack}_")
 
 
-def _service_row(service: Service, h: ServiceHealth | None, stack: str) -> tuple[Line, ...]:
-    if h is None:
-        return (line(_short(service.name, stack)), (), (), line((short_image(service.image), "muted")))
-    return (
-        line(_short(service.name, stack)),
-        line(h.replicas),
-        health_state(h.state),
-        line((short_image(service.image), "muted")),
-    )
+def _service_row(service: Service, h: ServiceHealth | None, stack: str) -> tuple[Line | str, ...]:
+    replicas, status = (h.replicas, health_state(h.state)) if h is not None else ("", ())
+    return (_short(service.name, stack), replicas, status, muted(short_image(service.image)))
 
 
 def _resources(sheet: Sheet, stack: Stack) -> None:
     ctx = sheet.ctx
     snapshot = ctx.snapshot
     related = relations(snapshot)
-    rows: list[tuple[Line, ...]] = []
+    rows: list[tuple[Line | str, ...]] = []
+
+    def add(kind: str, name: str, users: Iterable[Service], remark: Line) -> None:
+        used_by = listing([_short(user.name, stack.name) for user in users], max_items=4)
+        rows.append((muted(kind), _short(name, stack.name), used_by or (("unused", "warn"),), remark))
+
     networks = {i: snapshot.networks[i] for i in stack.networks if i in snapshot.networks}
     for service in stack_services(stack, snapshot):
         networks |= {n.id: n for n in related.networks_of(service) if not n.ingress}
     for network in sorted(networks.values(), key=lambda n: (n.stack != stack.name, n.name)):
-        users = [_short(s.name, stack.name) for s in related.services_on(network)]
         own = network.stack == stack.name
         of = f"from stack {network.stack}" if network.stack else "external"
-        remark = used_line(addresses(network, snapshot), "") if own else ((of, "muted"),)
-        rows.append((_kind("network" if own else ""), line(_short(network.name, stack.name)), _users(users), remark))
-    for kind, ids, source in (("config", stack.configs, snapshot.configs), ("secret", stack.secrets, snapshot.secrets)):
-        for ident in ids:
-            item = source.get(ident)
-            if item is None:
-                continue
-            users = [_short(s.name, stack.name) for s in related.users(item.key).services]
-            rows.append(
-                (
-                    _kind(kind),
-                    line(_short(item.name, stack.name)),
-                    _users(users),
-                    ((age(item.created, ctx.now), "muted"),),
-                )
-            )
-    volumes: dict[str, list[str]] = {}
+        remark = used_line(related.addresses(network)) if own else ((of, "muted"),)
+        add("network" if own else "", network.name, related.services_on(network), remark)
+    for ids, source in ((stack.configs, snapshot.configs), (stack.secrets, snapshot.secrets)):
+        for item in (source[id] for id in ids if id in source):
+            add(item.key.kind.value, item.name, related.users(item.key).services, muted(age(item.created, ctx.now)))
+    volumes: dict[str, list[Service]] = {}
     for service in stack_services(stack, snapshot):
         for mount in service.mounts:
             if mount.type == "volume" and mount.source:
-                volumes.setdefault(mount.source, []).append(_short(service.name, stack.name))
+                volumes.setdefault(mount.source, []).append(service)
     for name, users in sorted(volumes.items()):
-        rows.append((_kind("volume"), line(_short(name, stack.name)), _users(users), (("one per node", "muted"),)))
+        add("volume", name, users, muted("one per node"))
     if rows:
         sheet.grid(("Resources", "name", "used by", "note"), rows, cuts=" m")
 
 
-def _kind(word: str) -> Line:
-    return ((word, "muted"),)
-
-
-def _users(names: list[str]) -> Line:
-    return line(listing(names, max_items=4)) if names else (("unused", "warn"),)
-
-
 def _drift(sheet: Sheet, services: tuple[Service, ...], stack: str) -> None:
-    changed = [
-        (s, s.labels[_IMAGE_LABEL])
-        for s in services
-        if s.labels.get(_IMAGE_LABEL) and s.labels[_IMAGE_LABEL] != short_image(s.image)
+    rows = [
+        line(_short(service.name, stack), ("   image ", "muted"), image_change(deployed, service.image))
+        for service in services
+        if (deployed := service.labels.get(_IMAGE_LABEL)) and deployed != short_image(service.image)
     ]
-    if not changed:
-        return
-    sheet.head("Changed since deployment", "deployed vs. current image")
-    for service, image in changed:
-        sheet.text(_short(service.name, stack), ("   image ", "muted"), image_change(image, service.image), hang=2)
+    sheet.section("Changed since deployment", *rows, right="deployed vs. current image", hang=2)
 
 
 def _compact(stack: Stack, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
@@ -169,7 +142,7 @@ def _compact(stack: Stack, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
         *(one_row("", h.reason, cells=cells) for h in bad[:1]),
         one_row("tasks", count_of(running, desired, "running"), cells=cells),
         one_row("services", spaced(*names), cells=cells),
-        one_row("networks", listing(networks, max_items=6) or ("none", "muted"), cells=cells),
+        one_row("networks", listing(networks, max_items=6) or NONE, cells=cells),
         one_row("created", ago(stack.created, ctx.now), cells=cells),
     ]
     return tuple(rows[:6])

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import posixpath
 
-from backends.model import Config, Image, Key, Secret, Snapshot, Volume
+from backends.model import Config, Image, Key, Secret, Service, Snapshot, Volume
 from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing
-from tui.details.container import container_name, container_state_line
-from tui.details.sheet import Sheet, labelled, one_row, spaced
+from tui.details.container import container_name, container_state_line, host_name
+from tui.details.sheet import NONE, Sheet, labelled, one_row, pairs, spaced
 from tui.render import Detail, RenderContext
 from tui.text.ago import ago, plural, size
-from tui.text.span import BLANK, Line, line
+from tui.text.span import BLANK, Line, line, muted
 from tui.text.symbols import state
 
 #: Users shown in a pane; the describe page shows all.
@@ -35,32 +35,25 @@ def used_line(key: Key, snapshot: Snapshot) -> Line:
     users = relations(snapshot).users(key)
     if not users:
         return state("unused")
-    parts = [
-        plural(len(users.services), "service") if users.services else "",
-        plural(len(users.containers), "container") if users.containers else "",
-    ]
-    return state("ready", f"used by {', '.join(p for p in parts if p)}")
+    counts = ((len(users.services), "service"), (len(users.containers), "container"))
+    return state("ready", "used by " + ", ".join(plural(count, noun) for count, noun in counts if count))
 
 
 def _users(sheet: Sheet, key: Key) -> None:
     ctx = sheet.ctx
     users = relations(ctx.snapshot).users(key)
-    if users.services:
-        sheet.head("Services")
-        shown = users.services if sheet.full else users.services[:_USERS]
-        for service in shown:
-            sheet.text(_service_mount_line(key, service.id, ctx.snapshot), hang=2)
-        sheet.more(len(users.services) - len(shown))
+    services = sheet.first(users.services, _USERS)
+    sheet.section("Services", *(_service_mount_line(key, service, ctx.snapshot) for service in services), hang=2)
+    sheet.more(len(users.services) - len(services))
     if users.containers:
-        containers = users.containers if sheet.full else users.containers[:_USERS]
+        containers = sheet.first(users.containers, _USERS)
         rows = [(line(container_name(c, ctx.snapshot)), container_state_line(c, ctx)) for c in containers]
         sheet.grid(("Containers", "state"), rows, cuts="m")
         sheet.more(len(users.containers) - len(containers))
 
 
-def _service_mount_line(key: Key, service_id: str, snapshot: Snapshot) -> Line:
+def _service_mount_line(key: Key, service: Service, snapshot: Snapshot) -> Line:
     """Returns a line with a service's name and, if ``key`` is a config or secret, where the service mounts it."""
-    service = snapshot.services[service_id]
     path = ""
     config, secret = snapshot.configs.get(key.id), snapshot.secrets.get(key.id)
     if config is not None:
@@ -71,16 +64,10 @@ def _service_mount_line(key: Key, service_id: str, snapshot: Snapshot) -> Line:
     return line(service.name, (f"   {path}" if path else "", "muted"))
 
 
-def _node(sheet: Sheet, node_id: str) -> None:
-    node = sheet.ctx.snapshot.nodes.get(node_id)
-    engine = sheet.ctx.snapshot.engine
-    sheet.fact("node", node.name if node else engine.name if engine else "")
-
-
 def _common(key: Key, ctx: RenderContext, cells: int, *more: tuple[str, str]) -> tuple[Line, ...]:
     names = user_names(key, ctx.snapshot)
     rows = [one_row("state", used_line(key, ctx.snapshot), cells=cells)]
-    rows.append(one_row("used by", listing(names, max_items=5) or ("none", "muted"), cells=cells))
+    rows.append(one_row("used by", listing(names, max_items=5) or NONE, cells=cells))
     rows += [one_row(label, value, cells=cells) for label, value in more if value]
     return tuple(rows[:6])
 
@@ -88,38 +75,32 @@ def _common(key: Key, ctx: RenderContext, cells: int, *more: tuple[str, str]) ->
 def volume_detail(volume: Volume, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
     sheet = Sheet(ctx, cells, full=full)
     sheet.fact("state", used_line(volume.key, ctx.snapshot))
-    _node(sheet, volume.node_id)
+    sheet.fact("node", host_name(volume.node_id, ctx.snapshot))
     sheet.fact("driver", volume.driver, f", {volume.scope}" if volume.scope else "")
     sheet.fact("size", size(volume.size) if volume.size >= 0 else ("unknown; docker system df -v shows it", "muted"))
     sheet.fact("created", ago(volume.created, ctx.now))
     sheet.fact("mountpoint", volume.mountpoint)
     _users(sheet, volume.key)
-    _pairs(sheet, "Options", volume.options)
-    _pairs(sheet, "Labels", volume.labels)
-    command = sheet.creation_command(volume.key, "docker volume create")
+    sheet.section("Options", *pairs(volume.options), hang=2)
+    sheet.section("Labels", *pairs(volume.labels), hang=2)
     compact = _common(volume.key, ctx, cells, ("driver", volume.driver), ("mountpoint", volume.mountpoint))
-    return Detail(volume.name, sheet.lines, compact, command, volume.key)
+    return sheet.recreating_detail(volume.name, compact, volume.key, "docker volume create")
 
 
 def image_detail(image: Image, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
     sheet = Sheet(ctx, cells, full=full)
     sheet.fact("state", used_line(image.key, ctx.snapshot))
-    _node(sheet, image.node_id)
+    sheet.fact("node", host_name(image.node_id, ctx.snapshot))
     sheet.fact("size", size(image.size))
     sheet.fact("created", ago(image.created, ctx.now))
     sheet.fact("id", image.image_id if full else image.image_id.removeprefix("sha256:")[:24])
-    for index, tag in enumerate(image.tags):
-        sheet.fact("tags" if index == 0 else "", tag)
-    if not image.tags:
-        sheet.fact("tags", ("none: its tag moved to another image", "muted"))
-    for index, digest in enumerate(image.digests):
-        sheet.fact("digests" if index == 0 else "", (digest, "muted"))
+    sheet.facts("tags", image.tags or [muted("none: its tag moved to another image")])
+    sheet.facts("digests", map(muted, image.digests))
     _users(sheet, image.key)
-    _pairs(sheet, "Labels", image.labels)
+    sheet.section("Labels", *pairs(image.labels), hang=2)
     command = command_line("docker image inspect", image.tags[0] if image.tags else image.image_id)
-    sheet.command(command)
     compact = _common(image.key, ctx, cells, ("size", size(image.size)), ("tags", listing(image.tags)))
-    return Detail(image.name, sheet.lines, compact, command)
+    return sheet.detail(image.name, compact, command)
 
 
 def data_detail(item: Config | Secret, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
@@ -129,7 +110,7 @@ def data_detail(item: Config | Secret, ctx: RenderContext, cells: int, *, full: 
     sheet.fact("state", used_line(item.key, ctx.snapshot))
     if isinstance(item, Config):
         sheet.fact("size", f"{item.size:,} bytes" if item.size else "")
-    sheet.fact("created", spaced(ago(item.created, ctx.now), labelled("updated", changed) if changed else ""))
+    sheet.fact("created", spaced(ago(item.created, ctx.now), labelled("updated", changed)))
     sheet.fact("stack", item.stack or "none")
     sheet.fact("id", item.id)
     if isinstance(item, Secret):
@@ -138,11 +119,10 @@ def data_detail(item: Config | Secret, ctx: RenderContext, cells: int, *, full: 
     if isinstance(item, Secret):
         sheet.fact("data", ("hidden: only tasks can read it", "muted"))
     _users(sheet, item.key)
-    _pairs(sheet, "Labels", item.labels)
+    sheet.section("Labels", *pairs(item.labels), hang=2)
     command = command_line("docker", item.key.kind.value, "inspect", "--pretty", item.name)
-    sheet.command(command)
     compact = _common(item.key, ctx, cells, ("created", ago(item.created, ctx.now)))
-    return Detail(item.name, sheet.lines, compact, command)
+    return sheet.detail(item.name, compact, command)
 
 
 def content_rows(content: bytes) -> tuple[Line, ...]:
@@ -156,9 +136,3 @@ def content_rows(content: bytes) -> tuple[Line, ...]:
     rows = text.removesuffix("\n").split("\n")
     title = line(("Content", "strong bold"), (f"  {plural(len(rows), 'line')}", "muted"))
     return (BLANK, title, *(line((f"{at:>4}  ", "faint"), row.rstrip("\r")) for at, row in enumerate(rows, 1)))
-
-
-def _pairs(sheet: Sheet, title: str, values: dict[str, str]) -> None:
-    if values:
-        sheet.head(title)
-        sheet.pairs("", values)

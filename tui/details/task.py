@@ -10,12 +10,12 @@ from backends.state.relations import relations
 from backends.state.service_health import TASK_HISTORY, task_word
 from backends.state.wording import EXIT_MEANINGS, listing, short_image
 from tui.details.errors import error_text, fingerprint, last_log_block, last_log_rows, state_time
-from tui.details.load import load_block, load_row
+from tui.details.load import load_block, load_row, traffic_block
 from tui.details.sheet import Sheet, host, labelled, one_row, spaced
 from tui.details.spec_text import format_restart_policy
 from tui.render import Detail, RenderContext
 from tui.text.ago import age, ago, clock, duration
-from tui.text.fit import image_line, wrap
+from tui.text.fit import image_line, wrapped
 from tui.text.span import Line, line
 from tui.text.symbols import health_state
 
@@ -32,8 +32,11 @@ def task_state(task: Task, ctx: RenderContext) -> str:
 
 def task_state_line(task: Task, ctx: RenderContext) -> Line:
     """Formats a task's state, such as ``✗ failed``."""
-    status = task_state(task, ctx)
-    return health_state(status)
+    return health_state(task_state(task, ctx))
+
+
+def task_node(task: Task, ctx: RenderContext) -> str:
+    return ctx.snapshot.node_name(task.node_id) if task.node_id else "none yet"
 
 
 def other_tasks_in_slot(task: Task, snapshot: Snapshot) -> tuple[Task, ...]:
@@ -60,13 +63,8 @@ def note(task: Task, ctx: RenderContext, same_error_as: str = "") -> str:
             parts.append(f"starts in {duration(left)}, restart delay {duration(delay)}")
     if before:
         same = len({fingerprint(error_text(t)) for t in before}) == 1
-        ended = (
-            f" with the same error as {same_error_as}"
-            if same_error_as
-            else " with the same error"
-            if same and len(before) > 1
-            else ""
-        )
+        ended = " with the same error" if same_error_as or (same and len(before) > 1) else ""
+        ended += f" as {same_error_as}" if same_error_as else ""
         failures = "the previous one failed" if len(before) == 1 else f"the previous {len(before)} failed"
         number = f"attempt {len(before) + 1}; " if len(before) < TASK_HISTORY else "at least "
         parts.append(f"{number}{failures}{ended}")
@@ -81,12 +79,7 @@ def task_detail(task: Task, ctx: RenderContext, cells: int, *, full: bool = Fals
     service = ctx.snapshot.services.get(task.service_id)
     sheet.fact("state", task_state_line(task, ctx), f", desired {task.desired_state}", (_since(task, ctx), "muted"))
     local_note = "this node" if task.node_id and task.node_id == ctx.snapshot.node_id else ""
-    sheet.fact(
-        "node",
-        spaced(
-            node.name if node else task.node_id[:12] or "none yet", (node.address if node else "", "muted"), local_note
-        ),
-    )
+    sheet.fact("node", spaced(task_node(task, ctx), (node.address if node else "", "muted"), local_note))
     sheet.fact("image", image_line(short_image(task.image)))
     sheet.fact("exit", exit_line(task))
     if task.container_id:
@@ -98,13 +91,11 @@ def task_detail(task: Task, ctx: RenderContext, cells: int, *, full: bool = Fals
     _error(sheet, task, service is not None and service.previous_image not in ("", service.image))
     load_block(sheet, task.key)
     _addresses(sheet, task)
-    sheet.traffic(task.key)
+    traffic_block(sheet, task.key)
     _slot(sheet, task)
     if service is not None:
         sheet.fact("restart", format_restart_policy(service.restart, service.is_job))
-    command = command_line("docker inspect", task.id)
-    sheet.command(command)
-    return Detail(name, sheet.lines, _compact(task, ctx, cells), command)
+    return sheet.detail(name, _compact(task, ctx, cells), command_line("docker inspect", task.id))
 
 
 def _since(task: Task, ctx: RenderContext) -> str:
@@ -119,16 +110,10 @@ def exit_line(task: Task) -> Line:
 
 
 def _error(sheet: Sheet, task: Task, changed: bool) -> None:
-    text = error_text(task)
-    if text:
-        sheet.head("Error", clock(state_time(task) or None, sheet.ctx.now))
-        pending = task.state == "pending"
-        sheet.verbatim(text, "warn" if pending else "err" if not task.is_over or task.failed else "")
+    tone = "warn" if task.state == "pending" else "err" if not task.is_over or task.failed else ""
+    sheet.quote("Error", error_text(task), tone, clock(state_time(task) or None, sheet.ctx.now))
     last_log_block(sheet, [task])
-    explanation = explain_failure(task, sheet.ctx.snapshot)
-    if explanation and task.failed:
-        sheet.head("Explanation")
-        sheet.text(explanation)
+    sheet.section("Explanation", explain_failure(task, sheet.ctx.snapshot) if task.failed else "")
     others = previous_image_note(task, sheet.ctx)
     if task.failed and others and changed:
         sheet.text(others)
@@ -138,14 +123,13 @@ def _error(sheet: Sheet, task: Task, changed: bool) -> None:
     if task.state == "pending":
         why = why_pending(task, sheet.ctx.snapshot)
         if why is not None and not why.fitting:
-            sheet.head("Reason", ((sheet.ctx.hint("w"), "strong bold"), (" details", "muted")))
+            sheet.head("Reason", sheet.ctx.key_hint("w", "details"))
             sheet.text(why.summary)
             for index, remedy in enumerate(why.remedies, 1):
                 sheet.text((f"{index}  ", "muted"), remedy.text, hang=3)
-                sheet.text((remedy.command, "muted"), indent=3, hang=2)
-    elif note(task, sheet.ctx):
-        sheet.head("Status")
-        sheet.text(note(task, sheet.ctx))
+                sheet.note(remedy.command, indent=3, hang=2)
+    else:
+        sheet.section("Status", note(task, sheet.ctx))
 
 
 #: Maximum seconds between an OOM kill and the end of the task it is attributed to.
@@ -221,13 +205,12 @@ def _slot(sheet: Sheet, task: Task) -> None:
     summary = f"{failures} failures in 10 min" if failures else ""
     title = "Earlier in this slot" if task.slot else "Earlier on this node"
     sheet.head(title, summary)
-    for other in mates if sheet.full else mates[:_PAST]:
+    for other in sheet.first(mates, _PAST):
         text = error_text(other)
         same = text and fingerprint(text) == fingerprint(error_text(task))
-        status = task_state(other, ctx)
         row = spaced(
             (f"{age(other.since, ctx.now):>4}", "muted"),
-            health_state(status),
+            task_state_line(other, ctx),
             (short_image(other.image) if other.image != task.image else "", "muted"),
             ("same error" if same else "", "muted"),
             gap=2,
@@ -243,22 +226,16 @@ def _compact(task: Task, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     rows: list[Line] = []
     text = error_text(task)
     if text:
-        rows += [((row, "err" if task.failed else "warn"),) for row in wrap(text, cells, limit=3)]
+        rows += wrapped(text, cells, "err" if task.failed else "warn", limit=3)
         explanation = explain_failure(task, ctx.snapshot)
-        rows += last_log_rows(task, ctx, cells) or [((row, ""),) for row in wrap(explanation, cells, limit=1)]
-    elif note(task, ctx):
-        rows += [((row, ""),) for row in wrap(note(task, ctx), cells, limit=2)]
-    node = ctx.snapshot.nodes.get(task.node_id)
-    where = node.name if node else task.node_id[:12] or "none yet"
+        rows += last_log_rows(task, ctx, cells) or wrapped(explanation, cells, limit=1)
+    else:
+        rows += wrapped(note(task, ctx), cells, limit=2)
+    where = task_node(task, ctx)
     rows.append(one_row("state", task_state_line(task, ctx), f", desired {task.desired_state}", cells=cells))
     rows.append(one_row("node", spaced(where, labelled("container", task.container_id[:12] or "none")), cells=cells))
-    rows.append(
-        one_row(
-            "image",
-            spaced(image_line(short_image(task.image)), labelled("exit", exit_line(task)) if exit_line(task) else ""),
-            cells=cells,
-        )
-    )
+    image = image_line(short_image(task.image))
+    rows.append(one_row("image", spaced(image, labelled("exit", exit_line(task))), cells=cells))
     if load := load_row(ctx, task.key, cells):
         rows.append(load)
     attachments = [

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from backends.state.wording import listing, plural
 from backends.trace.report import HopResult, TracedPath, TraceHop, TraceReport, TraceVerdict
-from tui.details.sheet import Sheet, spaced
+from tui.details.sheet import Sheet, commas, spaced
 from tui.render import RenderContext
 from tui.text.fit import cut_line, fit, line_width, width, wrap
 from tui.text.span import Line, line
@@ -32,7 +32,7 @@ def trace_lines(report: TraceReport, ctx: RenderContext, cells: int) -> Sequence
         sheet.fact("cause", fault.cause.value)
         if fault.fix:
             on = line(("   on ", "muted"), fault.fix_on) if fault.fix_on else line()
-            copy_hint = line("   ", (ctx.hint("c"), "strong bold"), (" copy", "muted"))
+            copy_hint = line("   ", ctx.key_hint("c", "copy"))
             sheet.fact("fix", (fault.fix, "accent"), on, copy_hint)
     sheet.fact("also", report.impact)
     # Skipped nodes usually explain an unknown verdict, so they are shown next to it.
@@ -41,13 +41,10 @@ def trace_lines(report: TraceReport, ctx: RenderContext, cells: int) -> Sequence
         _skipped(sheet, report)
     sheet.gap()
     sheet.rows += _drawing(report.first, cells)
-    counts = [sum(hop.result is result for hop in report.first.hops) for result in HopResult]
-    summary = (
-        f"{counts[0]} passed",
-        f"{counts[1]} failed" if counts[1] else "",
-        f"{counts[2]} unknown" if counts[2] else "",
+    passed, failed, unsure = (sum(hop.result is result for hop in report.first.hops) for result in HopResult)
+    sheet.head(
+        "Hops", commas(f"{passed} passed", f"{failed} failed" if failed else "", f"{unsure} unknown" if unsure else "")
     )
-    sheet.head("Hops", ", ".join(filter(None, summary)))
     names = max((width(hop.name) for hop in report.first.hops), default=0)
     for number, hop in enumerate(report.first.hops, 1):
         sheet.rows += _hop(number, hop, names, cells)
@@ -78,15 +75,8 @@ def _hop(number: int, hop: TraceHop, names: int, cells: int) -> list[Line]:
     """Renders one hop of a connectivity trace: one row if its test passed, otherwise the full test results."""
     sign, tone = _SIGNS[hop.result]
     status = (f"{hop.result.value:<7}", tone if tone == "err" else "muted")
-    head = line(
-        f"{number:>2} ",
-        (sym(sign), tone),
-        " ",
-        status,
-        " ",
-        *fit(((hop.name, "bold" if tone == "err" else ""),), names),
-        " ",
-    )
+    name = fit(((hop.name, "bold" if tone == "err" else ""),), names)
+    head = line(f"{number:>2} ", (sym(sign), tone), " ", status, " ", name, " ")
     room = cells - line_width(head)
     if hop.result is HopResult.PASS:
         time = f"{hop.ms:.1f} ms" if hop.ms and width(hop.evidence) + 10 <= room else ""
@@ -111,11 +101,8 @@ def _other_paths(sheet: Sheet, report: TraceReport) -> None:
         sign, tone, label = _VERDICTS[path.verdict]
         why = path.fault.message if path.fault is not None and path.fault.message != report.message else ""
         same = "same cause" if path.fault is not None and not why else why
-        sheet.rows.append(
-            cut_line(
-                spaced(line((sym(sign), tone), f" {path.source} {sym('to')} {path.target}"), label, same), sheet.cells
-            )
-        )
+        ends = line((sym(sign), tone), f" {path.source} {sym('to')} {path.target}")
+        sheet.rows.append(cut_line(spaced(ends, label, same), sheet.cells))
     sheet.more(len(others) - _MAX_OTHER_PATHS)
 
 

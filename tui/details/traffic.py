@@ -6,7 +6,7 @@ Covers an object's connections, the connections between one client and one serve
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from backends.model import Key, Kind, Service, Snapshot, Value
@@ -18,12 +18,13 @@ from backends.traffic.flow import Flow, FlowEndpoint, ListeningPort, Traffic, Vi
 from backends.traffic.unused import UnusedDependency, is_up, unused
 from tui.details.blocks import flow as on_rows
 from tui.details.container import container_name
+from tui.details.load import sides_of as sides_of
 from tui.details.sheet import LABEL, Sheet, one_row, spaced
 from tui.render import Detail, RenderContext
 from tui.text.ago import clock, plural
 from tui.text.fit import cut_line
-from tui.text.span import Line, line
-from tui.text.symbols import sym
+from tui.text.span import Line, line, muted
+from tui.text.symbols import bullet, sym
 
 #: Labels for how a connection reached its target.
 _VIA_LABELS = {
@@ -37,21 +38,6 @@ _VIA_LABELS = {
 _MAX_IDLE, _MAX_ROWS = 8, 6
 
 # Endpoints
-
-
-def sides_of(key: Key, snapshot: Snapshot) -> frozenset[Key]:
-    """Returns the keys of all objects whose network traffic counts as traffic of the object ``key``.
-
-    For a task, this includes its container, and vice versa. For a node, it includes all of its tasks and containers.
-    """
-    related, task, container = relations(snapshot), snapshot.tasks.get(key.id), snapshot.containers.get(key.id)
-    if key.kind is Kind.NODE:
-        return frozenset(
-            {key, *(t.key for t in related.tasks_on(key.id)), *(c.key for c in related.containers_on(key.id))}
-        )
-    if task is not None:
-        return frozenset({key, Key(Kind.CONTAINER, task.container_id)})
-    return frozenset({key, Key(Kind.TASK, container.task_id)} if container is not None else {key})
 
 
 def service_of(side: Key | None, snapshot: Snapshot) -> Key | None:
@@ -118,10 +104,7 @@ def _pair(
     part: str | tuple[int, str], flow: Flow, other: FlowEndpoint, how: str | None = None, fault: bool = False
 ) -> TrafficRow:
     # Names may be the same on several nodes.
-    caller, called = (
-        flow_endpoint.key.id if flow_endpoint.key else flow_endpoint.address or flow_endpoint.name
-        for flow_endpoint in (flow.caller, flow.called)
-    )
+    caller, called = (end.key.id if end.key else end.address or end.name for end in (flow.caller, flow.called))
     key = Key(Kind.ENGINE, f"{part}/{caller}/{called}/{flow.port}/{flow.protocol}/{flow.network}/{flow.via}")
     return TrafficRow(
         key=key, section=part, flow=flow, peer=other, via_text=_via_label(flow) if how is None else how, fault=fault
@@ -205,13 +188,12 @@ def row_detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
         sheet.fact("", "no other container can reach it" if row.fault else row.via_text)
     name = called if row.flow.called.key else caller
     command = command_line("dnet-tui flows", name, "--tasks") if row.has_traffic else ""
-    sheet.command(command)
-    return Detail(title, sheet.lines, compact, command)
+    return sheet.detail(title, compact, command)
 
 
 def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
     """Adds a client's connections to a server to the detail pane. Returns a summary for small panes."""
-    sign = (f"{sym('ok')} ", "ok") if flow.now else (f"{sym('ended')} ", "muted")
+    sign = bullet("ok") if flow.now else bullet("ended")
     sheet.fact("state", sign, f"{plural(flow.now, 'connection')} to {flow.port}/{flow.protocol}")
     sheet.fact("last 5 min", plural(flow.recent, "connection"))
     network = relations(sheet.ctx.snapshot).network(flow.network) if flow.network else None
@@ -226,17 +208,13 @@ def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
         total, (busiest, peak) = sum(counts.values()), counts.most_common(1)[0]
         # One task has over three times the average of the others, with enough connections to rule out chance.
         lopsided = total >= 4 * len(counts) and peak * (len(counts) - 1) > 3 * (total - peak)
-        rows = [
-            (name, line((str(now), "warn" if lopsided and name == busiest else "")))
-            for name, now in counts.most_common()
-        ]
+        tones = {busiest: "warn"} if lopsided else {}
+        rows = [(name, line((str(now), tones.get(name, "")))) for name, now in counts.most_common()]
         short.append((title, spaced(*(line((f"{name} ", "muted"), now) for name, now in rows), gap=2)))
         sheet.grid((title.capitalize(), "open connections"), rows[:_MAX_ROWS], "lr", "m")
         sheet.more(len(rows) - _MAX_ROWS)
         if lopsided:
-            sheet.text(
-                (f"{sym('look')} ", "warn"), f"{100 * peak // total} % of the connections belong to {busiest}", hang=2
-            )
+            sheet.text(bullet("look"), f"{100 * peak // total} % of the connections belong to {busiest}", hang=2)
     return short
 
 
@@ -316,9 +294,9 @@ def _unused_rows(traffic: Traffic, ctx: RenderContext, cells: int) -> tuple[Line
         rows[3:] = [line((f"{len(rows) - 3} more", "muted"))]
     ports = [
         line(
-            (f"{sym('look')} " * port.loopback, "warn"),
+            bullet("look") if port.loopback else "",
             f"{port.port} ",
-            (port.name, "muted"),
+            muted(port.name),
             " 127.0.0.1 only" * port.loopback,
         )
         for port in report.ports
@@ -334,25 +312,6 @@ def _unmet(unmet: UnusedDependency) -> Line:
 
     Example: ``▲ shop_web references shop_redis in CACHE, but they share no network``.
     """
-    sign = (f"{sym('look')} ", "warn") if unmet.no_shared_network else (f"{sym('ended')} ", "muted")
+    sign = bullet("look") if unmet.no_shared_network else bullet("ended")
     why = "but they share no network" if unmet.no_shared_network else "but no traffic was seen"
     return line(sign, f"{unmet.caller.name} references {unmet.called.name}", (f" in {unmet.variable}, {why}", "muted"))
-
-
-def traffic_summary(sheet: Sheet, traffic: Traffic, key: Key) -> None:
-    """Adds the "Traffic" section to an object's detail pane: who connects to it, and whom it connects to."""
-    own = sides_of(key, sheet.ctx.snapshot)
-    callers = _counts((flow.caller, flow.now) for flow in traffic.flows if flow.called.key in own)
-    called = _counts((flow.called, flow.now) for flow in traffic.flows if flow.caller.key in own)
-    if callers or called:
-        sheet.head("Traffic (last sample)", ((sheet.ctx.hint("m"), "strong bold"), (" live", "muted")))
-        sheet.fact("inbound", callers or ("none", "muted"))
-        sheet.fact("outbound", called or ("none", "muted"))
-
-
-def _counts(peers: Iterable[tuple[FlowEndpoint, int]]) -> str:
-    """Formats peers with their connection counts: ``shop_web 89, observe_prometheus 8``."""
-    counts = Counter[str]()
-    for flow_endpoint, now in peers:
-        counts["external" if flow_endpoint.key is None else flow_endpoint.name] += now
-    return listing([f"{name} {count}" for name, count in counts.most_common()], max_items=_MAX_ROWS)

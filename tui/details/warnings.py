@@ -5,6 +5,7 @@ Sources: moby ``daemon/info_unix.go`` (the texts of ``docker info``) and Docker'
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from backends.model import EngineInfo
@@ -87,15 +88,8 @@ _KNOWN: tuple[tuple[str, str, str], ...] = (
 
 def unusual_settings(engine: EngineInfo) -> tuple[UnusualSetting, ...]:
     """Finds an engine's unusual settings: first the warnings in ``docker info``, then those dnet-tui detects."""
-    settings: list[UnusualSetting] = []
-    reported = ""
-    for text in engine.warnings:
-        message = text.strip().removeprefix("WARNING:").strip()
-        if not message:
-            continue
-        explanation, fix = next(((m, e) for piece, m, e in _KNOWN if piece.lower() in message.lower()), ("", ""))
-        settings.append(UnusualSetting(message, explanation, fix))
-        reported += message.lower() + "\n"
+    messages = [message for text in engine.warnings if (message := text.strip().removeprefix("WARNING:").strip())]
+    reported = "\n".join(messages).lower()
     # From API 1.48 on the engine loads the module on demand, and these two fields are always false or absent.
     on_demand = bool(engine.api_version) and _number(engine.api_version) >= (1, 48)
     for piece, is_ok, warning in (
@@ -107,71 +101,44 @@ def unusual_settings(engine: EngineInfo) -> tuple[UnusualSetting, ...]:
         ("pids limit", engine.pids_limit, "No pids limit support"),
     ):
         if not is_ok and piece not in reported:
-            explanation, fix = next(((m, e) for p, m, e in _KNOWN if p.lower() in warning.lower()), ("", ""))
-            settings.append(UnusualSetting(warning, explanation, fix))
-    settings += _settings(engine)
-    return tuple(settings)
+            messages.append(warning)
+    return (*map(_explained, messages), *_settings(engine))
+
+
+def _explained(warning: str) -> UnusualSetting:
+    known = ((explanation, fix) for piece, explanation, fix in _KNOWN if piece.lower() in warning.lower())
+    return UnusualSetting(warning, *next(known, ("", "")))
 
 
 #: Local registries need no TLS; engines list them by default.
 _LOOPBACK = frozenset({"127.0.0.0/8", "::1/128"})
 
 
-def _settings(engine: EngineInfo) -> list[UnusualSetting]:
-    settings: list[UnusualSetting] = []
+def _settings(engine: EngineInfo) -> Iterator[UnusualSetting]:
     in_swarm = engine.swarm.state not in ("", "inactive")
     if engine.live_restore and in_swarm:
-        settings.append(
-            UnusualSetting(
-                "live-restore is on",
-                "incompatible with swarm mode: the engine does not allow both",
-                "set live-restore to false in daemon.json",
-            )
-        )
-    insecure = [r for r in engine.insecure_registries if r not in _LOOPBACK]
-    if insecure:
-        settings.append(
-            UnusualSetting(
-                f"insecure registries: {', '.join(insecure)}",
-                "pulls from them are neither encrypted nor authenticated",
-                "remove them from insecure-registries in daemon.json",
-            )
+        why = "incompatible with swarm mode: the engine does not allow both"
+        yield UnusualSetting("live-restore is on", why, "set live-restore to false in daemon.json")
+    if insecure := ", ".join(r for r in engine.insecure_registries if r not in _LOOPBACK):
+        why = "pulls from them are neither encrypted nor authenticated"
+        yield UnusualSetting(
+            f"insecure registries: {insecure}", why, "remove them from insecure-registries in daemon.json"
         )
     if engine.rootless and in_swarm:
-        settings.append(
-            UnusualSetting("rootless mode", "no support for overlay networks", "run the engine as root for a swarm")
-        )
+        yield UnusualSetting("rootless mode", "no support for overlay networks", "run the engine as root for a swarm")
     if engine.api_version and _number(engine.api_version) < (1, 44):
-        settings.append(
-            UnusualSetting(
-                f"API {engine.api_version}",
-                "an old engine: newer clients will refuse it",
-                "upgrade to engine 25 or later (API 1.44)",
-                False,
-            )
-        )
+        why = "an old engine: newer clients will refuse it"
+        yield UnusualSetting(f"API {engine.api_version}", why, "upgrade to engine 25 or later (API 1.44)", False)
     if engine.cgroup_version == "1":
-        settings.append(
-            UnusualSetting(
-                "cgroups v1", "newer engines and OSes are dropping cgroups v1", "boot the system with cgroups v2", False
-            )
-        )
+        why = "newer engines and OSes are dropping cgroups v1"
+        yield UnusualSetting("cgroups v1", why, "boot the system with cgroups v2", False)
     if engine.experimental:
-        settings.append(
-            UnusualSetting(
-                "experimental features are on",
-                "they may change or disappear with any version",
-                "set experimental to false in daemon.json",
-                False,
-            )
-        )
+        why = "they may change or disappear with any version"
+        yield UnusualSetting("experimental features are on", why, "set experimental to false in daemon.json", False)
     if engine.debug:
-        settings.append(
-            UnusualSetting("debug is on", "the engine logs far more", "set debug to false in daemon.json", False)
-        )
+        yield UnusualSetting("debug is on", "the engine logs far more", "set debug to false in daemon.json", False)
     if engine.http_proxy or engine.https_proxy:
-        settings.append(UnusualSetting("pulls through a proxy", f"except: {engine.no_proxy or 'none'}", "", False))
-    return settings
+        yield UnusualSetting("pulls through a proxy", f"except: {engine.no_proxy or 'none'}", "", False)
 
 
 def _number(version: str) -> tuple[int, ...]:

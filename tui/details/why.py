@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Sequence
 
 from backends.model import Key, Kind, Node, Service, Task
@@ -19,8 +20,8 @@ from tui.details.task import explain_failure, previous_image_note
 from tui.render import Detail, RenderContext
 from tui.text.ago import ago, clock, duration
 from tui.text.fit import fit, width
-from tui.text.span import Line, Span, line
-from tui.text.symbols import health_state, sym
+from tui.text.span import Line, line, muted
+from tui.text.symbols import bullet, health_state, sym
 
 _TITLES = {"availability": "AVAIL"}
 #: Minimum and maximum width of a test's column.
@@ -84,9 +85,7 @@ def _pending(name: str, placement: Placement, task: Task | None, ctx: RenderCont
             parts = spaced(remedy.text, (remedy.command, "accent"))
             sheet.text((f"{index}  ", "muted"), parts, hang=3)
     sheet.gap()
-    scheduler_message = placement.swarm_message or (error_text(task) if task else "")
-    if scheduler_message:
-        sheet.fact("swarm", scheduler_message)
+    sheet.fact("swarm", placement.swarm_message or (error_text(task) if task else ""))
     read = clock(ctx.snapshot.listed.get(Kind.NODE), ctx.now)
     when = f" as of {read}" if read else ""
     sheet.fact(
@@ -118,31 +117,22 @@ def verdict_table(placement: Placement, ctx: RenderContext, cells: int) -> list[
     if tests + 8 > room:
         return _plain_table(placement, names, cells)
     rest = room - tests
-    head: list[Span] = [(fit("NODE", names), "muted"), ("  ", "")]
-    for title, size in zip(titles, sizes, strict=True):
-        head += [(fit(title, size, truncate="m"), "muted"), ("  ", "")]
-    head.append((fit("VERDICT", min(rest, max(reasons, 8))), "muted"))
-    rows: list[Line] = [tuple(head)]
-    for verdict in placement.nodes:
-        rows.append(_verdict_row(verdict, names, sizes, rest))
-    foot: list[Span] = [(fit("pass", names), "muted"), ("  ", "")]
-    for index, size in enumerate(sizes):
-        count = sum(1 for v in placement.nodes if v.tests[index].passed is not False)
-        foot += [(fit(str(count), size), "bold" if count <= 1 else "muted"), ("  ", "")]
-    foot.append((f"{len(placement.fitting)} of {len(placement.nodes)}", "bold"))
-    rows.append(tuple(foot))
-    return rows
+    head = (fit(title, size, truncate="m") for title, size in zip(titles, sizes, strict=True))
+    rows = [muted("  ".join((fit("NODE", names), *head, fit("VERDICT", min(rest, max(reasons, 8))))))]
+    rows += [_verdict_row(verdict, names, sizes, rest) for verdict in placement.nodes]
+    passed = (sum(v.tests[index].passed is not False for v in placement.nodes) for index in range(len(sizes)))
+    foot = ((fit(str(n), size), "bold" if n <= 1 else "muted") for n, size in zip(passed, sizes, strict=True))
+    total = (f"{len(placement.fitting)} of {len(placement.nodes)}", "bold")
+    return [*rows, spaced((fit("pass", names), "muted"), *foot, total, gap=2)]
 
 
 def _verdict_row(verdict: NodeVerdict, names: int, sizes: Sequence[int], rest: int) -> Line:
-    parts: list[Span] = [*fit(line(verdict.node.name), names, truncate="m"), ("  ", "")]
-    for test, size in zip(verdict.tests, sizes, strict=True):
-        parts += [*fit(_mark(test, size), size), ("  ", "")]
+    marks = (fit(_mark(test, size), size) for test, size in zip(verdict.tests, sizes, strict=True))
     reasons = ", ".join(verdict.reasons)
     undecided = any(test.passed is None and test.text for test in verdict.tests)
     verdict_text = line(("unknown", "muted")) if undecided else line(("eligible", "ok"))
-    parts += fit(line((reasons, "")) if reasons else verdict_text, rest)
-    return tuple(parts)
+    name = fit(verdict.node.name, names, truncate="m")
+    return spaced(name, *marks, fit(line(reasons) if reasons else verdict_text, rest), gap=2)
 
 
 def _mark(test: Test, size: int) -> Line:
@@ -160,11 +150,9 @@ def _plain_table(placement: Placement, names: int, cells: int) -> list[Line]:
     rows: list[Line] = []
     for verdict in placement.nodes:
         good = verdict.fits
-        mark = line((sym("check"), "ok")) if good else line((sym("fail"), "err"))
         text = ("unknown" if placement.unknown else "eligible") if good else ", ".join(verdict.reasons)
-        rows.append(
-            fit((*fit(line(verdict.node.name), names, truncate="m"), ("  ", ""), *mark, (f" {text}", "")), cells)
-        )
+        name = fit(verdict.node.name, names, truncate="m")
+        rows.append(fit(line(name, "  ", bullet("check" if good else "fail"), text), cells))
     return rows
 
 
@@ -182,8 +170,7 @@ def _failing(
             status = health_state(health.state)
             sheet.text(status, f"   {_as_sentence(health.reason)}" if health.reason else "", hang=2)
         if health is not None and health.error == EXIT_LOOP_FIX:
-            sheet.head("To fix it")
-            sheet.text(EXIT_LOOP_FIX)
+            sheet.section("To fix it", EXIT_LOOP_FIX)
         else:
             sheet.text("No failed tasks known; the swarm keeps only a few past tasks per slot.")
         return Detail(
@@ -191,12 +178,9 @@ def _failing(
         )
     newest = errored[0]
     if health is not None:
-        sheet.text((f"{sym('fail')} ", "err"), _as_sentence(health.reason), hang=2)
-    explanation = explain_failure(newest, ctx.snapshot)
-    if explanation:
-        sheet.head("Explanation")
-        sheet.text(explanation)
-        sheet.text(previous_image_note(newest, ctx))
+        sheet.text(bullet("fail"), _as_sentence(health.reason), hang=2)
+    if explanation := explain_failure(newest, ctx.snapshot):
+        sheet.section("Explanation", explanation, previous_image_note(newest, ctx))
     error_block(sheet, errored, "Errors")
     last_log_block(sheet, errored, whole=True)
     _failure_summary(sheet, errored)
@@ -207,12 +191,7 @@ def _failing(
 
 
 def _failure_summary(sheet: Sheet, errored: Sequence[Task]) -> None:
-    nodes = sheet.ctx.snapshot.nodes
-    counts: dict[str, int] = {}
-    for task in errored:
-        node = nodes.get(task.node_id)
-        name = node.name if node else task.node_id[:12] or "no node"
-        counts[name] = counts.get(name, 0) + 1
+    counts = Counter(sheet.ctx.snapshot.node_name(task.node_id) if task.node_id else "no node" for task in errored)
     images = sorted({short_image(t.image) for t in errored if t.image})
     sheet.head("Failures")
     sheet.fact("nodes", listing([f"{name} ({count})" for name, count in sorted(counts.items())], max_items=6))
@@ -254,8 +233,7 @@ def _node(node: Node, ctx: RenderContext, cells: int) -> Detail:
     h = node_health(node)
     sheet.text(health_state(h.state), f"   {_as_sentence(h.reason)}" if h.reason else "", hang=2)
     if node.state != "ready":
-        last = ago(node.updated, ctx.now)
-        sheet.fact("updated", last)
+        sheet.fact("updated", ago(node.updated, ctx.now))
         sheet.head("To fix it")
         s = ctx.snapshot
         managers = sorted({n.manager.port for n in s.nodes.values() if n.manager is not None}) or [2377]
@@ -265,7 +243,6 @@ def _node(node: Node, ctx: RenderContext, cells: int) -> Detail:
         sheet.head("Tasks")
         sheet.text("The swarm reschedules the tasks on other nodes; data in local volumes stays on this node.")
     elif node.availability != "active":
-        sheet.head("To fix it")
-        sheet.text(command_line("docker node update --availability active", node.name))
+        sheet.section("To fix it", command_line("docker node update --availability active", node.name))
     verb = ("inspect", "--pretty") if node.availability == "active" else ("update", "--availability", "active")
     return Detail(f"Status of {node.name}", sheet.lines, sheet.lines[:6], command_line("docker node", *verb, node.name))

@@ -252,10 +252,8 @@ class LogFeed:
             first = self._seen.first
             lines = tuple(line for line in lines if line.time is None or line.time >= first.get(line.source, line.time))
         if any(line.stream == ENGINE for line in lines):
-            engine_message = next(line.text for line in reversed(lines) if line.stream == ENGINE)
-            self._engine_message = (
-                "" if engine_message == "Context canceled." else engine_message
-            )  # an engine that is being stopped
+            message = next(line.text for line in reversed(lines) if line.stream == ENGINE)
+            self._engine_message = "" if message == "Context canceled." else message  # an engine that is being stopped
             lines = tuple(line for line in lines if line.stream != ENGINE)
         self._store(lines, batch.skipped, past)
 

@@ -15,6 +15,7 @@ from tui.logs.buffer import Entry, LogNote
 from tui.logs.fields import level, readable
 from tui.text.clean import clean
 from tui.text.fit import cut_line, width
+from tui.text.fit import head as prefix
 from tui.text.search import CURRENT, HIT, marked
 from tui.text.span import Line, Span, plain
 
@@ -49,40 +50,26 @@ def stamp(seconds: float | None, options: LogDisplayOptions) -> str:
 
 def _with_hits(text: Line, pattern: re.Pattern[str] | None, current: bool) -> Line:
     content, style = plain(text), CURRENT if current else HIT
-    ranges = (
-        [(start, end, style) for start, end in (m.span() for m in pattern.finditer(content)) if end > start]
-        if pattern
-        else []
-    )
+    ranges = [(m.start(), m.end(), style) for m in pattern.finditer(content) if m[0]] if pattern else []
     if current and not ranges:
         # The match is in a field that is not highlighted, such as the level: highlight the first word.
         ranges = [(0, max(1, len(content.split(" ", 1)[0])), style)]
     return marked(text, ranges)
 
 
-def _fold(body: Line, first: int, rest: int) -> list[list[Span]]:
-    """Wraps spans to ``first`` cells on the first row and ``rest`` cells on later rows, ignoring word boundaries."""
+def _fold(body: Line, cells: int) -> list[list[Span]]:
+    """Wraps spans to rows of ``cells`` cells, ignoring word boundaries."""
     rows: list[list[Span]] = [[]]
-    room = first
+    room = cells
     for text, style in body:
         while text:
-            if text.isascii():
-                head = text[:room]
-            else:
-                count = cells = 0
-                for char in text:
-                    cells += width(char)
-                    if cells > room:
-                        break
-                    count += 1
-                head = text[:count]
-            if head:
-                rows[-1].append((head, style))
-                room -= width(head)
-            text = text[len(head) :]
+            if piece := prefix(text, room):
+                rows[-1].append((piece, style))
+                room -= width(piece)
+            text = text[len(piece) :]
             if text:
                 rows.append([])
-                room = max(rest, 2)
+                room = cells
     return rows
 
 
@@ -120,8 +107,7 @@ def rows(
         body = _with_hits(body, pattern, current)
     if not options.wrap:
         return [cut_line((*head, *body), columns)]
-    room = max(columns - taken, 10)
-    folded = _fold(body, room, room)
+    folded = _fold(body, max(columns - taken, 10))
     indent: Span = (" " * taken, "")
     return [(*head, *folded[0]), *((indent, *part) for part in folded[1:])]
 

@@ -53,7 +53,7 @@ def check_log_driver(document: Json, key: Key, snapshot: Snapshot) -> Unreadable
         raw_options = config.get(options)
         chosen = {k: str(v) for k, v in raw_options.items()} if isinstance(raw_options, dict) else {}
     if driver:
-        versions = list(_versions(key, snapshot)) or [""]
+        versions = [snapshot.nodes[id].engine_version for id in _nodes(key, snapshot) if id in snapshot.nodes] or [""]
         if any(readable(driver, chosen, version) for version in versions):
             return None
         return Unreadable(f"its log driver {driver} does not support reading", _suggest_fix(document, key, snapshot))
@@ -89,10 +89,3 @@ def _nodes(key: Key, snapshot: Snapshot) -> Iterator[str]:
     for task in snapshot.tasks.values():
         if task.node_id and key.id in (task.id, task.service_id):
             yield task.node_id
-
-
-def _versions(key: Key, snapshot: Snapshot) -> Iterator[str]:
-    for node_id in _nodes(key, snapshot):
-        node = snapshot.nodes.get(node_id)
-        if node is not None:
-            yield node.engine_version

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from backends.model import Network
 from backends.state.addresses import AddressUse
-from backends.state.health import network_health
 from backends.state.relations import FEW_NETWORKS, relations
 from tui.details.blocks import Block
-from tui.details.network.network import addresses, used_line
+from tui.details.network.network import address_use, used_line
 from tui.details.network.port import port_nodes_text
+from tui.details.sheet import spaced
 from tui.render import RenderContext
 from tui.text.ago import number, plural
 from tui.text.fit import cut_line, fit, width
-from tui.text.span import Line, Span, line
+from tui.text.span import Line, line, muted
 from tui.text.symbols import gauge, sym
 
 
@@ -22,28 +22,26 @@ def _counted(ctx: RenderContext) -> list[Network]:
     return [n for n in networks if n.is_swarm] if ctx.snapshot.in_swarm else list(networks)
 
 
-def _fullest(ctx: RenderContext, networks: list[Network], limit: int) -> list[tuple[Network, AddressUse]]:
-    """Returns up to ``limit`` networks with their IP address usage, highest share of used addresses first."""
+def _fullest(ctx: RenderContext, networks: list[Network], limit: int) -> list[tuple[Network, AddressUse, str]]:
+    """Returns up to ``limit`` networks with their ``address_use``, highest share of used addresses first."""
     s = ctx.snapshot
     if len(networks) > FEW_NETWORKS:
         fullness = relations(s).fullness
         networks = sorted(networks, key=lambda n: (-fullness.get(n.id, -1.0), n.name))[: 2 * limit]
-    uses = [(n, addresses(n, s)) for n in networks]
-    return sorted(uses, key=lambda pair: (-(pair[1].used / pair[1].size if pair[1].size else -1.0), pair[0].name))[
-        :limit
-    ]
+    uses = [(n, *address_use(n, s)) for n in networks]
+    uses.sort(key=lambda one: (-(one[1].used / one[1].size if one[1].size else -1.0), one[0].name))
+    return uses[:limit]
 
 
 def networks_block(ctx: RenderContext, cells: int, height: int) -> Block:
     """Renders the networks with the highest address usage, each with a gauge."""
     networks = _counted(ctx)
     shown = _fullest(ctx, networks, max(height - 2, 1))
-    names = max(8, min(22, max((width(n.name) for n, _ in shown), default=8)))
+    names = max(8, min(22, max((width(n.name) for n, _, _ in shown), default=8)))
     bar = max(0, min(26, cells - names - 2 - 10 - 19 - 15))
     head = [("NAME", names), ("DRIVER", 8), ("SUBNET", 17)] + ([("ADDRESSES", bar)] if bar >= 8 else [])
     rows: list[Line] = [(*((fit(t, size) + "  ", "muted") for t, size in head), (fit("USED", 11, "r"), "muted"))]
-    for network, use in shown:
-        rows.append(_network_row(network, use, names, bar))
+    rows += [_network_row(network, use, tone, names, bar) for network, use, tone in shown]
     if len(shown) < len(networks):
         rows[-1] = ((f"{len(networks) - len(shown) + 1} more", "faint"),)
     s = ctx.snapshot
@@ -52,50 +50,31 @@ def networks_block(ctx: RenderContext, cells: int, height: int) -> Block:
     return Block("Networks", tuple(rows), right)
 
 
-def _network_row(network: Network, use: AddressUse, names: int, bar: int) -> Line:
-    status = network_health(network, use).state
-    tone = {"filling": "warn", "failing": "err"}.get(status, "")
-    parts: list[Span] = [
-        *fit(line(network.name), names, truncate="m"),
-        ("  ", ""),
-        *fit(((network.driver, "muted"),), 8),
-        ("  ", ""),
-        *fit(line(", ".join(network.subnets)), 17),
-        ("  ", ""),
-    ]
-    if bar >= 8:
-        parts += [*fit(gauge(use.used, use.size, bar, tone) if use.size else (), bar), ("  ", "")]
-    parts += fit(used_line(use, status), 11, "r")
-    if tone:
-        parts.append((f" {sym('look')}", tone))
-    return tuple(parts)
+def _network_row(network: Network, use: AddressUse, tone: str, names: int, bar: int) -> Line:
+    return spaced(
+        fit(network.name, names, truncate="m"),
+        fit(muted(network.driver), 8),
+        fit(", ".join(network.subnets), 17),
+        _gauge(use, tone, bar) if bar >= 8 else (),
+        line(fit(used_line(use, tone), 11, "r"), (f" {sym('look')}" if tone else "", tone)),
+        gap=2,
+    )
 
 
-def compact_networks(ctx: RenderContext, cells: int, height: int) -> tuple[Line, ...]:
+def _gauge(use: AddressUse, tone: str, cells: int) -> Line:
+    return fit(gauge(use.used, use.size, cells, tone) if use.size else (), cells)
+
+
+def compact_networks(ctx: RenderContext, cells: int, height: int) -> Block:
     """Renders the networks with the highest address usage, one per row, for 80-column screens."""
-    rows: list[Line] = []
-    for network, use in _fullest(ctx, _counted(ctx), height):
-        status = network_health(network, use).state
-        tone = {"filling": "warn", "failing": "err"}.get(status, "")
-        bar = max(6, min(22, cells - 18 - 2 - 16 - 3 - 20))
-        gauge_line = fit(gauge(use.used, use.size, bar, tone) if use.size else (), bar)
-        usage = line(
-            used_line(use, status), (" used" if use.size else "", "muted"), (f" {sym('look')}" if tone else "", tone)
-        )
-        rows.append(
-            cut_line(
-                (
-                    *fit(line(network.name), 18, truncate="m"),
-                    ("  ", ""),
-                    *fit(line(", ".join(network.subnets)), 16),
-                    *gauge_line,
-                    ("   ", ""),
-                    *usage,
-                ),
-                cells,
-            )
-        )
-    return tuple(rows)
+    networks, rows = _counted(ctx), list[Line]()
+    bar = max(6, min(22, cells - 18 - 2 - 16 - 3 - 20))
+    for network, use, tone in _fullest(ctx, networks, height):
+        name, subnets = fit(network.name, 18, truncate="m"), fit(", ".join(network.subnets), 16)
+        usage = line(used_line(use, tone), (" used" if use.size else "", "muted"))
+        warning = (f" {sym('look')}" if tone else "", tone)
+        rows.append(cut_line(line(name, "  ", subnets, _gauge(use, tone, bar), "   ", usage, warning), cells))
+    return Block("Networks", tuple(rows), number(len(networks)))
 
 
 def ports_block(ctx: RenderContext, cells: int) -> Block:
@@ -103,29 +82,13 @@ def ports_block(ctx: RenderContext, cells: int) -> Block:
     ports = relations(ctx.snapshot).ports
     clashes = [p for p in ports if p.conflict]
     target = max(10, min(24, cells - 13 - 11 - 14))
-    rows: list[Line] = [
-        (
-            (fit("PORT", 11) + "  ", "muted"),
-            (fit("TARGET", target) + "  ", "muted"),
-            (fit("MODE", 9) + "  ", "muted"),
-            ("WHERE", "muted"),
-        )
-    ]
+    rows = [muted("  ".join((fit("PORT", 11), fit("TARGET", target), fit("MODE", 9), "WHERE")))]
     for port in (*clashes, *(p for p in ports if not p.conflict)):
         tone = "warn" if port.conflict else ""
-        shown = line((f"{port.port}", tone), (f"/{port.protocol}", tone))
-        rows.append(
-            (
-                *fit(shown, 11),
-                ("  ", ""),
-                *fit(line(port.name, f":{port.target}"), target),
-                ("  ", ""),
-                *fit(((port.mode, "muted"),), 9),
-                ("  ", ""),
-                (f"{sym('look')} conflict" if port.conflict else port_nodes_text(port, ctx), tone or "muted"),
-            )
-        )
-    if len(rows) == 1:
+        shown = (fit(f"{port.port}/{port.protocol}", 11), tone)
+        where = (f"{sym('look')} conflict" if port.conflict else port_nodes_text(port, ctx), tone or "muted")
+        rows.append(spaced(shown, fit(f"{port.name}:{port.target}", target), fit(muted(port.mode), 9), where, gap=2))
+    if not ports:
         rows = [line(("No published ports.", "muted"))]
     right = f"{number(len(ports))} published, {plural(len(clashes), 'conflict') if clashes else 'no conflicts'}"
     return Block("Ports", tuple(rows), right if ports else "")

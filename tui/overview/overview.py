@@ -2,28 +2,24 @@
 
 from __future__ import annotations
 
-from backends.model import EngineInfo
+from collections.abc import Callable
+from math import inf
+from typing import Concatenate, ParamSpec
+
+from backends.model import EngineInfo, Snapshot
 from backends.quoting import command_line
 from backends.state.evaluation import services_health
 from backends.state.grouping import Memo
 from backends.state.relations import relations
-from tui.details.blocks import Block, clip_rows, divider_columns, side_by_side, text_cells
+from tui.details.blocks import Block, clip_rows, divider_columns, share, side_by_side, text_cells
 from tui.details.sheet import Sheet, spaced
 from tui.overview.network import compact_networks, networks_block, ports_block
-from tui.overview.swarm import (
-    busiest_block,
-    compact_summary,
-    nodes_block,
-    services_block,
-    stacks_block,
-    swarm_block,
-)
+from tui.overview.swarm import busiest_block, compact_summary, nodes_block, services_block, stacks_block, swarm_block
 from tui.render import RenderContext
-from tui.tables.findings import FINDINGS
 from tui.text.ago import number, size
 from tui.text.fit import cut_line
 from tui.text.span import BLANK, Line
-from tui.text.symbols import state, sym
+from tui.text.symbols import bullet, state
 
 #: Minimum width for blocks beside each other.
 WIDE = 120
@@ -59,42 +55,40 @@ _MAX_BUSIEST = 10
 #: With more containers than this, ranking them after every sample is left to ``:top``.
 _MAX_RANKED = 500
 
-_SWARM: Memo[Block] = Memo()
-_NODES: Memo[Block] = Memo()
-_SERVICES: Memo[Block] = Memo()
-_NETWORKS: Memo[Block] = Memo()
-_SHORT: Memo[Block] = Memo()
-_PORTS: Memo[Block] = Memo()
-_STACKS: Memo[Block] = Memo()
-_BUSIEST: Memo[Block] = Memo()
+P = ParamSpec("P")
+_Render = Callable[Concatenate[RenderContext, P], Block]
+
 _CUT: Memo[tuple[Line, ...]] = Memo()
 _LAYOUT: Memo[list[Line]] = Memo()
 
 
-def _swarm(ctx: RenderContext, cells: int) -> Block:
-    s = ctx.snapshot
-    return _SWARM.get(
-        s,
-        (s.engine, s.swarm, s.nodes, s.tasks, s.listed, services_health(s, ctx.now)),
-        lambda: swarm_block(ctx, cells),
-        hash((cells, ctx.now // 60)),
-    )
+def _cached(
+    render: _Render[P], inputs: Callable[[Snapshot, float], tuple[object, ...]], max_age: float = inf
+) -> _Render[P]:
+    """Keeps the block that ``render`` returns until its arguments or ``inputs`` change, or ``max_age`` seconds pass."""
+    memo: Memo[Block] = Memo()
+
+    def cached(ctx: RenderContext, /, *args: P.args, **kwargs: P.kwargs) -> Block:
+        tick = hash((*args, *kwargs.values(), ctx.now // max_age))
+        return memo.get(ctx.snapshot, inputs(ctx.snapshot, ctx.now), lambda: render(ctx, *args, **kwargs), tick)
+
+    return cached
 
 
-def _nodes(ctx: RenderContext, cells: int, height: int, *, summary: bool = True) -> Block:
-    s = ctx.snapshot
-    return _NODES.get(
-        s,
-        (s.nodes, s.tasks, s.listed, s.load),
-        lambda: nodes_block(ctx, cells, height, summary=summary),
-        hash((cells, height, summary, ctx.now // 10)),
-    )
-
-
-def _services(ctx: RenderContext, cells: int, height: int) -> Block:
-    s = ctx.snapshot
-    health = services_health(s, ctx.now)
-    return _SERVICES.get(s, (s.services, health), lambda: services_block(ctx, cells, height), hash((cells, height)))
+_swarm = _cached(
+    swarm_block, lambda s, now: (s.engine, s.swarm, s.nodes, s.tasks, s.listed, services_health(s, now)), 60
+)
+_swarm_short = _cached(
+    lambda ctx, cells: Block("Swarm", compact_summary(ctx, cells)),
+    lambda s, now: (s.engine, s.nodes, s.services, s.tasks, s.listed, services_health(s, now)),
+)
+_nodes = _cached(nodes_block, lambda s, _: (s.nodes, s.tasks, s.listed, s.load), 10)
+_services = _cached(services_block, lambda s, now: (s.services, services_health(s, now)))
+_networks = _cached(networks_block, lambda s, _: (s.engine, s.networks, s.services, s.tasks, s.nodes), _LAG)
+_networks_short = _cached(compact_networks, lambda s, _: (s.engine, s.networks, s.services, s.tasks, s.nodes), _LAG)
+_ports = _cached(ports_block, lambda s, _: (relations(s).ports,))
+_stacks = _cached(stacks_block, lambda s, now: (s.stacks, s.services, services_health(s, now)))
+_containers = _cached(busiest_block, lambda s, _: (s.load,))
 
 
 def _busiest(ctx: RenderContext, width: int, height: int) -> list[Block]:
@@ -102,49 +96,14 @@ def _busiest(ctx: RenderContext, width: int, height: int) -> list[Block]:
     load = ctx.snapshot.load
     if height < _MIN_HEIGHT or not 0 < sum(len(node.containers) for node in load.values()) <= _MAX_RANKED:
         return []
-    count = min(height - 2, _MAX_BUSIEST)
-    block = _BUSIEST.get(
-        ctx.snapshot, (load,), lambda: busiest_block(ctx, text_cells(width), count), hash((width, count))
-    )
+    block = _containers(ctx, text_cells(width), min(height - 2, _MAX_BUSIEST))
     return [block] if block.rows else []
-
-
-def _networks(ctx: RenderContext, cells: int, height: int) -> Block:
-    s = ctx.snapshot
-    return _NETWORKS.get(
-        s,
-        (s.engine, s.networks, s.services, s.tasks, s.nodes),
-        lambda: networks_block(ctx, cells, height),
-        hash((cells, height, ctx.now // _LAG)),
-    )
-
-
-def _networks_short(ctx: RenderContext, cells: int, height: int) -> Block:
-    s = ctx.snapshot
-
-    def build() -> Block:
-        count = sum(1 for n in s.networks.values() if n.is_swarm or not s.in_swarm)
-        return Block("Networks", compact_networks(ctx, cells, height), number(count))
-
-    return _SHORT.get(
-        s, (s.engine, s.networks, s.services, s.tasks, s.nodes), build, hash((cells, height, ctx.now // _LAG))
-    )
-
-
-def _ports(ctx: RenderContext, cells: int) -> Block:
-    return _PORTS.get(ctx.snapshot, (relations(ctx.snapshot).ports,), lambda: ports_block(ctx, cells), cells)
-
-
-def _stacks(ctx: RenderContext, cells: int) -> Block:
-    s = ctx.snapshot
-    health = services_health(s, ctx.now)
-    return _STACKS.get(s, (s.stacks, s.services, health), lambda: stacks_block(ctx, cells), cells)
 
 
 def _wide(ctx: RenderContext, width: int, height: int) -> list[Line]:
     s = ctx.snapshot
-    top_widths = _share(width, (45, 60, 53) if width >= 150 else (38, 44, 36))
-    bottom_widths = _share(width, (89, 70))
+    top_widths = share(width, (45, 60, 53) if width >= 150 else (38, 44, 36))
+    bottom_widths = share(width, (89, 70))
     left, right = (text_cells(w) for w in bottom_widths)
     swarm, ports, stacks = _swarm(ctx, text_cells(top_widths[0])), _ports(ctx, right), _stacks(ctx, right)
     top = max(len(swarm.rows), min(len(s.nodes), _MIN_NODES) + 3) + 1
@@ -165,7 +124,7 @@ def _wide(ctx: RenderContext, width: int, height: int) -> list[Line]:
             lines += side_by_side((networks, _column(ports, stacks, bottom)), bottom_widths, bottom, above)
             above = divider_columns(bottom_widths)
         for block in busiest:
-            lines += side_by_side((block,), (width,), len(block.rows) + 1, above)
+            lines += side_by_side((block,), (width,), above=above)
         return lines
 
     return _LAYOUT.get(s, (*blocks, networks, ports, stacks, *busiest), build, hash((width, height)))
@@ -185,24 +144,10 @@ def _column(upper: Block, lower: Block, height: int) -> Block:
     return Block(upper.title, (*clip_rows(upper.rows, above), lower, *clip_rows(lower.rows, below)), upper.right)
 
 
-def _share(width: int, parts: tuple[int, ...]) -> tuple[int, ...]:
-    """Splits ``width`` into column widths in the proportions of ``parts``, leaving one cell for each divider."""
-    room = width - len(parts) + 1
-    sizes = [room * part // sum(parts) for part in parts]
-    sizes[-1] += room - sum(sizes)
-    return tuple(sizes)
-
-
 def _narrow(ctx: RenderContext, width: int, height: int) -> list[Line]:
     s = ctx.snapshot
     cells = text_cells(width)
-    health = services_health(s, ctx.now)
-    short = _SWARM.get(
-        s,
-        (s.engine, s.nodes, s.services, s.tasks, s.listed, health),
-        lambda: Block("Swarm", compact_summary(ctx, cells)),
-        cells,
-    )
+    short = _swarm_short(ctx, cells)
     top = min(len(short.rows) + 1, height)
     parts = [(short, top)]
     room = height - top
@@ -256,15 +201,11 @@ def _non_manager(ctx: RenderContext, engine: EngineInfo, width: int) -> list[Lin
         next_.fact("to create", (ctx.hint("^n"), "strong bold"), (" here: ", "muted"),
                    command_line("docker swarm init --advertise-addr", address))  # fmt: skip
         next_.fact("to join", ("add it from a manager over SSH: press n in Nodes", ""))
-        next_.text(("Or: docker swarm join --token TOKEN MANAGER:2377 (:tokens on a manager)", "muted"))
-    out = side_by_side((Block("This engine", engine_sheet.lines),), (width,), len(engine_sheet.lines) + 1)
-    out.append(BLANK)
-    out += side_by_side((Block(title, next_.lines),), (width,), len(next_.lines) + 1)
-    rows = compact_networks(ctx, cells, 6)
-    if rows:
-        out.append(BLANK)
-        out += side_by_side((Block("Networks", rows, number(len(s.networks))),), (width,), len(rows) + 1)
-    return out
+        next_.note("Or: docker swarm join --token TOKEN MANAGER:2377 (:tokens on a manager)")
+    blocks = [Block("This engine", engine_sheet.lines), Block(title, next_.lines)]
+    if rows := compact_networks(ctx, cells, 6).rows:
+        blocks.append(Block("Networks", rows, number(len(s.networks))))
+    return [row for block in blocks for row in (BLANK, *side_by_side((block,), (width,)))][1:]
 
 
 def _member(sheet: Sheet, engine: EngineInfo) -> None:
@@ -288,12 +229,9 @@ def _member(sheet: Sheet, engine: EngineInfo) -> None:
     sheet.fact("managers", ", ".join(managers))
     if membership.state == "active":
         sheet.text(
-            (f"{sym('look')} ", "warn"),
+            bullet("look"),
             "A worker only knows its own containers, volumes and images; managers know nodes, services and tasks.",
             hang=2,
         )
         first = managers[0].rpartition(":")[0] if managers else "MANAGER"
         sheet.fact("connect", command_line("dnet-tui -H", f"ssh://USER@{first}"))
-
-
-__all__ = ["FINDINGS", "WIDE", "overview"]

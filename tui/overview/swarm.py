@@ -15,16 +15,16 @@ from backends.state.severity import rank, severity
 from backends.state.wording import count_of
 from tui.details.blocks import Block, flow
 from tui.details.load import cpu_line, memory_line, metric_line
-from tui.details.node import availability_line, node_state_line, role_line, running_on, tasks_known
-from tui.details.sheet import Sheet, spaced, tally
+from tui.details.node import availability_line, node_order, node_state_line, role_line, running_on, tasks_known
+from tui.details.sheet import Sheet, one_row, spaced, tally
 from tui.details.stack import stack_services, stack_state_line, stack_tasks
 from tui.details.task import task_state
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.text.ago import duration, number, plural
-from tui.text.fit import cut_line, fit, line_width, width
-from tui.text.span import Align, Line, Span, line
-from tui.text.symbols import health_state, histogram, state, sym
+from tui.text.fit import fit, line_width, width
+from tui.text.span import Align, Line, Span, line, muted
+from tui.text.symbols import bullet, health_state, histogram, state, sym
 
 
 def quorum_line(ctx: RenderContext) -> Line:
@@ -56,10 +56,10 @@ def task_counts(ctx: RenderContext) -> Line:
         health = services_health(s, ctx.now).values()
         running, desired = sum(h.running for h in health), sum(h.wanted for h in health if h.state != "complete")
         return line(count_of(running, desired, "running")) if s.services else ()
-    states: Counter[str] = Counter()
-    for task in s.tasks.values():
-        if not task.is_over and task.desired_state not in ("shutdown", "remove"):
-            states[task_state(task, ctx)] += 1
+    current = (
+        task for task in s.tasks.values() if not task.is_over and task.desired_state not in ("shutdown", "remove")
+    )
+    states = Counter(task_state(task, ctx) for task in current)
     parts = [f"{number(states.pop('running', 0))} running"]
     parts += [f"{number(count)} {word}" for word, count in sorted(states.items(), key=lambda i: (rank(i[0]), i[0]))]
     return line(", ".join(parts))
@@ -79,8 +79,7 @@ def swarm_block(ctx: RenderContext, cells: int) -> Block:
         sheet.fact("", address)
     others = [n for n in s.nodes.values() if n.manager is not None and n is not q.leader]
     marks = [_manager_mark(n) for n in sorted(others, key=lambda n: n.name)]
-    for index, row in enumerate(flow(marks, cells - sheet.label, len(marks))):
-        sheet.fact("" if index else "managers", row)
+    sheet.facts("managers", flow(marks, cells - sheet.label, len(marks)))
     versions = Counter(n.engine_version for n in s.nodes.values() if n.engine_version)
     version_texts = [
         f"{v} on {n}" if i else f"{v} on {plural(n, 'node')}" for i, (v, n) in enumerate(versions.most_common(3))
@@ -102,16 +101,16 @@ def swarm_block(ctx: RenderContext, cells: int) -> Block:
 
 def _manager_mark(node: Node) -> Line:
     reachable = node.manager is not None and node.manager.reachability == "reachable"
-    return line((sym("ok") if reachable else sym("fail"), "ok" if reachable else "err"), f" {node.name}")
+    return line(bullet("ok" if reachable else "fail"), node.name)
 
 
 def nodes_block(ctx: RenderContext, cells: int, height: int, *, summary: bool = True) -> Block:
     """Lists each node's state, role, tasks, CPU and memory; unhealthy nodes come first if not all fit."""
     s = ctx.snapshot
-    nodes = sorted(s.nodes.values(), key=_node_order)
+    nodes = sorted(s.nodes.values(), key=node_order)
     room = max(height - (4 if summary else 2), 1)
     if len(nodes) > room:
-        nodes = sorted(nodes, key=lambda n: (rank(node_health(n).state), *_node_order(n)))[: room - 1]
+        nodes = sorted(nodes, key=lambda n: (rank(node_health(n).state), *node_order(n)))[: room - 1]
     columns = _node_columns(ctx, nodes)
     sizes = {title: max([len(title), *map(line_width, values)]) for title, values in columns.items()}
     sizes["NAME"] = min(sizes["NAME"], max(16, cells // 3))
@@ -192,15 +191,9 @@ def busiest_block(ctx: RenderContext, cells: int, count: int) -> Block:
     return Block("Busiest containers", tuple(rows), "run :top for all")
 
 
-def _node_order(node: Node) -> tuple[int, str]:
-    return (0 if node.is_leader else 1 if node.role == "manager" else 2, node.name)
-
-
 def node_counts(nodes: Iterable[Node]) -> str:
     """Counts nodes by state, such as ``6 active, 1 drained, 1 down``."""
-    states: Counter[str] = Counter()
-    for node in nodes:
-        states["active" if node.takes_tasks else node_health(node).state] += 1
+    states = Counter("active" if node.takes_tasks else node_health(node).state for node in nodes)
     order = sorted(states.items(), key=lambda item: (item[0] != "active", rank(item[0]), item[0]))
     return ", ".join(f"{count} {word}" for word, count in order)
 
@@ -249,15 +242,8 @@ def stacks_block(ctx: RenderContext, cells: int) -> Block:
         services = len(stack_services(stack, s))
         counts = f"{plural(services, 'service')}, {plural(stack_tasks(stack, ctx)[1], 'task')}"
         room = max(10, cells - name_cells - 2 - width(counts) - 2)
-        rows.append(
-            (
-                *fit(line(stack.name), name_cells, truncate="m"),
-                ("  ", ""),
-                *fit(stack_state_line(stack, ctx), room),
-                ("  ", ""),
-                (counts, "muted"),
-            )
-        )
+        name = fit(stack.name, name_cells, truncate="m")
+        rows.append(spaced(name, fit(stack_state_line(stack, ctx), room), muted(counts), gap=2))
     return Block("Stacks", tuple(rows), number(len(s.stacks)))
 
 
@@ -282,4 +268,4 @@ def compact_summary(ctx: RenderContext, cells: int) -> tuple[Line, ...]:
         ("services", tally(services) if services else line(("none yet", "muted")) if Kind.SERVICE in s.listed else ()),
         ("tasks", task_counts(ctx)),
     )
-    return tuple(cut_line((*fit(((label, "muted"),), 10), *row), cells) for label, row in rows if line_width(row))
+    return tuple(one_row(label, row, cells=cells) for label, row in rows if line_width(row))

@@ -11,11 +11,11 @@ from backends.state.alarms import CHANNELS, Alarm, Alarms, Rule
 from backends.state.wording import times
 from tui.details.sheet import Sheet, grid, labelled, one_row, spaced
 from tui.render import Detail, RenderContext
-from tui.tables.cells import muted, text_column
+from tui.tables.cells import name_column, text_column, time_column
 from tui.tables.spec import Column, TableSpec
 from tui.text.ago import clock, duration, span
 from tui.text.fit import line_width, wrap_line
-from tui.text.span import BLANK, Line, line, plain
+from tui.text.span import BLANK, Line, line, muted, plain
 from tui.text.symbols import sym
 
 #: Minimum width for showing the rules as a table.
@@ -30,8 +30,16 @@ def _state(alarm: Alarm, alarms: Alarms, now: float) -> Line:
     return ((f"{sym('fail' if alarm.severity == 'err' else 'look')} open", alarm.severity),)
 
 
-def _fired_text(alarm: Alarm, now: float) -> str:
-    return "earlier" if alarm.preexisting else clock(alarm.fired_at or alarm.since, now)
+def _fired(alarm: Alarm, ctx: RenderContext) -> Line:
+    return muted("earlier" if alarm.preexisting else clock(alarm.fired_at or alarm.since, ctx.now))
+
+
+def _elapsed(alarm: Alarm, ctx: RenderContext) -> float:
+    return (alarm.resolved_at or ctx.now) - alarm.since
+
+
+def _elapsed_cell(alarm: Alarm, ctx: RenderContext) -> Line:
+    return muted(">" * alarm.start_unknown + span(_elapsed(alarm, ctx)))
 
 
 def _condition(rule: Rule) -> str:
@@ -41,21 +49,19 @@ def _condition(rule: Rule) -> str:
 def _detail(alarm: Alarm, alarms: Alarms, ctx: RenderContext, cells: int) -> Detail:
     """Describes an alarm: its reason, its rule, the notifications sent, and how to mute it."""
     rule = alarms.rule_of(alarm)
-    if alarm.fired_at is not None:
-        fired = f"{clock(alarm.fired_at, ctx.now)}, once" + (
-            f"; occurred {times(alarm.times)}" if alarm.times > 1 else ""
-        )
+    if not rule.channels:
+        fired = "no (its rule sends no notifications)"
+    elif alarm.fired_at is not None:
+        fired = f"{clock(alarm.fired_at, ctx.now)}, once" + f"; occurred {times(alarm.times)}" * (alarm.times > 1)
     else:
         fired = "before dnet-tui started" if alarm.preexisting else "no (muted)"
     failed = alarms.failures.get(alarm.id, "")
-    elapsed = "more than " * alarm.start_unknown + duration((alarm.resolved_at or ctx.now) - alarm.since)
+    elapsed = "more than " * alarm.start_unknown + duration(_elapsed(alarm, ctx))
     sheet = Sheet(ctx, cells)
     sheet.fact(
         "state", _state(alarm, alarms, ctx.now), f", {'for' if alarm.resolved_at is None else 'after'} {elapsed}"
     )
     sheet.fact("rule", rule.id, (f"   {_condition(rule)}", "muted"))
-    if not rule.channels:
-        fired = "no (its rule sends no notifications)"
     sheet.fact("fired", fired)
     sheet.head("Reason")
     sheet.verbatim(alarm.reason)
@@ -65,20 +71,18 @@ def _detail(alarm: Alarm, alarms: Alarms, ctx: RenderContext, cells: int) -> Det
         for channel in rule.channels:
             bad = failed if channel == "command" else ""
             sheet.fact(channel, (f"{sym('fail')} {bad}", "err") if bad else (sym("check"), "ok"))
-    sheet.head("Mute", line((ctx.hint("m"), "strong bold"), (" mute", "muted")))
+    sheet.head("Mute", ctx.key_hint("m", "mute"))
     if (until := alarms.mutes.get(alarm.id, 0.0)) > ctx.now:
         sheet.text(f"Muted until {clock(until, ctx.now)}.")
-    sheet.text(("Muted alarms stay in this list and make no sound.", "muted"))
+    sheet.note("Muted alarms stay in this list and make no sound.")
     sheet.head("Configuration")
-    sheet.text((folders.abbreviate(folders.config_file()), "muted"))
+    sheet.note(folders.abbreviate(folders.config_file()))
     channels = ", ".join(f'"{channel_name}"' for channel_name in rule.channels)
     wait = [f'for = "{rule.wait:.0f}s"'] if rule.check else []
     for text in (f"[alarms.{rule.id}]", *wait, f"notify = [{channels}]"):
         sheet.text(text)
     command = command_line("dnet-tui check", rule.check) if rule.check else ""
-    if command:
-        sheet.head("For external monitoring", line((ctx.hint("c"), "strong bold"), (" copy", "muted")))
-        sheet.text(command)
+    sheet.section("For external monitoring", command, right=ctx.key_hint("c", "copy"))
     compact = (
         *wrap_line(line(alarm.reason, (f"   {alarm.error}" if alarm.error else "", "muted")), cells)[:4],
         one_row("rule", f"{rule.id}: {_condition(rule)}", cells=cells),
@@ -107,14 +111,9 @@ def rules_lines(alarms: Alarms, cells: int) -> list[Line]:
         tone = "faint" if rule.is_off else "muted"
         channel_marks = [((sym("check"), "") if channel in rule.channels else ("·", "faint"),) for channel in CHANNELS]
         off: list[Line] = [((f"{sym('paused')} off", "faint"),), (), (), ()]
-        rows.append(
-            [
-                ((rule.id, tone if rule.is_off else ""),),
-                ((_condition(rule), tone),),
-                *(off if rule.is_off else channel_marks),
-                ((str(fired.count(rule.id)), tone),),
-            ]
-        )
+        name = line((rule.id, tone if rule.is_off else ""))
+        count = line((str(fired.count(rule.id)), tone))
+        rows.append([name, line((_condition(rule), tone)), *(off if rule.is_off else channel_marks), count])
     heads = ["RULE", "CONDITION", *(channel.upper() for channel in CHANNELS), "FIRED"]
     legend = (
         ("message", "shown until a key press"),
@@ -126,54 +125,30 @@ def rules_lines(alarms: Alarms, cells: int) -> list[Line]:
 
 def alarms_table(alarms: Callable[[], Alarms]) -> TableSpec[Alarm]:
     """Returns the definition of the alarms table. ``alarms`` returns the session's current alarms."""
+
+    def state(alarm: Alarm, ctx: RenderContext) -> Line:
+        return _state(alarm, alarms(), ctx.now)
+
+    def state_name(alarm: Alarm, ctx: RenderContext) -> str:
+        return plain(state(alarm, ctx))[2:]
+
     return TableSpec(
         id="alarms",
         title="Alarms",
-        kind=None,
         rows=lambda _, __: alarms().listed,
         key=lambda a: Key(Kind.ENGINE, f"alarm/{a.rule}/{a.subject_id}/{a.since}"),
         subject=lambda a: a.key,
         affected=lambda _, __, ___: (),
         columns=(
-            Column(
-                "rang",
-                "FIRED",
-                12,
-                lambda a, ctx: muted(_fired_text(a, ctx.now)),
-                lambda a, ctx: a.fired_at or a.since,
-                keep=True,
-                sort_key="B",
-                descending=True,
-                narrow=8,
-            ),
-            Column(
-                "state",
-                "STATE",
-                10,
-                lambda a, ctx: _state(a, alarms(), ctx.now),
-                lambda a, ctx: plain(_state(a, alarms(), ctx.now))[2:],
-                keep=True,
-                sort_key="S",
-            ),
-            text_column("what", "NAME", 20, lambda a, ctx: a.name, truncate="m", keep=True, sort_key="N", narrow=16),
+            time_column("rang", "FIRED", _fired, lambda a, ctx: a.fired_at or a.since, narrow=8),
+            Column("state", "STATE", 10, state, state_name, keep=True, sort_key="S"),
+            name_column("what", "NAME", 20, lambda a, ctx: a.name, narrow=16),
             text_column("why", "REASON", 0, lambda a, ctx: a.reason, truncate="w", keep=True),
-            Column(
-                "for",
-                "FOR",
-                4,
-                lambda a, ctx: muted(">" * a.start_unknown + span((a.resolved_at or ctx.now) - a.since)),
-                lambda a, ctx: (a.resolved_at or ctx.now) - a.since,
-                align="r",
-                keep=True,
-            ),
+            Column("for", "FOR", 4, _elapsed_cell, _elapsed, align="r", keep=True),
         ),
         order=("rang",),
         cursor_stays_on_top=True,
-        filters={
-            "state": lambda a, ctx: plain(_state(a, alarms(), ctx.now))[2:],
-            "rule": lambda a, ctx: a.rule,
-            "name": lambda a, ctx: a.name,
-        },
+        filters={"state": state_name, "rule": lambda a, ctx: a.rule, "name": lambda a, ctx: a.name},
         haystack=lambda a, ctx: f"{a.name}\n{a.rule}\n{a.reason}\n{a.error}",
         fault=lambda a, ctx: a.resolved_at is None,
         style=lambda a, ctx: "muted" if a.resolved_at is not None else "",

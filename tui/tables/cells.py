@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from typing import TypedDict, TypeVar, Unpack
 
 from backends.state.severity import rank
 from tui.render import RenderContext
-from tui.tables.spec import Column
+from tui.tables.spec import Column, SortKey
 from tui.text.ago import age
 from tui.text.fit import image_line
-from tui.text.span import Align, Line, Truncation
+from tui.text.span import Align, Line, Truncation, muted
 
 R = TypeVar("R")
+Cell = Callable[[R, RenderContext], Line | str]
+Sort = Callable[[R, RenderContext], SortKey]
 
 
 class ColumnOptions(TypedDict, total=False):
@@ -38,8 +40,22 @@ def text_column(
     **options: Unpack[ColumnOptions],
 ) -> Column[R]:
     """Returns a table column that shows ``text(row, ctx)`` and sorts by it."""
-    cell: Callable[[R, RenderContext], Line | str] = (lambda r, ctx: ((text(r, ctx), tone),)) if tone else text
+    cell: Cell[R] = (lambda r, ctx: ((text(r, ctx), tone),)) if tone else text
     return Column(id, title, width, cell, text, **options)
+
+
+def name_column(
+    id: str, title: str, width: int, cell: Cell[R], sort: Sort[R] | None = None, **options: Unpack[ColumnOptions]
+) -> Column[R]:
+    """Returns the column that names a row: never dropped, cut in the middle, and sorted with ``N``."""
+    options = {"truncate": "m", "keep": True, "sort_key": "N", **options}
+    return Column(id, title, width, cell, sort or cell, **options)
+
+
+def time_column(id: str, title: str, cell: Cell[R], sort: Sort[R], **options: Unpack[ColumnOptions]) -> Column[R]:
+    """Returns a column of times, such as ``Nov 23 14:32``, that sorts newest first with ``B``."""
+    options = {"keep": True, "sort_key": "B", "descending": True, **options}
+    return Column(id, title, 12, cell, sort, **options)
 
 
 def age_column(
@@ -66,7 +82,7 @@ def count_column(
     title: str,
     width: int,
     count: Callable[[R, RenderContext], float],
-    cell: Callable[[R, RenderContext], Line | str] | None = None,
+    cell: Cell[R] | None = None,
     **options: Unpack[ColumnOptions],
 ) -> Column[R]:
     """Returns a table column of counts or sizes that sorts largest first. ``cell`` overrides the format."""
@@ -75,14 +91,11 @@ def count_column(
 
 
 def state_column(
-    width: int,
-    cell: Callable[[R, RenderContext], Line],
-    status: Callable[[R, RenderContext], str],
-    **options: Unpack[ColumnOptions],
+    width: int, cell: Cell[R], status: Callable[[R, RenderContext], str], **options: Unpack[ColumnOptions]
 ) -> Column[R]:
     """Returns the STATE column of a table, which sorts by the severity of ``status``, worst first."""
     options = {"keep": True, "sort_key": "S", **options}
-    return Column("state", "STATE", width, cell, lambda r, ctx: state_sort(status(r, ctx)), **options)
+    return Column("state", "STATE", width, cell, lambda r, ctx: (rank(word := status(r, ctx)), word), **options)
 
 
 def node_column(width: int, node_id: Callable[[R], str], none: str = "", **options: Unpack[ColumnOptions]) -> Column[R]:
@@ -105,18 +118,9 @@ def image_column(width: int, image: Callable[[R], str], **options: Unpack[Column
     return Column("image", "IMAGE", width, lambda r, ctx: image_line(image(r)), lambda r, ctx: image(r), **options)
 
 
-def state_sort(status: str) -> tuple[int, str]:
-    """Returns the sort key for a status such as ``running``: most severe first, then alphabetical."""
-    return (rank(status), status)
-
-
 def age_cell(since: float | None, ctx: RenderContext) -> Line:
     """Formats the time elapsed since ``since`` as a dimmed cell, such as ``41d``; empty if unknown."""
     return ((age(since, ctx.now), "muted"),)
-
-
-def muted(text: str) -> Line:
-    return ((text, "muted"),)
 
 
 def count_cell(count: int) -> Line:
@@ -130,42 +134,6 @@ def node_cell(node_id: str, ctx: RenderContext) -> Line:
     return ((ctx.snapshot.node_name(node_id), "" if is_local else "muted"),)
 
 
-def names_cell(names: Iterable[str], placeholder: str = "") -> Line:
-    """Joins names with commas, or shows a faint ``placeholder`` if there are none."""
-    text = ", ".join(names)
-    return ((text, ""),) if text else ((placeholder, "faint"),)
-
-
 def labels_text(labels: Mapping[str, str]) -> str:
     """Returns ``a=b c=d`` sorted by key, as matched by the ``label=`` filter."""
     return " ".join(f"{key}={value}" for key, value in sorted(labels.items()))
-
-
-def stack_name(name: str, stack: str, inside: bool) -> Line:
-    """Formats the name of a stack's object, such as ``shop_api``.
-
-    ``inside`` means that the list shows only that stack. The prefix ``shop_`` is then dimmed.
-    """
-    prefix = f"{stack}_"
-    if inside and stack and name.startswith(prefix):
-        return ((prefix, "muted"), (name[len(prefix) :], ""))
-    return ((name, ""),)
-
-
-__all__ = [
-    "age_cell",
-    "age_column",
-    "count_cell",
-    "count_column",
-    "image_column",
-    "labels_column",
-    "labels_text",
-    "muted",
-    "names_cell",
-    "node_cell",
-    "node_column",
-    "stack_name",
-    "state_column",
-    "state_sort",
-    "text_column",
-]

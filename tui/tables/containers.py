@@ -4,28 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from backends.model import Changes, Container, Key, Kind, LinkState, Snapshot, Value
+from backends.model import Changes, Container, Key, Kind, Snapshot, Value
 from backends.redaction import redacted_text
 from backends.state.projects import projects
 from backends.state.relations import relations
 from backends.state.severity import severity
 from tui.details.container import container_name, container_pane, container_state_line, container_status, is_past
+from tui.details.machines.access import is_stale
 from tui.locations import Location
 from tui.render import RenderContext
-from tui.tables.cells import (
-    age_column,
-    image_column,
-    labels_text,
-    muted,
-    node_column,
-    state_column,
-    text_column,
-)
+from tui.tables.cells import age_column, image_column, labels_text, name_column, node_column, state_column, text_column
 from tui.tables.load import load_measures, metric_columns
 from tui.tables.spec import Column, Record, TableSpec
 from tui.tables.unconnected import coverage_note, unconnected_rows
 from tui.text.ago import age, stamp
-from tui.text.span import Line
+from tui.text.span import Line, muted
 from tui.text.symbols import sym
 
 
@@ -85,9 +78,7 @@ def _in_scope(container: Container, snapshot: Snapshot, location: Location) -> b
         return container.service_id == scope.id
     if scope.kind is Kind.STACK:
         return container.stack == scope.id
-    if scope.kind is Kind.PROJECT:
-        return container in _containers(snapshot, location)
-    return any(c.id == container.id for c in relations(snapshot).users(scope).containers)
+    return any(c.id == container.id for c in _containers(snapshot, location))
 
 
 def _row(snapshot: Snapshot, location: Location, key: Key) -> ContainerRow | None:
@@ -140,16 +131,14 @@ def _status(row: ContainerRow, ctx: RenderContext) -> str:
 
 
 def _state(row: ContainerRow, ctx: RenderContext) -> Line:
-    link = ctx.snapshot.links.get(row.container.node_id)
-    if link is not None and link.state not in (LinkState.LIVE, LinkState.CONNECTING):
+    if is_stale(row.container.node_id, ctx):
+        link = ctx.snapshot.links[row.container.node_id]
         return ((f"{sym('unknown')} {age(link.fresh or link.since, ctx.now)} ago", "muted"),)
     return container_state_line(row.container, ctx)
 
 
 def _style(row: ContainerRow, ctx: RenderContext) -> str:
-    link = ctx.snapshot.links.get(row.container.node_id)
-    stale = link is not None and link.state not in (LinkState.LIVE, LinkState.CONNECTING)
-    return "faint" if stale or is_past(row.container, ctx.snapshot) else ""
+    return "faint" if is_stale(row.container.node_id, ctx) or is_past(row.container, ctx.snapshot) else ""
 
 
 def _addresses(row: ContainerRow, ctx: RenderContext) -> str:
@@ -196,7 +185,7 @@ def _record(row: ContainerRow, ctx: RenderContext) -> Record:
 
 
 _COLUMNS: tuple[Column[ContainerRow], ...] = (
-    Column("name", "NAME", 24, _name, lambda r, ctx: r.name, truncate="m", keep=True, sort_key="N", narrow=18),
+    name_column("name", "NAME", 24, _name, lambda r, ctx: r.name, narrow=18),
     node_column(10, lambda r: r.container.node_id),
     state_column(16, _state, _status, narrow=14),
     *metric_columns(lambda r: r.key, shown=4),

@@ -9,7 +9,7 @@ from backends.model import Kind
 from backends.state.wording import listing
 from tui.details.sheet import Sheet, one_row
 from tui.render import Detail, RenderContext
-from tui.tables.cells import text_column
+from tui.tables.cells import count_column, name_column
 from tui.tables.spec import Column, TableSpec
 from tui.text.ago import plural, size
 from tui.text.fit import wrap
@@ -31,27 +31,21 @@ _PARTS = (
 )
 
 
-def _number(count: int) -> str:
-    """Formats bytes as GiB, or a dot for zero."""
-    return f"{count / _GIB:,.1f}" if count else "·"
-
-
 def _amount(id: str, title: str, width: int, of: Callable[[DiskUse], int], drop: int = 99) -> Column[DiskUse]:
-    return Column(
-        id,
-        title,
-        width,
-        lambda r, ctx: _number(of(r)),
-        lambda r, ctx: of(r),
-        align="r",
-        keep=drop == 99,
-        drop_order=drop,
-        descending=True,
-    )
+    """Returns a column that shows bytes as GiB, or a dot for zero."""
+
+    def cell(use: DiskUse, _: RenderContext) -> str:
+        return f"{of(use) / _GIB:,.1f}" if of(use) else "·"
+
+    return count_column(id, title, width, lambda r, ctx: of(r), cell, keep=drop == 99, drop_order=drop)
 
 
 def _used_fraction(use: DiskUse) -> float:
     return use.disk[0] / use.disk[1] if use.disk and use.disk[1] else 0.0
+
+
+def _fullest_first(use: DiskUse, _: RenderContext) -> tuple[float, int]:
+    return -_used_fraction(use), -use.total
 
 
 def _gauge(use: DiskUse, cells: int) -> Line:
@@ -77,26 +71,20 @@ def _detail(use: DiskUse, ctx: RenderContext, cells: int) -> Detail:
     if count:
         sheet.gap()
         sheet.text(f"{plural(count, 'unused volume')} ({size(amount)}) {'is' if count == 1 else 'are'} not pruned: ")
-        sheet.text(("check the contents before removing a volume.", "muted"))
+        sheet.note("check the contents before removing a volume.")
     largest = [(item.what, size(item.size), item.used_by or "none") for item in use.largest[:12]]
     sheet.grid(("Largest", "size", "used by"), largest, "lrl", "m")
-    retained = [item for item in use.largest if item.keep_reason]
+    retained = [(item.what, item.keep_reason) for item in use.largest if item.keep_reason]
     if retained:
-        sheet.grid(
-            ("Unused, but not pruned", "reason"), [(item.what, item.keep_reason) for item in retained[:6]], cuts="m"
-        )
+        sheet.grid(("Unused, but not pruned", "reason"), retained[:6], cuts="m")
     sheet.gap()
-    sheet.text(
-        ("Shared layers are counted once; removing an image frees only the layers that no other image uses.", "muted")
-    )
-    command = "docker system df -v"
-    sheet.command(command)
+    sheet.note("Shared layers are counted once; removing an image frees only the layers that no other image uses.")
     compact = (
         one_row("docker", f"{size(use.total)}{f'; disk: {_used(use)} GiB used' if use.disk else ''}", cells=cells),
         one_row("prunable", f"{size(use.frees)}; volumes are not pruned", cells=cells),
         *(one_row("", f"{amount:>8}  {label}", cells=cells) for label, amount, _ in rows),
     )
-    return Detail(use.node, sheet.lines, compact, command)
+    return sheet.detail(use.node, compact, "docker system df -v")
 
 
 def _footer(uses: Sequence[DiskUse], cells: int) -> list[Line]:
@@ -125,14 +113,7 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
     size of the node's disk are omitted.
     """
     disk_columns: tuple[Column[DiskUse], ...] = (
-        Column(
-            "disk",
-            "DISK",
-            13,
-            lambda r, ctx: _gauge(r, 13),
-            lambda r, ctx: (-_used_fraction(r), -r.total),
-            drop_order=2,
-        ),
+        Column("disk", "DISK", 13, lambda r, ctx: _gauge(r, 13), _fullest_first, drop_order=2),
         Column("used", "USED", 12, lambda r, ctx: _used(r), lambda r, ctx: -_used_fraction(r), align="r", drop_order=3),
     )
     return TableSpec(
@@ -142,7 +123,7 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
         rows=lambda _, __: [one for one in uses() or () if not one.problem],
         affected=lambda _, __, ___: (),
         columns=(
-            text_column("name", "NODE", 12, lambda r, ctx: r.node, truncate="m", keep=True, sort_key="N"),
+            name_column("name", "NODE", 12, lambda r, ctx: r.node),
             *(disk_columns if disks else ()),
             _amount("images", "IMAGES", 7, lambda r: r.images),
             _amount("containers", "CONTAINERS", 10, lambda r: r.containers, 1),

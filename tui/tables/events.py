@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from typing import Unpack
 
 from backends.api import EventLog, Json
 from backends.model import Changes, Event, EventSource, Key, Kind, Snapshot, Value
 from backends.quoting import command_line
-from tui.details.events import event_action, event_key, event_node, event_object, event_time, format_clock_skew
-from tui.details.sheet import Sheet, one_row
+from tui.details.events import event_action, event_key, event_node, event_object, format_clock_skew
+from tui.details.sheet import Sheet, one_row, pairs
 from tui.locations import Location
 from tui.render import Detail, RenderContext
-from tui.tables.cells import muted, text_column
+from tui.tables.cells import ColumnOptions, text_column, time_column
 from tui.tables.spec import Column, Record, TableSpec
 from tui.text.ago import clock, stamp
-from tui.text.span import Line, line, plain
+from tui.text.span import Line, line, muted, plain
 from tui.text.symbols import sym
 
 #: Maximum number of events listed.
@@ -103,23 +104,18 @@ class _EventRows:
         sheet.fact(event.type or "object", event.name or event.id)
         sheet.fact("id", event.id if event.id != event.name else "")
         sheet.fact("source", _SOURCES[event.source])
-        if event.text:
-            sheet.head("Message")
-            sheet.verbatim(event.text, "err" if event.severity == "err" else "")
+        sheet.quote("Message", event.text, "err" if event.severity == "err" else "")
         self._related_events(sheet, row)
         attributes = {key: value for key, value in event.attributes.items() if value}
-        if attributes:
-            sheet.head("Attributes")
-            sheet.pairs("", attributes)
+        sheet.section("Attributes", *pairs(attributes), hang=2)
         command = command_line("docker events --since", round(event.time - 5), "--until", round(event.time + 5))
-        sheet.command(command)
         compact = (
             one_row("action", event_action(event), f"   {event.text}", cells=cells),
             one_row("object", f"{event.type} {event.name or event.id}", cells=cells),
             one_row("node", event_node(event, ctx.snapshot), cells=cells),
             one_row("source", _SOURCES[event.source], cells=cells),
         )
-        return Detail(f"{event_object(event)} {event.action.partition(':')[0]}".strip(), sheet.lines, compact, command)
+        return sheet.detail(f"{event_object(event)} {event.action.partition(':')[0]}".strip(), compact, command)
 
     def _related_events(self, sheet: Sheet, row: EventRow) -> None:
         subject = _group_name(row.event)
@@ -179,8 +175,21 @@ def _precise_time(time: float, ctx: RenderContext) -> Line:
     return line(clock(time, ctx.now), f".{int(time * 1000) % 1000:03d}")
 
 
-def _dash(row: EventRow, cells: int, cell: Line) -> Line:
-    return ((sym("gap") * cells, "warn"),) if row.is_mark else cell
+def _column(
+    id: str, width: int, text: Callable[[Event, Snapshot], str], tone: str, **options: Unpack[ColumnOptions]
+) -> Column[EventRow]:
+    """Returns a text column that shows dashes in the rows that mark a gap or reconnect."""
+
+    def cell(row: EventRow, ctx: RenderContext) -> Line:
+        return ((sym("gap") * width, "warn"),) if row.is_mark else ((text(row.event, ctx.snapshot), tone),)
+
+    return Column(id, id.upper(), width, cell, lambda r, ctx: text(r.event, ctx.snapshot), **options)
+
+
+def _time(row: EventRow, ctx: RenderContext) -> Line:
+    """Formats an event's local time with milliseconds, or its date if it is not from today."""
+    text = clock(row.event.at, ctx.now)
+    return line((text, "muted"), (f".{int(row.event.at * 1000) % 1000:03d}" if text[2] == ":" else "", "faint"))
 
 
 def _action(row: EventRow, ctx: RenderContext) -> Line:
@@ -196,10 +205,6 @@ def _what(row: EventRow, ctx: RenderContext) -> Line:
     if not row.is_mark:
         return line(row.event.text)
     return line((row.event.text, "warn"), (f" {sym('gap') * 12}", "warn"))
-
-
-def _footer(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]:
-    return ((("* detected by polling: engines send no event for it", "faint"),),)
 
 
 def _record(row: EventRow, ctx: RenderContext) -> Record:
@@ -228,51 +233,15 @@ def events_table(log: EventLog) -> TableSpec[EventRow]:
     return TableSpec(
         id="events",
         title="Events",
-        kind=None,
         rows=rows.all,
         row=rows.row_for,
         subject=lambda r: event_key(r.event),
         affected=rows.affected,
         columns=(
-            Column(
-                "time",
-                "TIME",
-                12,
-                lambda r, ctx: event_time(r.event, ctx, fine=True),
-                lambda r, ctx: (r.event.at, r.number),
-                keep=True,
-                sort_key="B",
-                descending=True,
-            ),
-            Column(
-                "node",
-                "NODE",
-                9,
-                lambda r, ctx: _dash(r, 9, muted(event_node(r.event, ctx.snapshot))),
-                lambda r, ctx: event_node(r.event, ctx.snapshot),
-                truncate="m",
-                drop_order=2,
-                sort_key="O",
-            ),
-            Column(
-                "type",
-                "TYPE",
-                10,
-                lambda r, ctx: _dash(r, 10, muted(r.event.type)),
-                lambda r, ctx: r.event.type,
-                drop_order=1,
-                sort_key="Y",
-            ),
-            Column(
-                "object",
-                "OBJECT",
-                19,
-                lambda r, ctx: _dash(r, 19, line(event_object(r.event))),
-                lambda r, ctx: event_object(r.event),
-                truncate="m",
-                keep=True,
-                sort_key="N",
-            ),
+            time_column("time", "TIME", _time, lambda r, ctx: (r.event.at, r.number)),
+            _column("node", 9, event_node, "muted", truncate="m", drop_order=2, sort_key="O"),
+            _column("type", 10, lambda event, _: event.type, "muted", drop_order=1, sort_key="Y"),
+            _column("object", 19, lambda event, _: event_object(event), "", truncate="m", keep=True, sort_key="N"),
             Column(
                 "action", "ACTION", 14, _action, lambda r, ctx: plain(event_action(r.event)), keep=True, sort_key="C"
             ),
@@ -302,7 +271,7 @@ def events_table(log: EventLog) -> TableSpec[EventRow]:
         fault=lambda r, ctx: r.event.severity in ("err", "warn") or r.is_mark,
         record=_record,
         detail=rows.detail,
-        footer=_footer,
+        footer=lambda *_: [line(("* detected by polling: engines send no event for it", "faint"))],
         empty=("No events since dnet-tui started.", "docker events --since shows earlier ones."),
         shows_ages=False,
     )

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 from backends.model import Key, Kind
 from tui.details.sheet import Sheet, one_row
 from tui.render import Detail, RenderContext
-from tui.tables.cells import muted, text_column
-from tui.tables.spec import Column, TableSpec
+from tui.tables.cells import count_column, name_column, text_column, time_column
+from tui.tables.spec import TableSpec
 from tui.text.ago import clock, size
-from tui.text.span import Line, line
+from tui.text.span import Line, line, muted
 
 if TYPE_CHECKING:
     # Imported on first use, to keep startup fast.
@@ -43,34 +43,36 @@ def _size(entry: Entry) -> str:
     return size(entry.size) if entry.is_file else _KINDS.get(stat.S_IFMT(entry.mode), "device")
 
 
+def _mode(entry: Entry, _: RenderContext) -> str:
+    return f"{stat.S_IMODE(entry.mode):04o}" if entry.owner else ""
+
+
+def _modified(entry: Entry, ctx: RenderContext) -> Line:
+    return muted(clock(entry.changed or None, ctx.now))
+
+
 def _detail(entry: Entry, ctx: RenderContext, cells: int, content: FileContent | str | None) -> Detail:
     if entry.name == "..":
-        return Detail("..", muted_lines("Parent directory."))
+        return Detail("..", (muted("Parent directory."),))
     sheet = Sheet(ctx, cells)
     about = f"{entry.owner}, {stat.S_IMODE(entry.mode):04o}"
     sheet.fact("owner", about)
     sheet.fact("size", _size(entry))
     sheet.fact("modified", clock(entry.changed, ctx.now))
+    text: list[Line] = []
     if isinstance(content, str):
         sheet.gap()
         sheet.verbatim(content, "muted")
+    elif content is not None and not content.is_text:
+        sheet.gap()
+        sheet.note("Not a text file.")
     elif content is not None:
-        if not content.is_text:
-            sheet.gap()
-            sheet.text(("Not a text file.", "muted"))
-        else:
-            sheet.head("Text", "" if content.is_complete else f"first {size(len(content.data))}")
-            rows = content.data.decode("utf-8", "replace").splitlines()
-            wide = len(str(len(rows)))
-            sheet.rows += [line((f"{number:>{wide}}  ", "faint"), row) for number, row in enumerate(rows, 1)]
-    compact = (one_row("file", f"{about}   {_size(entry)}   {clock(entry.changed, ctx.now)}", cells=cells),)
-    text = tuple(sheet.rows[next((at for at, row in enumerate(sheet.rows) if row and row[0][0] == "Text"), 99) + 1 :])
-    return Detail(entry.name, sheet.lines, (*compact, *text))
-
-
-def muted_lines(text: str) -> tuple[Line, ...]:
-    """Returns ``text`` as a single dimmed line."""
-    return (((text, "muted"),),)
+        sheet.head("Text", "" if content.is_complete else f"first {size(len(content.data))}")
+        rows = content.data.decode("utf-8", "replace").splitlines()
+        wide = len(str(len(rows)))
+        text = [line((f"{number:>{wide}}  ", "faint"), row) for number, row in enumerate(rows, 1)]
+    facts = one_row("file", f"{about}   {_size(entry)}   {clock(entry.changed, ctx.now)}", cells=cells)
+    return Detail(entry.name, (*sheet.rows, *text), (facts, *text))
 
 
 def files_table(
@@ -85,39 +87,16 @@ def files_table(
     return TableSpec(
         id="files",
         title="Files",
-        kind=None,
         rows=lambda _, __: entries(),
         key=lambda e: file_key(e.name),
         subject=lambda _: None,
         affected=lambda _, __, ___: (),
         columns=(
-            Column("name", "NAME", 0, _name, _order, truncate="m", keep=True, sort_key="N"),
-            Column(
-                "size",
-                "SIZE",
-                9,
-                lambda e, ctx: muted(_size(e)),
-                lambda e, ctx: e.size,
-                "r",
-                sort_key="Z",
-                descending=True,
-            ),
+            name_column("name", "NAME", 0, _name, _order),
+            count_column("size", "SIZE", 9, lambda e, ctx: e.size, lambda e, ctx: muted(_size(e)), sort_key="Z"),
             text_column("owner", "OWNER", 10, lambda e, ctx: e.owner, "muted", drop_order=1, sort_key="O"),
-            text_column(
-                "mode",
-                "MODE",
-                4,
-                lambda e, ctx: f"{stat.S_IMODE(e.mode):04o}" if e.owner else "",
-                "muted",
-                drop_order=2,
-            ),
-            Column(
-                *("changed", "MODIFIED", 12, lambda e, ctx: muted(clock(e.changed, ctx.now) if e.changed else "")),
-                lambda e, ctx: e.changed,
-                drop_order=3,
-                sort_key="B",
-                descending=True,
-            ),
+            text_column("mode", "MODE", 4, _mode, "muted", drop_order=2),
+            time_column("changed", "MODIFIED", _modified, lambda e, ctx: e.changed, keep=False, drop_order=3),
         ),
         order=("name",),
         filters={"name": lambda e, ctx: e.name, "owner": lambda e, ctx: e.owner},

@@ -7,19 +7,20 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from backends.model import Changes, Key, Kind, Service, Snapshot, Value
+from backends.model import Changes, Key, Kind, Snapshot, Value
 from backends.state.findings import Finding, findings
 from tui.details.container import container_detail
 from tui.details.network.network import network_detail
 from tui.details.node import node_detail
 from tui.details.service import service_detail
+from tui.details.sheet import Sheet, hanging_rows, spaced
 from tui.locations import Location
 from tui.render import Detail, RenderContext
 from tui.tables.interest import MAX_SERVICES, services_without_tasks_read
 from tui.tables.spec import Column, TableSpec
 from tui.text.ago import clock
-from tui.text.fit import wrap, wrap_line
-from tui.text.span import Line, Span
+from tui.text.fit import wrapped
+from tui.text.span import Line
 from tui.text.symbols import health_state
 
 #: Minimum width of WHAT in a narrow pane, where it takes priority over SINCE and KIND.
@@ -50,10 +51,6 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Itera
     return None if changes.keys or changes.links or changes.kinds else ()
 
 
-def _what(row: FindingRow, ctx: RenderContext) -> Line:
-    return ((row.finding.message, ""),)
-
-
 def _since(row: FindingRow, ctx: RenderContext) -> Line:
     """Formats when a detected problem began, such as ``since 14:32``. Older problems show a date or a year."""
     when = clock(row.finding.since, ctx.now)
@@ -64,29 +61,20 @@ def _since(row: FindingRow, ctx: RenderContext) -> Line:
 def _under(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
     """Returns the lines shown below a problem on the Overview page: the full error and suggested actions."""
     f = row.finding
-    rows: list[Line] = []
-    if f.error:
-        style = "err" if f.severity == "err" else "warn"
-        for index, part in enumerate(wrap(f.error, max(cells - 9, 20))):
-            rows.append((("error    " if index == 0 else " " * 9, style), (part, "")))
+    cells = max(cells, 29)
+    rows = hanging_rows(("error    ", "err" if f.severity == "err" else "warn"), f.error, cells)
     if (f.severity == "err" and f.suggestions != ("open",)) or "rollback" in f.suggestions:
-        rows += _labelled("try", suggestion_line(f, ctx), cells)
+        sheet = Sheet(ctx, cells, label=9)
+        sheet.fact("try", suggestion_line(f, ctx))
+        rows += sheet.rows
     return rows
 
 
 def _expanded(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
     """Renders the expanded row of a problem: its error message, and the key for a rollback if one is suggested."""
     f = row.finding
-    rows: list[Line] = [((part, ""),) for part in wrap(f.error, max(cells, 20))]
+    rows = wrapped(f.error, max(cells, 20))
     return [*rows, suggestion_line(f, ctx)] if "rollback" in f.suggestions else rows
-
-
-def _labelled(label: str, row: Line, cells: int) -> list[Line]:
-    return [
-        ((f"{label if index == 0 else '':<9}", "muted"), *part)
-        for index, part in enumerate(wrap_line(row, max(cells - 9, 20)))
-        if row
-    ]
 
 
 def suggestion_line(finding: Finding, ctx: RenderContext) -> Line:
@@ -100,17 +88,13 @@ def suggestion_line(finding: Finding, ctx: RenderContext) -> Line:
         "doctor": ("enter", "evidence and fix"),
         "rollback": ("^l", finding.hint),
     }
-    out: list[Span] = []
-    for key, label in (keys[name] for name in finding.suggestions if name in keys):
-        out += [("   " if out else "", ""), (ctx.hint(key), "strong bold"), (f" {label}", "muted")]
-    return tuple(out)
+    return spaced(*(ctx.key_hint(*keys[name]) for name in finding.suggestions if name in keys))
 
 
 def _detail(row: FindingRow, ctx: RenderContext, cells: int) -> Detail:
     snapshot, key = ctx.snapshot, row.finding.key
-    service: Service | None = snapshot.services.get(key.id)
-    if service is not None:
-        return service_detail(service, ctx, cells)
+    if key.id in snapshot.services:
+        return service_detail(snapshot.services[key.id], ctx, cells)
     if key.id in snapshot.nodes:
         return node_detail(snapshot.nodes[key.id], ctx, cells)
     if key.id in snapshot.networks:
@@ -118,7 +102,7 @@ def _detail(row: FindingRow, ctx: RenderContext, cells: int) -> Detail:
     if key.id in snapshot.containers:
         return container_detail(snapshot.containers[key.id], ctx, cells)
     f = row.finding
-    return Detail(f.name, tuple(((part, ""),) for part in wrap(f"{f.message}\n{f.error}".strip(), max(cells, 20))))
+    return Detail(f.name, tuple(wrapped(f"{f.message}\n{f.error}".strip(), max(cells, 20))))
 
 
 def _empty_text(ctx: RenderContext) -> tuple[str, str] | None:
@@ -146,22 +130,14 @@ def _empty_text(ctx: RenderContext) -> tuple[str, str] | None:
 FINDINGS: TableSpec[FindingRow] = TableSpec(
     id="overview",
     title="Needs attention",
-    kind=None,
     rows=_rows,
     subject=lambda r: r.finding.key,
     affected=_affected,
     columns=(
-        Column(
-            "state",
-            "",
-            11,
-            lambda r, ctx: health_state(r.finding.state),
-            lambda r, ctx: r.position,
-            keep=True,
-        ),
+        Column("state", "", 11, lambda r, ctx: health_state(r.finding.state), lambda r, ctx: r.position, keep=True),
         Column("kind", "", 9, lambda r, ctx: ((r.finding.kind.value, "muted"),), drop_order=1),
         Column("name", "", 17, lambda r, ctx: ((r.finding.name, "bold"),), truncate="m", keep=True),
-        Column("what", "", 0, _what, truncate="w", keep=True, narrow=_WHAT, wraps=True),
+        Column("what", "", 0, lambda r, ctx: r.finding.message, truncate="w", keep=True, narrow=_WHAT, wraps=True),
         Column("since", "", 12, _since, align="r", drop_order=2),
     ),
     order=("state",),

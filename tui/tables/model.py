@@ -151,10 +151,8 @@ class TableModel(Generic[R]):
         if ctx is None:
             return False
         rank = self._rank
-        if self.predicate is None and not self.faults:
-            ranks = [rank(key, row, ctx) for key, row in self.rows.items()]
-        else:
-            ranks = [rank(key, row, ctx) for key, row in self.rows.items() if self._shows(row, ctx)]
+        unfiltered = self.predicate is None and not self.faults
+        ranks = [rank(key, row, ctx) for key, row in self.rows.items() if unfiltered or self._shows(row, ctx)]
         self.settled = True
         if hold:
             previous = self._rank_of

@@ -10,14 +10,22 @@ from backends.state.grouping import Memo
 from backends.state.health import node_health
 from tui.details.load import metric_line
 from tui.details.machines.access import access_line, access_text
-from tui.details.node import availability_line, node_detail, node_state_line, role_line, running_on, tasks_known
+from tui.details.node import (
+    availability_line,
+    node_detail,
+    node_order,
+    node_state_line,
+    role_line,
+    running_on,
+    tasks_known,
+)
 from tui.locations import Location
 from tui.render import RenderContext
-from tui.tables.cells import count_column, labels_text, muted, state_column, text_column
+from tui.tables.cells import count_column, labels_text, name_column, state_column, text_column
 from tui.tables.load import LOAD, load_measures, metric_columns
 from tui.tables.spec import Column, Record, TableSpec
 from tui.text.ago import size
-from tui.text.span import Line, plain
+from tui.text.span import Line, muted, plain
 
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
@@ -56,27 +64,17 @@ def _engine(node: Node, ctx: RenderContext) -> Line:
     return ((node.engine_version, "warn" if differs else ""),)
 
 
+def _task_count(node: Node, ctx: RenderContext) -> int:
+    return len(running_on(node.id, ctx.snapshot))
+
+
 def _tasks(node: Node, ctx: RenderContext) -> Line:
-    if not tasks_known(ctx.snapshot):
-        return ()
-    count = len(running_on(node.id, ctx.snapshot))
-    return ((str(count), "" if count else "muted"),)
+    count = _task_count(node, ctx)
+    return ((str(count), "" if count else "muted"),) if tasks_known(ctx.snapshot) else ()
 
 
-def _order(node: Node, ctx: RenderContext) -> tuple[int, str]:
-    return (0 if node.is_leader else 1 if node.role == "manager" else 2, node.name)
-
-
-def _fault(node: Node, ctx: RenderContext) -> bool:
-    return node_health(node).severity in ("err", "warn")
-
-
-def _cores(node: Node) -> str:
+def _cores(node: Node, ctx: RenderContext) -> str:
     return f"{node.nano_cpus / 1e9:g}" if node.nano_cpus else ""
-
-
-def _memory(node: Node) -> str:
-    return size(node.memory) if node.memory else ""
 
 
 def _disk_free(node: Node, ctx: RenderContext) -> Line:
@@ -99,10 +97,8 @@ def _platform(node: Node) -> str:
 
 def _record(n: Node, ctx: RenderContext) -> Record:
     """Returns a node's fields as a dict for JSON output."""
-    link = ctx.snapshot.links.get(n.id)
     own = n.id == ctx.snapshot.node_id
-    if own:
-        link = ctx.snapshot.link
+    link = ctx.snapshot.link if own else ctx.snapshot.links.get(n.id)
     return {
         "id": n.id,
         "name": n.name,
@@ -128,8 +124,8 @@ def _record(n: Node, ctx: RenderContext) -> Record:
 
 
 _COLUMNS: tuple[Column[Node], ...] = (
-    text_column("name", "NAME", 10, lambda r, ctx: r.name, truncate="m", keep=True, sort_key="N"),
-    Column("role", "ROLE", 8, lambda r, ctx: role_line(r), _order, keep=True, sort_key="O"),
+    name_column("name", "NAME", 10, lambda r, ctx: r.name),
+    Column("role", "ROLE", 8, lambda r, ctx: role_line(r), lambda r, ctx: node_order(r), keep=True, sort_key="O"),
     state_column(10, node_state_line, lambda r, ctx: node_health(r).state),
     Column(
         "availability",
@@ -140,16 +136,16 @@ _COLUMNS: tuple[Column[Node], ...] = (
         drop_order=4,
         sort_key="V",
     ),
-    count_column(
-        "tasks", "TASKS", 5, lambda r, ctx: len(running_on(r.id, ctx.snapshot)), _tasks, drop_order=3, sort_key="C"
-    ),
+    count_column("tasks", "TASKS", 5, _task_count, _tasks, drop_order=3, sort_key="C"),
     *metric_columns(lambda r: r.key, shown=2, drop_order=1, ids=("cpu-used", "memory-used", "net")),
     Column("disk", "FREE DISK", 11, _disk_free, _disk_left, align="r", drop_order=1, wide=True, group=LOAD),
     Column("engine", "ENGINE", 7, _engine, lambda r, ctx: r.engine_version, drop_order=2, sort_key="P"),
     text_column("address", "ADDRESS", 15, lambda r, ctx: r.address, "muted", drop_order=1, sort_key="I"),
     Column("reached", "ACCESS", 24, access_line, lambda r, ctx: plain(access_line(r, ctx)), keep=True),
-    count_column("cpu", "CORES", 5, lambda r, ctx: r.nano_cpus, lambda r, ctx: _cores(r), wide=True, sort_key="U"),
-    count_column("memory", "SIZE", 9, lambda r, ctx: r.memory, lambda r, ctx: _memory(r), wide=True, sort_key="Y"),
+    count_column("cpu", "CORES", 5, lambda r, ctx: r.nano_cpus, _cores, wide=True, sort_key="U"),
+    count_column(
+        "memory", "SIZE", 9, lambda r, ctx: r.memory, lambda r, _: size(r.memory or None), wide=True, sort_key="Y"
+    ),
     text_column("platform", "PLATFORM", 14, lambda r, ctx: _platform(r), "muted", wide=True),
     Column("labels", "LABELS", 24, lambda r, ctx: muted(labels_text(r.labels)), wide=True, sort_key="L"),
 )
@@ -179,7 +175,7 @@ NODES: TableSpec[Node] = TableSpec(
         "platform": lambda r, ctx: _platform(r),
         "id": lambda r, ctx: r.id,
     },
-    fault=_fault,
+    fault=lambda r, ctx: node_health(r).severity in ("err", "warn"),
     record=_record,
     cli_columns="id name role state availability engine address cpus+ os+ labels+ reached by",
     detail=node_detail,

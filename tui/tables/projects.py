@@ -7,7 +7,7 @@ from backends.state.projects import Project, projects
 from backends.state.severity import rank, severity
 from tui.details.project import project_detail, project_state_counts, project_state_line
 from tui.render import RenderContext
-from tui.tables.cells import age_column, count_column, text_column
+from tui.tables.cells import age_column, count_column, name_column
 from tui.tables.spec import Column, TableSpec
 from tui.text.span import Line
 
@@ -24,6 +24,10 @@ def _worst(project: Project, ctx: RenderContext) -> tuple[int, str]:
     return min((rank(word), word) for word in project_state_counts(project, ctx))
 
 
+def _networks(project: Project) -> list[str]:
+    return [attachment.network for container in project.containers for attachment in container.networks]
+
+
 def _created(project: Project) -> float | None:
     return min((one.created for one in project.containers if one.created is not None), default=None)
 
@@ -36,18 +40,11 @@ PROJECTS: TableSpec[Project] = TableSpec(
     rows=lambda s, p: projects(s).values(),
     depends=frozenset({Kind.CONTAINER}),
     columns=(
-        text_column("name", "NAME", 20, lambda r, ctx: r.name, truncate="m", keep=True, sort_key="N"),
+        name_column("name", "NAME", 20, lambda r, ctx: r.name),
         Column("state", "STATE", 28, project_state_line, _worst, keep=True, sort_key="S"),
         count_column("services", "SERVICES", 8, lambda r, ctx: len(r.services), drop_order=3, sort_key="C"),
         count_column("tasks", "CONTAINERS", 10, lambda r, ctx: len(r.containers), _running, keep=True, sort_key="O"),
-        count_column(
-            "networks",
-            "NETWORKS",
-            8,
-            lambda r, ctx: len({a.network for one in r.containers for a in one.networks}),
-            drop_order=2,
-            sort_key="W",
-        ),
+        count_column("networks", "NETWORKS", 8, lambda r, ctx: len(set(_networks(r))), drop_order=2, sort_key="W"),
         age_column("age", "AGE", 4, _created, drop_order=1, sort_key="B"),
     ),
     order=("name",),
@@ -55,7 +52,7 @@ PROJECTS: TableSpec[Project] = TableSpec(
         "name": lambda r, ctx: r.name,
         "state": lambda r, ctx: " ".join(project_state_counts(r, ctx)),
         "service": lambda r, ctx: " ".join(r.services),
-        "network": lambda r, ctx: " ".join(a.network for one in r.containers for a in one.networks),
+        "network": lambda r, ctx: " ".join(_networks(r)),
     },
     fault=_fault,
     detail=project_detail,

@@ -8,13 +8,14 @@ from typing import TYPE_CHECKING
 from backends.model import Changes, Key, Kind, Snapshot, Task, Value
 from backends.state.wording import short_image
 from tui.details.errors import error_text, fingerprint
+from tui.details.sheet import commas
 from tui.details.task import note, task_state, task_state_line
 from tui.locations import Location
 from tui.render import Detail, RenderContext
-from tui.tables.cells import age_cell, muted, node_column
+from tui.tables.cells import age_column, node_column
 from tui.tables.spec import Column, TableSpec
-from tui.text.fit import line_width, wrap
-from tui.text.span import Line
+from tui.text.fit import line_width, wrapped
+from tui.text.span import Line, muted
 from tui.text.symbols import state
 
 if TYPE_CHECKING:
@@ -50,11 +51,8 @@ class AttemptRow(Value, frozen=True, kw_only=True):
 
 def attempts(run: Rollout) -> list[AttemptRow]:
     """Returns the table rows of a rolling update: the tasks of each replica, oldest first."""
-    rows: list[AttemptRow] = []
     first_shown: dict[str, str] = {}
-    for replica in run.replicas:
-        rows += _replica_rows(replica, run, first_shown)
-    return rows
+    return [row for replica in run.replicas for row in _replica_rows(replica, run, first_shown)]
 
 
 def _replica_rows(replica: Replica, run: Rollout, first_shown: dict[str, str]) -> list[AttemptRow]:
@@ -107,11 +105,7 @@ def _group_repeats(tries: Sequence[Task]) -> list[list[Task]]:
 def _replica_of(row: AttemptRow, run: Rollout) -> Replica:
     from backends.rollouts.rollout import Replica
 
-    matching = (
-        replica
-        for replica in run.replicas
-        if replica.slot == row.slot and (replica.slot or replica.node_id == row.node_id)
-    )
+    matching = (one for one in run.replicas if one.slot == row.slot and (one.slot or one.node_id == row.node_id))
     return next(matching, Replica(row.slot, row.node_id, row.step, row.task))
 
 
@@ -119,15 +113,19 @@ def _under(row: AttemptRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
     """Returns the lines shown below a task's row: its full error, or what it is waiting for."""
     attempt_count = f"{row.repeats} attempts" if row.repeats > 1 else ""
     if row.error and row.same_error_as:
-        return (((", ".join(filter(None, ("same error as " + row.same_error_as, attempt_count))), "muted"),),)
+        return [muted(commas(f"same error as {row.same_error_as}", attempt_count))]
     if row.error:
         tone = "warn" if row.task.state == "pending" else "err"
-        rows: list[Line] = [((part, tone),) for part in wrap(row.error, cells)]
+        rows = wrapped(row.error, cells, tone)
         if attempt_count and line_width(rows[-1]) + len(attempt_count) + 3 <= cells:
             return [*rows[:-1], (*rows[-1], (f"   {attempt_count}", "muted"))]
         return [*rows, ((attempt_count, "muted"),)] if attempt_count else rows
     task_note = note(row.task, ctx) if row.number > 1 and row.step in ("retrying", "starting") else ""
-    return [((part, "muted"),) for part in wrap(task_note, cells)]
+    return wrapped(task_note, cells, "muted")
+
+
+def _slot(row: AttemptRow, ctx: RenderContext) -> str:
+    return str(row.slot or "-") if row.first else ""
 
 
 def _slot_sort(row: AttemptRow, ctx: RenderContext) -> tuple[float, str, float]:
@@ -164,15 +162,7 @@ def _image(row: AttemptRow, ctx: RenderContext) -> Line:
 
 
 _COLUMNS: tuple[Column[AttemptRow], ...] = (
-    Column(
-        "slot",
-        "SLOT",
-        4,
-        lambda r, ctx: (str(r.slot) if r.slot else "-") if r.first else "",
-        _slot_sort,
-        keep=True,
-        sort_key="N",
-    ),
+    Column("slot", "SLOT", 4, _slot, _slot_sort, keep=True, sort_key="N"),
     Column("step", "STEP", 11, _step, _step_sort, keep=True, sort_key="S"),
     node_column(12, lambda r: r.task.node_id, "none yet", narrow=10),
     Column("image", "IMAGE", 14, _image, lambda r, ctx: r.task.image, truncate="m", keep=True, sort_key="I", narrow=10),
@@ -184,9 +174,7 @@ _COLUMNS: tuple[Column[AttemptRow], ...] = (
         lambda r, ctx: task_state(r.task, ctx),
         keep=True,
     ),
-    Column(
-        "since", "FOR", 5, lambda r, ctx: age_cell(r.task.since, ctx), lambda r, ctx: -(r.task.since or 0.0), align="r"
-    ),
+    age_column("since", "FOR", 5, lambda r: r.task.since),
     Column("health", "HEALTH", 12, _health, drop_order=1),
 )
 

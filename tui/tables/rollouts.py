@@ -11,7 +11,7 @@ from backends.state.grouping import Memo
 from backends.state.wording import count_of
 from tui.locations import Location
 from tui.render import Detail, RenderContext
-from tui.tables.cells import age_cell, stack_name
+from tui.tables.cells import age_column, name_column
 from tui.tables.services import affected_services
 from tui.tables.spec import Column, TableSpec
 from tui.text.span import Line, line, plain
@@ -57,6 +57,10 @@ def _state(service: Service, ctx: RenderContext) -> Line:
     return phase_line(current_rollout(service, ctx))
 
 
+def _state_sort(service: Service, ctx: RenderContext) -> tuple[int, float]:
+    return _ORDER.index(str(current_rollout(service, ctx).phase)), -_last(service)
+
+
 def _change(service: Service, ctx: RenderContext) -> Line:
     from tui.details.rollout.rollout import change_line
 
@@ -98,27 +102,8 @@ ROLLOUTS: TableSpec[Service] = TableSpec(
     row=_row,
     affected=affected_services,
     columns=(
-        Column(
-            "name",
-            "SERVICE",
-            22,
-            lambda r, ctx: stack_name(r.name, r.stack, False),
-            lambda r, ctx: r.name,
-            truncate="m",
-            keep=True,
-            sort_key="N",
-            narrow=16,
-        ),
-        Column(
-            "state",
-            "STATE",
-            17,
-            _state,
-            lambda r, ctx: (_ORDER.index(str(current_rollout(r, ctx).phase)), -_last(r)),
-            keep=True,
-            sort_key="S",
-            narrow=14,
-        ),
+        name_column("name", "SERVICE", 22, lambda r, ctx: r.name, narrow=16),
+        Column("state", "STATE", 17, _state, _state_sort, keep=True, sort_key="S", narrow=14),
         Column(
             "progress",
             "PROGRESS",
@@ -131,16 +116,7 @@ ROLLOUTS: TableSpec[Service] = TableSpec(
         ),
         Column("failures", "FAILURES", 38, _failures, lambda r, ctx: -current_rollout(r, ctx).failures, wide=True),
         Column("change", "CHANGE", 0, _change, lambda r, ctx: r.image, drop_order=2),
-        Column(
-            "since",
-            "SINCE",
-            5,
-            lambda r, ctx: age_cell(_last(r), ctx),
-            lambda r, ctx: -_last(r),
-            align="r",
-            sort_key="B",
-            drop_order=3,
-        ),
+        age_column("since", "SINCE", 5, _last, sort_key="B", drop_order=3),
     ),
     order=("state",),
     filters={

@@ -5,18 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from backends.model import Changes, Key, Kind, Mode, Service, Snapshot, Value
-from backends.state.evaluation import services_health
 from backends.state.relations import relations
-from backends.state.service_health import ServiceHealth, service_health
 from backends.state.severity import severity
-from tui.details.service import service_detail
+from tui.details.service import health, service_detail
 from tui.locations import Location
 from tui.render import RenderContext
-from tui.tables.cells import age_column, image_column, labels_text, stack_name, state_column, text_column
+from tui.tables.cells import age_column, image_column, labels_text, name_column, state_column, text_column
 from tui.tables.load import load_measures, metric_columns
 from tui.tables.spec import Column, Record, TableSpec
 from tui.text.ago import stamp
-from tui.text.span import Line
+from tui.text.span import Line, line
 from tui.text.symbols import health_state
 
 #: Abbreviations of ``--mode`` values that fit the column.
@@ -80,15 +78,9 @@ def affected_services(snapshot: Snapshot, location: Location, changes: Changes) 
     return keys
 
 
-def health(service: Service, ctx: RenderContext) -> ServiceHealth:
-    """Returns a service's current health, cached until the service changes."""
-    cached = services_health(ctx.snapshot, ctx.now).get(service.id)
-    return cached or service_health(service, None, ctx.snapshot.nodes, ctx.now)
-
-
-def replicas_cell(service: Service, ctx: RenderContext) -> Line:
+def _replicas(row: ServiceRow, ctx: RenderContext) -> Line:
     """Formats a service's running and desired replicas, such as ``3/4``; highlighted if some are missing."""
-    h = health(service, ctx)
+    h = health(row.service, ctx)
     if h.state == "complete":
         return ((f"{h.wanted}/{h.wanted}", ""),)
     tone = severity(h.state)
@@ -96,21 +88,30 @@ def replicas_cell(service: Service, ctx: RenderContext) -> Line:
     return ((h.replicas, f"{tone} bold" if highlight else "muted" if h.state == "stopped" else ""),)
 
 
-def state_line(service: Service, ctx: RenderContext) -> Line:
+def _state(row: ServiceRow, ctx: RenderContext) -> Line:
     """Formats a service's state, with its progress during an update: ``◐ updating 3/8``."""
-    h = health(service, ctx)
+    h = health(row.service, ctx)
     return health_state(h.state, f"updating {h.updated}/{h.wanted}" if h.state == "updating" and h.wanted else "")
 
 
-def ports_cell(service: Service) -> Line:
+def _ports(row: ServiceRow, ctx: RenderContext) -> Line:
     """Formats a service's published ports, such as ``80 443``. Host-mode ports are followed by ``host``."""
     out: list[tuple[str, str]] = []
-    for port in sorted(service.ports, key=lambda p: (p.mode, p.published or p.target)):
+    for port in sorted(row.service.ports, key=lambda p: (p.mode, p.published or p.target)):
         text = str(port.published or "auto") + ("" if port.protocol == "tcp" else f"/{port.protocol}")
         out.append(((" " if out else "") + text, ""))
         if port.mode == "host":
             out.append((" host", "muted"))
     return tuple(out)
+
+
+def _lowest_port(row: ServiceRow, ctx: RenderContext) -> int:
+    return min((port.published or 65536 for port in row.service.ports), default=70000)
+
+
+def _name(row: ServiceRow, ctx: RenderContext) -> Line | str:
+    name, prefix = row.service.name, f"{row.service.stack}_"
+    return line((prefix, "muted"), name.removeprefix(prefix)) if row.in_stack and name.startswith(prefix) else name
 
 
 def _networks(row: ServiceRow, ctx: RenderContext) -> str:
@@ -158,41 +159,13 @@ def _record(row: ServiceRow, ctx: RenderContext) -> Record:
 
 
 _COLUMNS: tuple[Column[ServiceRow], ...] = (
-    Column(
-        "name",
-        "NAME",
-        22,
-        lambda r, ctx: stack_name(r.service.name, r.service.stack, r.in_stack),
-        lambda r, ctx: r.service.name,
-        truncate="m",
-        keep=True,
-        sort_key="N",
-        narrow=17,
-    ),
+    name_column("name", "NAME", 22, _name, lambda r, ctx: r.service.name, narrow=17),
     text_column("mode", "MODE", 6, lambda r, ctx: MODES[r.service.mode], "muted", drop_order=2, sort_key="O"),
-    Column(
-        "replicas",
-        "REPLICAS",
-        8,
-        lambda r, ctx: replicas_cell(r.service, ctx),
-        _missing,
-        align="r",
-        keep=True,
-        sort_key="C",
-    ),
-    state_column(14, lambda r, ctx: state_line(r.service, ctx), lambda r, ctx: health(r.service, ctx).state),
+    Column("replicas", "REPLICAS", 8, _replicas, _missing, align="r", keep=True, sort_key="C"),
+    state_column(14, _state, lambda r, ctx: health(r.service, ctx).state),
     *metric_columns(lambda r: r.key, shown=2, drop_order=0),
     image_column(24, lambda r: r.service.image, drop_order=6, narrow=17, sort_key="I"),
-    Column(
-        "ports",
-        "PORTS",
-        10,
-        lambda r, ctx: ports_cell(r.service),
-        lambda r, ctx: min((p.published or 65536 for p in r.service.ports), default=70000),
-        drop_order=5,
-        sort_key="P",
-        narrow=8,
-    ),
+    Column("ports", "PORTS", 10, _ports, _lowest_port, drop_order=5, sort_key="P", narrow=8),
     text_column("networks", "NETWORKS", 26, _networks, "muted", wide=True, sort_key="W"),
     age_column("updated", "UPDATED", 7, lambda r: r.service.updated, wide=True, sort_key="U"),
     text_column("stack", "STACK", 12, lambda r, ctx: r.service.stack, "muted", wide=True, sort_key="Z"),

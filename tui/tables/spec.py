@@ -26,6 +26,7 @@ R = TypeVar("R")
 Record = dict[str, "Json"]
 #: A sortable value: a string, a number, or a tuple of these.
 SortKey = str | float | int | tuple["SortKey", ...]
+Affected = Callable[[Snapshot, Location, Changes], Iterable[Key] | None]
 
 
 class Column(Struct, Generic[R], frozen=True):
@@ -65,13 +66,13 @@ class Column(Struct, Generic[R], frozen=True):
     """
 
 
-class TableSpec(Struct, Generic[R], frozen=True):
+class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
     """Definition of a table: its rows, columns, sort order, filters and detail pane. All callbacks must be pure."""
 
     id: str
     """ID of the view that shows the table, such as ``services``."""
     title: str
-    kind: Kind | None
+    kind: Kind | None = None
     """The kind of its rows, if they are snapshot objects; determines which actions apply."""
     rows: Callable[[Snapshot, Location], Iterable[R]]
     """Returns all rows in the location's scope, in any order."""
@@ -87,7 +88,7 @@ class TableSpec(Struct, Generic[R], frozen=True):
 
     If unset, any change rebuilds the whole table.
     """
-    affected: Callable[[Snapshot, Location, Changes], Iterable[Key] | None] | None = None
+    affected: Affected | None = None
     """Returns the keys of the rows affected by a change, or ``None`` for all. Default: the changed keys of ``kind``."""
     depends: frozenset[Kind] = frozenset()
     """Other kinds that rows are built from. A change to any of them rebuilds the table, unless ``affected`` limits the
@@ -151,3 +152,14 @@ class TableSpec(Struct, Generic[R], frozen=True):
     """Whether rows show ages, so that visible cells must be refreshed as time passes."""
     fixed_columns: bool = False
     """Whether column widths are fixed instead of fitted to the content, because the user configured them."""
+
+
+def affected_by(others: frozenset[Kind], kind: Kind | None = None) -> Affected:
+    """Returns a ``TableSpec.affected``: all rows if an object of ``others`` has changed, else the keys of ``kind``."""
+
+    def affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
+        if any(key.kind in others for key in changes.keys):
+            return None
+        return [key for key in changes.keys if key.kind is kind]
+
+    return affected

@@ -7,7 +7,7 @@ from backends.state.severity import rank, severity
 from tui.details.stack import stack_detail, stack_services, stack_state_counts, stack_state_line, stack_tasks
 from tui.locations import Location
 from tui.render import RenderContext
-from tui.tables.cells import age_column, count_column, text_column
+from tui.tables.cells import age_column, count_column, name_column, text_column
 from tui.tables.load import load_measures, metric_columns
 from tui.tables.spec import Column, Record, TableSpec
 from tui.text.ago import stamp
@@ -76,7 +76,7 @@ STACKS: TableSpec[Stack] = TableSpec(
     affected=_affected,
     depends=frozenset({Kind.SERVICE, Kind.TASK, Kind.NODE}),
     columns=(
-        text_column("name", "NAME", 20, lambda r, ctx: r.name, truncate="m", keep=True, sort_key="N"),
+        name_column("name", "NAME", 20, lambda r, ctx: r.name),
         Column("state", "STATE", 28, stack_state_line, _worst, keep=True, sort_key="S"),
         count_column(
             "services", "SERVICES", 8, lambda r, ctx: len(stack_services(r, ctx.snapshot)), drop_order=3, sort_key="C"

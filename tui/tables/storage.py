@@ -2,31 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable
 from typing import Any, TypeVar
 
-from backends.model import Changes, Config, Image, Key, Kind, Secret, Snapshot, Volume
+from msgspec.structs import replace
+
+from backends.model import Config, Image, Key, Kind, Secret, Snapshot, Volume
 from backends.state.relations import relations
+from tui.details.machines.access import is_stale
+from tui.details.objects import all_of
 from tui.details.storage import data_detail, image_detail, user_names, volume_detail
 from tui.locations import Location
 from tui.render import Detail, RenderContext
-from tui.tables.cells import (
-    age_column,
-    count_column,
-    labels_column,
-    labels_text,
-    muted,
-    names_cell,
-    node_column,
-    text_column,
-)
-from tui.tables.spec import Column, Record, TableSpec
-from tui.tables.unconnected import coverage_note, stale_style, unconnected_rows
+from tui.tables.cells import age_column, count_column, labels_column, labels_text, name_column, node_column, text_column
+from tui.tables.spec import Column, Record, TableSpec, affected_by
+from tui.tables.unconnected import coverage_note, unconnected_rows
 from tui.text.ago import size, stamp
 from tui.text.fit import image_line
+from tui.text.span import Line, muted
 
 _Any = Volume | Image | Config | Secret
-_S = TypeVar("_S", Config, Secret)
 _N = TypeVar("_N", Volume, Image)
 
 
@@ -37,15 +32,10 @@ def _users_column(width: int) -> Column[Any]:
         users = relations(ctx.snapshot).users(item.key)
         return len(users.services) + len(users.containers)
 
-    return Column(
-        "users",
-        "USED BY",
-        width,
-        lambda r, ctx: names_cell(user_names(r.key, ctx.snapshot), "none"),
-        count,
-        keep=True,
-        sort_key="U",
-    )
+    def cell(item: _Any, ctx: RenderContext) -> Line | str:
+        return ", ".join(user_names(item.key, ctx.snapshot)) or (("none", "faint"),)
+
+    return Column("users", "USED BY", width, cell, count, keep=True, sort_key="U")
 
 
 def _used(item: _Any, ctx: RenderContext) -> str:
@@ -108,23 +98,40 @@ def _swarm_record(item: Config | Secret, ctx: RenderContext) -> Record:
     }
 
 
-def _affected(kind: Kind, users: frozenset[Kind]) -> Callable[[Snapshot, Location, Changes], Iterable[Key] | None]:
-    """Returns a callback that picks the table rows to redraw when Docker objects change.
+def _table(
+    kind: Kind, users: frozenset[Kind], in_scope: Callable[[Any, Key, Snapshot], bool], columns: tuple[Column[Any], ...]
+) -> TableSpec[Any]:
+    """Builds what all four tables share. ``users`` are the kinds of objects that can use a row's object."""
 
-    It returns ``None`` (all rows) if one of the ``users`` kinds changed, such as a container for the volumes table.
-    """
+    def row(snapshot: Snapshot, location: Location, key: Key) -> Any:
+        item = all_of(snapshot, kind).get(key.id)
+        return item if item is None or not location.scope or in_scope(item, location.scope[-1], snapshot) else None
 
-    def affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
-        if any(key.kind in users for key in changes.keys):
-            return None
-        return [key for key in changes.keys if key.kind is kind]
+    return TableSpec(
+        id=f"{kind.value}s",
+        title=f"{kind.value.capitalize()}s",
+        kind=kind,
+        rows=lambda s, p: [item for item in all_of(s, kind).values() if not p.scope or in_scope(item, p.scope[-1], s)],
+        row=row,
+        affected=affected_by(users, kind),
+        depends=users,
+        columns=columns,
+        order=("name",),
+    )
 
-    return affected
+
+def _is_on_node(item: Volume | Image, scope: Key, snapshot: Snapshot) -> bool:
+    return scope == Key(Kind.NODE, item.node_id)
+
+
+def _belongs_to(item: Config | Secret, scope: Key, snapshot: Snapshot) -> bool:
+    if scope.kind is Kind.STACK:
+        return item.stack == scope.id
+    return any(service.key == scope for service in relations(snapshot).users(item.key).services)
 
 
 def _per_node_table(
     kind: Kind,
-    objects: Callable[[Snapshot], Mapping[str, _N]],
     columns: tuple[Column[_N], ...],
     filters: dict[str, Callable[[_N, RenderContext], str]],
     detail: Callable[[_N, RenderContext, int], Detail],
@@ -133,26 +140,8 @@ def _per_node_table(
     empty_hint: str,
 ) -> TableSpec[_N]:
     """Builds the table of volumes or images, which are local to each node."""
-    users = frozenset({Kind.SERVICE, Kind.CONTAINER})
-
-    def in_scope(item: _N | None, location: Location) -> bool:
-        scope = location.scope[-1] if location.scope else None
-        return item is not None and (scope is None or (scope.kind is Kind.NODE and item.node_id == scope.id))
-
-    def row(snapshot: Snapshot, location: Location, key: Key) -> _N | None:
-        item = objects(snapshot).get(key.id)
-        return item if in_scope(item, location) else None
-
-    return TableSpec(
-        id=f"{kind.value}s",
-        title=f"{kind.value.capitalize()}s",
-        kind=kind,
-        rows=lambda s, p: [item for item in objects(s).values() if in_scope(item, p)],
-        row=row,
-        affected=_affected(kind, users),
-        depends=users,
-        columns=columns,
-        order=("name",),
+    return replace(
+        _table(kind, frozenset({Kind.SERVICE, Kind.CONTAINER}), _is_on_node, columns),
         filters={
             **filters,
             "node": lambda r, ctx: ctx.snapshot.node_name(r.node_id),
@@ -162,7 +151,7 @@ def _per_node_table(
         record=record,
         cli_columns=column_spec,
         detail=detail,
-        style=lambda r, ctx: stale_style(r.node_id, ctx),
+        style=lambda r, ctx: "faint" if is_stale(r.node_id, ctx) else "",
         note=coverage_note,
         footer=lambda ctx, p, cells: unconnected_rows(ctx, p, kind, cells),
         empty=(f"No {kind.value}s on the connected nodes.", empty_hint),
@@ -172,9 +161,8 @@ def _per_node_table(
 
 VOLUMES: TableSpec[Volume] = _per_node_table(
     Kind.VOLUME,
-    lambda snapshot: snapshot.volumes,
     (
-        text_column("name", "NAME", 30, lambda r, ctx: r.name, truncate="m", keep=True, sort_key="N", narrow=24),
+        name_column("name", "NAME", 30, lambda r, ctx: r.name, narrow=24),
         node_column(10, lambda r: r.node_id),
         text_column("driver", "DRIVER", 8, lambda r, ctx: r.driver, "muted", drop_order=2, sort_key="I"),
         _users_column(26),
@@ -189,21 +177,15 @@ VOLUMES: TableSpec[Volume] = _per_node_table(
     "Create one with docker volume create; services create them automatically.",
 )
 
+
+def _image_name(image: Image, ctx: RenderContext) -> Line:
+    return image_line(image.name) if image.tags else muted(image.name)
+
+
 IMAGES: TableSpec[Image] = _per_node_table(
     Kind.IMAGE,
-    lambda snapshot: snapshot.images,
     (
-        Column(
-            "name",
-            "NAME",
-            30,
-            lambda r, ctx: image_line(r.name) if r.tags else muted(r.name),
-            lambda r, ctx: r.name,
-            truncate="l",
-            keep=True,
-            sort_key="N",
-            narrow=24,
-        ),
+        name_column("name", "NAME", 30, _image_name, lambda r, ctx: r.name, truncate="l", narrow=24),
         node_column(10, lambda r: r.node_id),
         count_column("size", "SIZE", 9, lambda r, ctx: r.size, lambda r, ctx: size(r.size), keep=True, sort_key="Z"),
         _users_column(24),
@@ -223,41 +205,20 @@ IMAGES: TableSpec[Image] = _per_node_table(
 )
 
 
-def _swarm_table(kind: Kind, objects: Callable[[Snapshot], Mapping[str, _S]]) -> TableSpec[_S]:
+_SWARM_COLUMNS: tuple[Column[Config | Secret], ...] = (
+    name_column("name", "NAME", 30, lambda r, ctx: r.name),
+    _users_column(30),
+    text_column("stack", "STACK", 12, lambda r, ctx: r.stack, "muted", drop_order=1, sort_key="Z"),
+    Column("id", "ID", 12, lambda r, ctx: muted(r.id[:12]), lambda r, ctx: r.id, wide=True),
+    labels_column(lambda r: r.labels),
+    age_column("age", "AGE", 4, lambda r: r.created, drop_order=2, sort_key="B"),
+)
+
+
+def _swarm_table(kind: Kind) -> TableSpec[Any]:
     """Builds the table of configs or secrets, which the managers store."""
-    users = frozenset({Kind.SERVICE})
-
-    def in_scope(item: _S | None, snapshot: Snapshot, location: Location) -> bool:
-        scope = location.scope[-1] if location.scope else None
-        if scope is None or item is None:
-            return item is not None
-        if scope.kind is Kind.STACK:
-            return item.stack == scope.id
-        return scope.kind is Kind.SERVICE and any(
-            service.key == scope for service in relations(snapshot).users(item.key).services
-        )
-
-    def row(snapshot: Snapshot, location: Location, key: Key) -> _S | None:
-        item = objects(snapshot).get(key.id)
-        return item if in_scope(item, snapshot, location) else None
-
-    return TableSpec(
-        id=f"{kind.value}s",
-        title=f"{kind.value.capitalize()}s",
-        kind=kind,
-        rows=lambda s, p: [item for item in objects(s).values() if in_scope(item, s, p)],
-        row=row,
-        affected=_affected(kind, users),
-        depends=users,
-        columns=(
-            text_column("name", "NAME", 30, lambda r, ctx: r.name, truncate="m", keep=True, sort_key="N"),
-            _users_column(30),
-            text_column("stack", "STACK", 12, lambda r, ctx: r.stack, "muted", drop_order=1, sort_key="Z"),
-            Column("id", "ID", 12, lambda r, ctx: muted(r.id[:12]), lambda r, ctx: r.id, wide=True),
-            labels_column(lambda r: r.labels),
-            age_column("age", "AGE", 4, lambda r: r.created, drop_order=2, sort_key="B"),
-        ),
-        order=("name",),
+    return replace(
+        _table(kind, frozenset({Kind.SERVICE}), _belongs_to, _SWARM_COLUMNS),
         filters={
             "name": lambda r, ctx: r.name,
             "stack": lambda r, ctx: r.stack,
@@ -273,5 +234,5 @@ def _swarm_table(kind: Kind, objects: Callable[[Snapshot], Mapping[str, _S]]) ->
     )
 
 
-CONFIGS: TableSpec[Config] = _swarm_table(Kind.CONFIG, lambda snapshot: snapshot.configs)
-SECRETS: TableSpec[Secret] = _swarm_table(Kind.SECRET, lambda snapshot: snapshot.secrets)
+CONFIGS: TableSpec[Config] = _swarm_table(Kind.CONFIG)
+SECRETS: TableSpec[Secret] = _swarm_table(Kind.SECRET)

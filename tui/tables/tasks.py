@@ -14,20 +14,12 @@ from tui.details.errors import error_text, fingerprint, state_time
 from tui.details.task import note, task_detail, task_state, task_state_line
 from tui.locations import Location
 from tui.render import RenderContext
-from tui.tables.cells import (
-    age_column,
-    image_column,
-    labels_text,
-    muted,
-    node_column,
-    state_column,
-    text_column,
-)
+from tui.tables.cells import age_column, image_column, labels_text, name_column, node_column, state_column, text_column
 from tui.tables.load import load_measures, metric_columns
 from tui.tables.spec import Column, Record, TableSpec
 from tui.text.ago import stamp
-from tui.text.fit import width, wrap
-from tui.text.span import Line
+from tui.text.fit import width, wrapped
+from tui.text.span import Line, muted
 
 #: Errors up to this length go in the ERROR column; longer ones get their own rows below.
 MAX_INLINE_ERROR = 23
@@ -125,21 +117,18 @@ def _rows(snapshot: Snapshot, location: Location) -> Iterable[TaskRow]:
     return [_make(task, snapshot) for task in _tasks(snapshot, location)]
 
 
+def _in_scope(task: Task, snapshot: Snapshot, location: Location) -> bool:
+    if not location.scope:
+        return True
+    scope = location.scope[-1]
+    if scope.kind in (Kind.SERVICE, Kind.NODE):
+        return scope.id in (task.service_id, task.node_id)
+    return any(t.id == task.id for t in _tasks(snapshot, location))
+
+
 def _row(snapshot: Snapshot, location: Location, key: Key) -> TaskRow | None:
     task = snapshot.tasks.get(key.id)
-    if task is None:
-        return None
-    scope = location.scope[-1] if location.scope else None
-    if scope is not None:
-        if scope.kind is Kind.SERVICE:
-            inside = task.service_id == scope.id
-        elif scope.kind is Kind.NODE:
-            inside = task.node_id == scope.id
-        else:
-            inside = any(t.id == task.id for t in _tasks(snapshot, location))
-        if not inside:
-            return None
-    return _make(task, snapshot)
+    return _make(task, snapshot) if task is not None and _in_scope(task, snapshot, location) else None
 
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
@@ -175,11 +164,19 @@ def _error_cell(row: TaskRow, ctx: RenderContext) -> Line:
 def _under(row: TaskRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
     """Returns the lines shown below a task's table row: why the task is not running, and its full error."""
     task_note = "" if row.past else note(row.task, ctx, row.same_error_as)
-    rows: list[Line] = [((part, "muted"),) for part in wrap(task_note, cells)]
+    rows = wrapped(task_note, cells, "muted")
     if row.error and not row.same_error_as and not (row.past and width(row.error) <= MAX_INLINE_ERROR):
         style = "muted" if row.past else "warn" if row.task.state == "pending" else "err"
-        rows += [((part, style),) for part in wrap(row.error, cells)]
+        rows += wrapped(row.error, cells, style)
     return rows
+
+
+def _container(row: TaskRow, ctx: RenderContext) -> Line:
+    return muted(row.task.container_id[:12] or "-")
+
+
+def _exit(row: TaskRow, ctx: RenderContext) -> str:
+    return str(row.task.exit_code) if row.task.exit_code is not None and row.task.is_over else ""
 
 
 def _slot(row: TaskRow, ctx: RenderContext) -> str:
@@ -269,26 +266,12 @@ _SHARED: tuple[Column[TaskRow], ...] = (
     node_column(10, lambda r: r.task.node_id, "none yet"),
     text_column("desired", "DESIRED", 9, lambda r, ctx: r.task.desired_state, "muted", drop_order=1, sort_key="W"),
     age_column("since", "SINCE", 6, lambda r: r.task.since, drop_order=4, sort_key="B"),
-    Column(
-        "container",
-        "CONTAINER",
-        13,
-        lambda r, ctx: muted(r.task.container_id[:12] or "-"),
-        lambda r, ctx: r.task.container_id,
-        drop_order=2,
-        sort_key="C",
-    ),
+    Column("container", "CONTAINER", 13, _container, lambda r, ctx: r.task.container_id, drop_order=2, sort_key="C"),
     *metric_columns(lambda r: r.key, shown=2, drop_order=0),
     image_column(24, lambda r: r.task.image, wide=True),
     text_column("addresses", "ADDRESSES", 20, _addresses, "muted", wide=True),
     Column(
-        "exit",
-        "EXIT",
-        4,
-        lambda r, ctx: "" if r.task.exit_code is None or not r.task.is_over else str(r.task.exit_code),
-        lambda r, ctx: -1 if r.task.exit_code is None else r.task.exit_code,
-        align="r",
-        wide=True,
+        "exit", "EXIT", 4, _exit, lambda r, ctx: -1 if r.task.exit_code is None else r.task.exit_code, "r", wide=True
     ),
     Column("error", "ERROR", 0, _error_cell, keep=True),
 )
@@ -302,10 +285,7 @@ TASKS: TableSpec[TaskRow] = TableSpec(
     row=_row,
     affected=_affected,
     depends=frozenset({Kind.SERVICE, Kind.NODE}),
-    columns=(
-        Column("task", "TASK", 22, lambda r, ctx: r.name, _name_sort, truncate="m", keep=True, sort_key="N", narrow=18),
-        *_SHARED,
-    ),
+    columns=(name_column("task", "TASK", 22, lambda r, ctx: r.name, _name_sort, narrow=18), *_SHARED),
     order=("task", "since"),
     group=_group,
     extra_lines=_under,

@@ -10,11 +10,12 @@ from backends.model import Container, Key, Kind, LinkState, Snapshot, Task
 from backends.model.load import ID_LENGTH, NEAR_LIMIT, NodeLoad
 from backends.state.load import load_of, monitored_nodes
 from backends.state.relations import relations
+from tui.details.container import container_pane
 from tui.details.load import metric_line, percent, sampling_summary
 from tui.details.task import task_detail
 from tui.locations import Location
 from tui.render import Detail, RenderContext
-from tui.tables.cells import node_column, text_column
+from tui.tables.cells import name_column, node_column
 from tui.tables.containers import CONTAINERS, ContainerRow
 from tui.tables.load import LOAD
 from tui.tables.spec import Column, Record
@@ -58,8 +59,7 @@ def _rows(snapshot: Snapshot, location: Location) -> Iterable[ContainerRow]:
 def _detail(row: ContainerRow, ctx: RenderContext, cells: int) -> Detail:
     if isinstance(row, TaskLoadRow):
         return task_detail(row.task, ctx, cells)
-    assert CONTAINERS.detail is not None
-    return CONTAINERS.detail(row, ctx, cells)
+    return container_pane(row.container, ctx, cells)
 
 
 def _cpu_history(row: ContainerRow, ctx: RenderContext) -> Line:
@@ -106,12 +106,8 @@ def _nodes(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]
     for id in sorted(monitored_nodes(snapshot), key=snapshot.node_name):
         node_load, name, link = snapshot.load.get(id, NodeLoad()), snapshot.node_name(id), snapshot.links.get(id)
         if not node_load.at and (link is None or link.state is LinkState.LIVE):
-            why = (
-                f"  no metrics: {node_load.problem.removeprefix(f'{name}: ')}"
-                if node_load.problem
-                else "  no metrics yet"
-            )
-            unread.append(line((f"{sym('unknown')} {name}", "muted"), why))
+            why = f"  no metrics: {node_load.problem.removeprefix(f'{name}: ')}" if node_load.problem else ""
+            unread.append(line((f"{sym('unknown')} {name}", "muted"), why or "  no metrics yet"))
     read = [(snapshot.node_name(id), entry) for id, entry in snapshot.load.items() if entry.at]
     read.sort(
         key=lambda entry: (not _is_short_of_resources(entry[1]), entry[1].disk_free / (entry[1].disk or 1), entry[0])
@@ -159,7 +155,7 @@ TOP = replace(
     rows=_rows,
     row=None,
     columns=(
-        text_column("name", "NAME", 22, lambda r, ctx: r.name, truncate="m", keep=True, sort_key="N", narrow=18),
+        name_column("name", "NAME", 22, lambda r, ctx: r.name, narrow=18),
         node_column(10, lambda r: r.container.node_id),
         Column("past", "HISTORY", _GRAPH, _cpu_history, drop_order=2, group=LOAD),
         *_LOAD[:2],

@@ -14,19 +14,7 @@ from tui.tables.cells import text_column
 from tui.tables.spec import Column, TableSpec
 from tui.text.span import Line, plain
 
-_KINDS = frozenset(
-    {
-        Kind.STACK,
-        Kind.SERVICE,
-        Kind.TASK,
-        Kind.NODE,
-        Kind.NETWORK,
-        Kind.CONFIG,
-        Kind.SECRET,
-        Kind.VOLUME,
-        Kind.CONTAINER,
-    }
-)
+_KINDS = frozenset(Kind) - {Kind.IMAGE, Kind.PROJECT, Kind.SWARM, Kind.ENGINE}
 
 
 class TreeRow(Value, frozen=True, kw_only=True):
@@ -102,6 +90,11 @@ def _name(row: TreeRow, ctx: RenderContext) -> str:
     return name_of(ctx.snapshot, row.object_key)
 
 
+def _indented_name(row: TreeRow, ctx: RenderContext) -> Line:
+    depth = len(row.position) - 1
+    return (("   " * depth + _name(row, ctx), "" if depth else "bold"),)
+
+
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
     return None if changes.kinds & _KINDS or {key.kind for key in changes.keys} & _KINDS else ()
 
@@ -109,23 +102,12 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Itera
 TREE: TableSpec[TreeRow] = TableSpec(
     id="tree",
     title="Tree",
-    kind=None,
     rows=_rows,
     subject=lambda r: r.object_key,
     affected=_affected,
     depends=_KINDS,
     columns=(
-        Column(
-            "name",
-            "NAME",
-            0,
-            lambda r, ctx: (
-                (f"{'   ' * (len(r.position) - 1)}{_name(r, ctx)}", "bold" if len(r.position) == 1 else ""),
-            ),
-            lambda r, ctx: r.position,
-            truncate="m",
-            keep=True,
-        ),
+        Column("name", "NAME", 0, _indented_name, lambda r, ctx: r.position, truncate="m", keep=True),
         text_column("kind", "KIND", 10, lambda r, ctx: r.object_key.kind.value, "muted", keep=True),
         Column("state", "STATE", 28, _state, _state_text, keep=True),
     ),

@@ -9,7 +9,8 @@ from collections.abc import Sequence
 
 from backends.model import Kind, LinkState, Snapshot
 from backends.state.relations import relations
-from tui.details.machines.access import is_stale, missing_line
+from tui.details.machines.access import missing_line
+from tui.details.objects import all_of
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.text.ago import plural
@@ -33,11 +34,6 @@ def coverage_note(ctx: RenderContext, location: Location) -> str:
         return ""
     live = sum(1 for i, link in snapshot.links.items() if i in snapshot.nodes and link.state is LinkState.LIVE)
     return f"on {1 + live} of {len(snapshot.nodes)} nodes"
-
-
-def stale_style(node_id: str, ctx: RenderContext) -> str:
-    """Returns the style for a node's rows: ``faint`` if the node no longer responds, otherwise empty."""
-    return "faint" if is_stale(node_id, ctx) else ""
 
 
 def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: int) -> Sequence[Line]:
@@ -66,7 +62,7 @@ def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: 
     out = [_fitted(why, key, cells) for _, _, (why, key) in shown]
     if len(rows) > len(shown):
         text = f"  {plural(len(rows) - len(shown), 'more node')}"
-        out.append(_fitted(((text, "muted"),), ((ctx.hint("2"), "strong bold"), (" list nodes", "muted")), cells))
+        out.append(_fitted(((text, "muted"),), ctx.key_hint("2", "list nodes"), cells))
     if never:
         names = ", ".join(sorted(never)[:MAX_ROWS]) + (
             f" and {len(never) - MAX_ROWS} more" if len(never) > MAX_ROWS else ""
@@ -83,14 +79,10 @@ def _concerns(node_id: str, location: Location) -> bool:
 
 
 def _object_count(node_id: str, snapshot: Snapshot, kind: Kind) -> str:
-    count = 0
-    match kind:
-        case Kind.CONTAINER:
-            count = len(relations(snapshot).containers_on(node_id))
-        case Kind.VOLUME:
-            count = sum(1 for volume in snapshot.volumes.values() if volume.node_id == node_id)
-        case Kind.IMAGE:
-            count = sum(1 for image in snapshot.images.values() if image.node_id == node_id)
+    if kind is Kind.CONTAINER:
+        count = len(relations(snapshot).containers_on(node_id))
+    else:
+        count = sum(one.node_id == node_id for one in all_of(snapshot, kind).values() if kind is not Kind.NETWORK)
     return plural(count, kind.value) if count else ""
 
 

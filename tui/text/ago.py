@@ -20,14 +20,8 @@ def age(since: float | None, now: float) -> str:
 def span(seconds: float) -> str:
     """Formats a duration in its largest unit, such as ``12s``, ``6m``, ``3h``, ``41d`` or ``3y``."""
     value = max(0, int(seconds))
-    if value < _MINUTE:
-        return f"{value}s"
-    if value < _HOUR:
-        return f"{value // _MINUTE}m"
-    if value < _DAY:
-        return f"{value // _HOUR}h"
-    days = value // _DAY
-    return f"{days}d" if days < 1000 else f"{value // _YEAR}y"
+    length, unit = (_YEAR, "y") if value >= 1000 * _DAY else _largest_unit(value)
+    return f"{value // length}{unit[0]}"
 
 
 def ago(since: float | None, now: float) -> str:
@@ -35,17 +29,12 @@ def ago(since: float | None, now: float) -> str:
     if since is None:
         return ""
     value = max(0, int(now - since))
-    return "just now" if value < 1 else f"{_one_unit(value)} ago"
+    length, unit = _largest_unit(value)
+    return f"{value // length:,} {unit} ago" if value else "just now"
 
 
-def _one_unit(value: int) -> str:
-    if value < _MINUTE:
-        return f"{value} s"
-    if value < _HOUR:
-        return f"{value // _MINUTE} min"
-    if value < _DAY:
-        return f"{value // _HOUR} h"
-    return f"{value // _DAY:,} d"
+def _largest_unit(seconds: int) -> tuple[int, str]:
+    return next((unit for unit in ((_DAY, "d"), (_HOUR, "h"), (_MINUTE, "min")) if seconds >= unit[0]), (1, "s"))
 
 
 def duration(seconds: float) -> str:

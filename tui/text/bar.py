@@ -43,19 +43,12 @@ def place_items(left: Sequence[BarItem], right: Sequence[BarItem], width: int) -
     rights = [item for item in right if item in visible]
     start = max(0, width - sum([sizes[id(item)] for item in rights]))
     out: list[PlacedItem] = []
-    x = 0
-    for item in left:
-        if item in visible:
-            room = min(sizes[id(item)], start - x)
+    for items, x, end in (([item for item in left if item in visible], 0, start), (rights, start, width)):
+        for item in items:
+            room = min(sizes[id(item)], end - x)
             if room > 0:
                 out.append(PlacedItem(item, x, room))
                 x += room
-    x = start
-    for item in rights:
-        room = min(sizes[id(item)], width - x)
-        if room > 0:
-            out.append(PlacedItem(item, x, room))
-            x += room
     return out
 
 

@@ -271,6 +271,11 @@ def wrap(text: str, cells: int, *, limit: int = 0) -> list[str]:
     return rows
 
 
+def wrapped(text: str, cells: int, style: str = "", *, limit: int = 0) -> list[Line]:
+    """Wraps ``text`` as ``wrap`` does, and returns the rows in ``style``."""
+    return [((row, style),) for row in wrap(text, cells, limit=limit)]
+
+
 def wrap_line(row: Line, cells: int, *, indent: int = 0) -> list[Line]:
     """Wraps a styled line, indenting continuation rows by ``indent`` cells. Returns at least one row."""
     spans, _ = _cleaned(row)

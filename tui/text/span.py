@@ -25,21 +25,8 @@ BLANK: Line = ()
 
 #: Foreground and background colour tokens.
 TOKENS = frozenset(
-    {"bg", "surf", "raised", "field", "fieldf", "sel", "selx", "shade", "line", "text", "strong", "muted"}
-    | {
-        "faint",
-        "accent",
-        "onaccent",
-        "ok",
-        "chg",
-        "warn",
-        "err",
-        "off",
-        "errbg",
-        "prodbg",
-        "prodbar",
-        "stagebg",
-    }
+    {"bg", "surf", "raised", "field", "fieldf", "sel", "selx", "shade", "line", "text", "strong", "muted", "faint"}
+    | {"accent", "onaccent", "ok", "chg", "warn", "err", "off", "errbg", "prodbg", "prodbar", "stagebg"}
     | {"term", "r1", "r2", "r3", "r4", "r5", "r6"}
 )
 ATTRIBUTES = frozenset({"bold", "dim", "italic", "underline", "reverse", "strike"})
@@ -56,6 +43,10 @@ def line(*parts: str | Span | Line) -> Line:
         else:
             out.extend(part)
     return tuple(out)
+
+
+def muted(text: str) -> Line:
+    return ((text, "muted"),)
 
 
 def plain(row: Iterable[Span]) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from tui.text.span import Line
+from tui.text.span import Line, Span
 
 #: name: (symbol, ASCII)
 SYMBOLS: Final[Mapping[str, tuple[str, str]]] = {
@@ -81,6 +81,14 @@ def sym(name: str, ascii: bool = False) -> str:
     return SYMBOLS[name][ascii]
 
 
+_TONES: Final = {"ok": "ok", "check": "ok", "changing": "chg", "look": "warn", "fail": "err"}
+
+
+def bullet(name: str) -> Span:
+    """Returns a symbol in its usual colour, and a space, to put in front of a message."""
+    return (f"{sym(name)} ", _TONES.get(name, "muted"))
+
+
 def _all(words: str, symbol: str, token: str) -> dict[str, tuple[str, str]]:
     return dict.fromkeys(words.split(), (symbol, token))
 
@@ -144,12 +152,8 @@ def gauge(used: float, total: float, cells: int, tone: str = "") -> Line:
     if total > 0 and used > 0:
         full = round(cells * min(used / total, 1.0))
         full = cells if used >= total else max(1, min(full, cells - 1))
-    out: list[tuple[str, str]] = []
-    if full:
-        out.append((SYMBOLS["heavy"][0] * full, tone or "muted"))
-    if full < cells:
-        out.append((SYMBOLS["thin"][0] * (cells - full), "line"))
-    return tuple(out)
+    parts = ((sym("heavy") * full, tone or "muted"), (sym("thin") * (cells - full), "line"))
+    return tuple(part for part in parts if part[0])
 
 
 _BARS: Final = "▁▂▃▄▅▆▇█"

@@ -4,21 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from backends.errors import (
-    AuthRefused,
-    HostKeyChanged,
-    HostKeyRefused,
-    HostKeyRevoked,
-    HostKeyUnknown,
-    PermissionRefused,
-    TimedOut,
-)
+from backends import errors
 from backends.model import Link, LinkState, Node
-from tui.details.sheet import Sheet, grid
+from tui.details.sheet import Sheet, grid, spaced
 from tui.render import RenderContext
 from tui.text.ago import age, clock, duration
-from tui.text.span import Line, Span, line, plain
-from tui.text.symbols import state, sym
+from tui.text.span import Line, line, plain
+from tui.text.symbols import bullet, state, sym
 
 if TYPE_CHECKING:
     from backends.access.questions import Question
@@ -32,6 +24,15 @@ _AWAITED = {
     "prompt": "your SSH input",
     "host key": "host key approval",
 }
+#: Display text for each refusal; subclasses come before their base class.
+_REFUSALS = (
+    (errors.HostKeyChanged, "host key changed"),
+    (errors.HostKeyRevoked, "host key revoked"),
+    (errors.HostKeyUnknown, "host key unknown"),
+    (errors.HostKeyRefused, "host key refused"),
+    (errors.AuthRefused, "login refused"),
+    (errors.PermissionRefused, "access denied"),
+)
 #: Display text for each method of reaching the engine after login.
 _ENGINE_ACCESS = {
     "ssh": "forwarded socket",
@@ -84,23 +85,13 @@ def access_text(node: Node, ctx: RenderContext) -> str:
 def access_problem_line(link: Link, access_status: NodeAccessStatus | None, ctx: RenderContext) -> Line:
     """Returns why a node is unreachable, short enough for a column."""
     problem = access_status.problem if access_status is not None else None
-    match problem:
-        case HostKeyChanged():
-            return state("refused", "host key changed")
-        case HostKeyRevoked():
-            return state("refused", "host key revoked")
-        case HostKeyUnknown():
-            return state("refused", "host key unknown")
-        case HostKeyRefused():
-            return state("refused", "host key refused")
-        case AuthRefused():
-            return state("refused", "login refused")
-        case PermissionRefused():
-            return state("refused", "access denied")
+    for error, text in _REFUSALS:
+        if isinstance(problem, error):
+            return state("refused", text)
     if link.state is LinkState.DENIED:
         return state("refused", link.problem or "refused")
     since = age(link.fresh or link.since, ctx.now)
-    if link.state is LinkState.STALE or isinstance(problem, TimedOut):
+    if link.state is LinkState.STALE or isinstance(problem, errors.TimedOut):
         return state("unknown", f"no response, {since}" if since else "no response")
     return state("unreachable", "unreachable" if problem is not None else link.problem or "unreachable")
 
@@ -119,10 +110,7 @@ def question_of(access_status: NodeAccessStatus | None, ctx: RenderContext) -> Q
     if access_status is None or access_status.link is None or _phase(access_status) != "asking":
         return None
     hops = (*access_status.link.target.jump, access_status.link.target)
-    for question, _ in ctx.ssh_prompts:
-        if any(_is_about(question, target) for target in hops):
-            return question
-    return None
+    return next((asked for asked, _ in ctx.ssh_prompts if any(_is_about(asked, hop) for hop in hops)), None)
 
 
 def _is_about(question: Question, target: SshTarget) -> bool:
@@ -180,34 +168,29 @@ def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line
     ``cached`` says what old data is still shown, such as ``5 containers``.
     """
     link, access_status = ctx.snapshot.links.get(node.id), ctx.access_status.get(node.id)
+
+    def row(symbol: str, why: str) -> Line:
+        return line(bullet(symbol), (f"{node.name}  ", "err" if symbol == "fail" else ""), why)
+
     if link is None:
-        return 4, _row("unknown", "muted", node.name, "not connected yet"), ()
+        return 4, row("unknown", "not connected yet"), ()
     if _phase(access_status) == "asking":
-        return (
-            0,
-            _row("look", "warn", node.name, f"needs {awaited_input(access_status, ctx)}"),
-            _keys(ctx, ("A", "open")),
-        )
+        return 0, row("look", f"needs {awaited_input(access_status, ctx)}"), ctx.key_hint("A", "open")
     if link.state is LinkState.CONNECTING:
-        return 3, _row("changing", "chg", node.name, "connecting"), ()
+        return 3, row("changing", "connecting"), ()
     problem = access_status.problem if access_status is not None else None
-    if isinstance(problem, HostKeyChanged):
-        why = "not connected: its host key has changed."
-        return 1, _row("fail", "err", node.name, why), _keys(ctx, ("K", "show keys"))
-    if isinstance(problem, HostKeyUnknown):
-        return (
-            1,
-            _row("fail", "err", node.name, "not connected: its host key is unknown."),
-            _keys(ctx, ("t", "verify")),
-        )
+    if isinstance(problem, errors.HostKeyChanged):
+        return 1, row("fail", "not connected: its host key has changed."), ctx.key_hint("K", "show keys")
+    if isinstance(problem, errors.HostKeyUnknown):
+        return 1, row("fail", "not connected: its host key is unknown."), ctx.key_hint("t", "verify")
     if link.state is LinkState.STALE:
         when = link.fresh or link.since
         verb = "is" if cached.startswith("1 ") else "are"
         old = f" Its {cached}, as of {clock(when, ctx.now)}, {verb} dimmed." if cached else ""
         since = duration(int(max(0.0, ctx.now - when)))
-        return 2, _row("unknown", "muted", node.name, f"no response for {since}.{old}"), _keys(ctx, ("t", "retry now"))
+        return 2, row("unknown", f"no response for {since}.{old}"), ctx.key_hint("t", "retry now")
     why = _as_clause(str(problem or link.problem) or "no response")
-    return 1, _row("fail", "err", node.name, f"unreachable: {why}"), _keys(ctx, ("t", "retry"))
+    return 1, row("fail", f"unreachable: {why}"), ctx.key_hint("t", "retry")
 
 
 def _as_clause(text: str) -> str:
@@ -220,10 +203,6 @@ def _as_clause(text: str) -> str:
     return clause.removesuffix(".")
 
 
-def _row(symbol: str, tone: str, name: str, why: str) -> Line:
-    return line((f"{sym(symbol)} ", tone), (f"{name}  ", tone if tone == "err" else ""), (why, ""))
-
-
 # -- the block of a detail ------------------------------------------------------------------------------
 
 
@@ -232,27 +211,20 @@ def access_block(sheet: Sheet, node: Node) -> None:
     ctx = sheet.ctx
     link, access_status = ctx.snapshot.links.get(node.id), ctx.access_status.get(node.id)
     is_local = node.id == ctx.snapshot.node_id
-    keys = () if is_local or not ctx.ssh_enabled else _keys(ctx, ("s", "shell"), ("M", "SSH settings"))
-    sheet.head("Connection", keys)
+    keys = spaced(ctx.key_hint("s", "shell"), ctx.key_hint("M", "SSH settings"), gap=2)
+    sheet.head("Connection", () if is_local or not ctx.ssh_enabled else keys)
     if is_local or link is None or access_status is None:
         sheet.fact("engine", access_line(node, ctx))
         if link is not None:
             sheet.fact("why", link.problem)
             sheet.fact("fix", link.hint)
         elif not is_local:
-            sheet.text(("The managers report its tasks, but not its containers.", "muted"))
+            sheet.note("The managers report its tasks, but not its containers.")
         return
     _login(sheet, node, link, access_status)
     if access_status.steps and (link.state is not LinkState.LIVE or sheet.full):
         sheet.head("Attempts")
         _add_steps(sheet, access_status)
-
-
-def _keys(ctx: RenderContext, *pairs: tuple[str, str]) -> Line:
-    out: list[Span] = []
-    for key, label in pairs:
-        out += [*([("  ", "")] if out else []), (ctx.hint(key), "strong bold"), (f" {label}", "muted")]
-    return tuple(out)
 
 
 def _login(sheet: Sheet, node: Node, link: Link, access_status: NodeAccessStatus) -> None:
@@ -343,7 +315,7 @@ def login_rows(
     """
     sheet = Sheet(ctx, cells, label=11)
     if trying:
-        sheet.text((f"{sym('changing')} ", "chg"), trying)
+        sheet.text(bullet("changing"), trying)
         sheet.gap()
     elif tested is not None:
         _tested(sheet, tested)
@@ -368,18 +340,18 @@ def login_rows(
         sheet.head("Attempts")
         _add_steps(sheet, access_status)
     if access_status.note:
-        sheet.text((access_status.note, "muted"))
+        sheet.note(access_status.note)
     sheet.gap()
-    sheet.text(("A refused login is not retried automatically: servers may ban repeated attempts.", "muted"))
+    sheet.note("A refused login is not retried automatically: servers may ban repeated attempts.")
     return list(sheet.lines)
 
 
 def _tested(sheet: Sheet, tested: NodeAccessStatus) -> None:
     sheet.head("Connection test")
     if tested.problem is None:
-        sheet.text((f"{sym('ok')} ", "ok"), f"The engine responds: {tested.access_method}.")
+        sheet.text(bullet("ok"), f"The engine responds: {tested.access_method}.")
     else:
-        sheet.text((f"{sym('fail')} ", "err"), str(tested.problem), hang=2)
-        sheet.text((tested.problem.hint, "muted"), indent=2)
+        sheet.text(bullet("fail"), str(tested.problem), hang=2)
+        sheet.note(tested.problem.hint, indent=2)
     _add_steps(sheet, tested)
     sheet.gap()

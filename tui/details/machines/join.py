@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from types import MappingProxyType
 
@@ -10,27 +10,25 @@ from backends.joining.checks import Check, CheckState
 from backends.joining.join_queue import JoinCandidate
 from backends.joining.ports import GOSSIP_PORT, Probe, Reachability
 from tui.details.machines.join_progress import command_rows, joining_rows, paragraph, rule
-from tui.details.ssh_prompts import field_row
+from tui.details.sheet import field_row
 from tui.render import RenderContext
 from tui.text.ago import duration, plural
 from tui.text.fit import cut_line, fit, wrap, wrap_line
 from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, Span, line
-from tui.text.symbols import sym
+from tui.text.symbols import bullet, sym
 
 #: Minimum width for cells with text beside their mark.
 WIDE = 130
 
-_MARKS: Mapping[CheckState, tuple[str, str]] = MappingProxyType(
-    {
-        CheckState.OK: ("check", "ok"),
-        CheckState.WARN: ("look", "warn"),
-        CheckState.FAIL: ("fail", "err"),
-        CheckState.STOP: ("fail", "err"),
-        CheckState.UNKNOWN: ("unknown", "muted"),
-        CheckState.WAIT: ("changing", "chg"),
-    }
-)
+_MARKS = {
+    CheckState.OK: ("check", "ok"),
+    CheckState.WARN: ("look", "warn"),
+    CheckState.FAIL: ("fail", "err"),
+    CheckState.STOP: ("fail", "err"),
+    CheckState.UNKNOWN: ("unknown", "muted"),
+    CheckState.WAIT: ("changing", "chg"),
+}
 #: (check ID, heading, width) of the columns on a wide screen.
 _WIDE_COLUMNS: tuple[tuple[str, str, int], ...] = (
     ("ssh", "SSH", 9),
@@ -72,28 +70,24 @@ class Candidates:
 def status_line(row: JoinCandidate, short: bool = False) -> Line:
     """Formats a machine's join status, such as ``● ready to join``; ``short`` abbreviates it."""
     stops = sum(check.state in (CheckState.STOP, CheckState.FAIL) for check in row.checks)
-    statuses = {
-        "ready": ("ok", "ok", "ready to join"),
-        "failed checks": ("fail", "err", f"{plural(stops, 'problem')}"),
-        "refused": ("fail", "err", "cannot join"),
-        "checking": ("changing", "chg", "checking"),
-        "joining": ("changing", "chg", "joining"),
-        "joined": ("ok", "ok", "joined"),
-        "pending": ("look", "warn", "no result yet"),
-        "gave up": ("fail", "err", "join failed"),
-        "failed": ("fail", "err", "not joined"),
-        "ended": ("ended", "muted", "join cancelled"),
-    }
-    symbol, tone, word = statuses[row.status]
+    symbol, text, abbreviation = {
+        "ready": ("ok", "ready to join", ""),
+        "failed checks": ("fail", plural(stops, "problem"), f"{stops} to fix"),
+        "refused": ("fail", "cannot join", "no"),
+        "checking": ("changing", "checking", ""),
+        "joining": ("changing", "joining", ""),
+        "joined": ("ok", "joined", ""),
+        "pending": ("look", "no result yet", "pending"),
+        "gave up": ("fail", "join failed", "failed"),
+        "failed": ("fail", "not joined", "failed"),
+        "ended": ("ended", "join cancelled", "ended"),
+    }[row.status]
     if row.join_when_ready:
-        word = "joins when ready"
+        text = "joins when ready"
     if short:
-        word = {"refused": "no", "pending": "pending", "gave up": "failed", "failed": "failed"}.get(
-            row.status, word.split()[0]
-        )
-        word = f"{stops} to fix" if row.status == "failed checks" else "ended" if row.status == "ended" else word
-    loud = tone if tone in ("err", "warn") else ""
-    return ((f"{sym(symbol)} ", tone), (word, loud))
+        text = abbreviation or text.split()[0]
+    mark, tone = bullet(symbol)
+    return ((mark, tone), (text, tone if tone in ("err", "warn") else ""))
 
 
 def join_rows(candidates: Candidates, ctx: RenderContext, cells: int) -> tuple[list[Line], int]:
@@ -108,12 +102,9 @@ def join_rows(candidates: Candidates, ctx: RenderContext, cells: int) -> tuple[l
         return [*out, *_empty_rows(cells)], 1
     wide = cells >= WIDE
     out.append(cut_line(_header(candidates.rows, wide), cells))
-    cursor = len(out)
+    cursor = len(out) + (candidates.at if candidates.at < len(candidates.rows) else 0)
     for number, row in enumerate(candidates.rows):
-        selected = number == candidates.at
-        if selected:
-            cursor = len(out)
-        out.append(_row(row, selected and candidates.edit is None, ctx, wide, cells))
+        out.append(_row(row, number == candidates.at and candidates.edit is None, ctx, wide, cells))
     out.append(BLANK)
     row = candidates.rows[min(candidates.at, len(candidates.rows) - 1)]
     out += _detail_rows(row, ctx, cells)
@@ -244,10 +235,7 @@ def _by_port(probe: Probe) -> tuple[bool, int, str]:
 def _probe_mark(probe: Probe | None) -> list[Span]:
     if probe is None:
         return [("· ", "faint")]
-    symbol, tone = {
-        Reachability.YES: ("check", "ok"), Reachability.NO: ("fail", "err"), Reachability.UNKNOWN: ("unknown", "muted")
-    }[probe.result]  # fmt: skip
-    return [(f"{sym(symbol)} ", tone)]
+    return [bullet({Reachability.YES: "check", Reachability.NO: "fail", Reachability.UNKNOWN: "unknown"}[probe.result])]
 
 
 _ORDER = {CheckState.STOP: 0, CheckState.FAIL: 1, CheckState.WARN: 2, CheckState.UNKNOWN: 3, CheckState.OK: 4}

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from types import MappingProxyType
-
-from backends.joining.join import STEPS, JoinPhase
+from backends.joining.join import STEPS, JoinPhase, JoinProgress
 from backends.joining.join_queue import JoinCandidate
 from tui.details.sheet import hanging_rows
 from tui.render import RenderContext
@@ -12,18 +10,10 @@ from tui.text import hints
 from tui.text.ago import duration
 from tui.text.fit import cut_line, fit, line_width, wrap, wrap_line
 from tui.text.span import BLANK, Line, Span, line
-from tui.text.symbols import sym
+from tui.text.symbols import bullet, sym
 
-_STEP_LABELS = MappingProxyType(
-    {
-        "connect": "connect",
-        "token": "token read",
-        "join": "join sent",
-        "certificate": "certificate",
-        "ready": "ready",
-        "networks": "networks",
-    }
-)
+#: Labels of the steps that are not shown by their name.
+_STEP_LABELS = {"token": "token read", "join": "join sent"}
 
 
 def rule(title: str, note: str, cells: int) -> Line:
@@ -44,7 +34,7 @@ def joining_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Lin
     """Renders the steps and the result of a machine's attempt to join the swarm, and the available actions."""
     progress = row.progress
     assert progress is not None
-    out = [rule("Joining", row.name, cells), BLANK, *_steps(row, cells), BLANK]
+    out = [rule("Joining", row.name, cells), BLANK, *_steps(progress, cells), BLANK]
     tone = {
         JoinPhase.PENDING: "warn",
         JoinPhase.REFUSED: "err",
@@ -53,7 +43,7 @@ def joining_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Lin
     }.get(progress.phase, "")
     out += paragraph(progress.message, tone, cells)
     if progress.phase in (JoinPhase.PENDING, JoinPhase.GAVE_UP):
-        out += pending_rows(row, ctx, cells)
+        out += _pending_rows(row, progress, ctx, cells)
     else:
         out += paragraph(progress.hint, "muted", cells)
     if progress.engine_error and progress.engine_error not in progress.message:
@@ -63,11 +53,8 @@ def joining_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Lin
     return [*out, BLANK, *command_rows(row, cells)]
 
 
-def pending_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Line]:
+def _pending_rows(row: JoinCandidate, progress: JoinProgress, ctx: RenderContext, cells: int) -> list[Line]:
     """Renders the state of a machine whose ``swarm join`` is pending or timed out, and what the user can do."""
-    progress = row.progress
-    if progress is None:
-        return []
     since = duration(max(0, int(ctx.now - progress.started_at)))
     node_state = progress.node_state or "no response yet"
     host, _, port = progress.remote.rpartition(":")
@@ -91,26 +78,23 @@ def pending_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Lin
     return [
         *out,
         BLANK,
-        line(("  machine   ", "muted"), (f"{sym('look')} ", "warn"), f"{node_state}, for {since}", (checked, "muted")),
+        line(("  machine   ", "muted"), bullet("look"), f"{node_state}, for {since}", (checked, "muted")),
         line(("  swarm     ", "muted"), f"{row.name} is not listed as a node"),
     ]
 
 
-def _steps(row: JoinCandidate, cells: int) -> list[Line]:
-    progress = row.progress
-    assert progress is not None
+def _steps(progress: JoinProgress, cells: int) -> list[Line]:
     spans: list[Line] = []
     for name in STEPS:
         if name in progress.done:
-            mark: Span = (f"{sym('check')} ", "ok")
+            mark: Span = bullet("check")
         elif name == progress.step and progress.phase in (JoinPhase.RUNNING, JoinPhase.PENDING):
-            pending = progress.phase is JoinPhase.PENDING
-            mark = (f"{sym('look')} ", "warn") if pending else (f"{sym('changing')} ", "chg")
+            mark = bullet("look" if progress.phase is JoinPhase.PENDING else "changing")
         elif name == progress.step and progress.phase in (JoinPhase.REFUSED, JoinPhase.GAVE_UP):
-            mark = (f"{sym('fail')} ", "err")
+            mark = bullet("fail")
         else:
             mark = (f"{sym('ended')} ", "faint")
-        spans.append((mark, (_STEP_LABELS[name], "" if name in progress.done else "muted")))
+        spans.append((mark, (_STEP_LABELS.get(name, name), "" if name in progress.done else "muted")))
     needed = [line_width(one) for one in spans]
     gap = min(6, (cells - 2 - sum(needed)) // len(STEPS))
     if gap < 1:

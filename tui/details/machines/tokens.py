@@ -14,7 +14,7 @@ from tui.text.ago import duration, plural
 from tui.text.fit import wrap_line
 from tui.text.hints import keys
 from tui.text.span import BLANK, Line, line
-from tui.text.symbols import sym
+from tui.text.symbols import bullet, sym
 
 #: Seconds for which a secret is shown.
 SHOWN_FOR = 30.0
@@ -95,11 +95,8 @@ def _rotate(autolock: bool, ctx: RenderContext, cells: int) -> list[Line]:
     pairs = [(shown("rotate-worker", "r"), "worker token"), (shown("rotate-manager", "R"), "manager token")]
     pairs += [(shown("rotate-unlock", "U"), "unlock key")] if autolock else []
     out += _fact("key", line(keys(*pairs, (shown("authority", "A"), "certificate authority"))), room)
-    stays = f"all {plural(nodes, 'node')}: tokens are needed only to join"
-    out += _fact("unaffected", line(stays), room)
-    ends = "any join command that uses the old token, and joins in progress"
-    out += _fact("invalidates", line(ends), room)
-    return out
+    out += _fact("unaffected", line(f"all {plural(nodes, 'node')}: tokens are needed only to join"), room)
+    return out + _fact("invalidates", line("any join command that uses the old token, and joins in progress"), room)
 
 
 def _swarm(autolock: bool, ctx: RenderContext, cells: int) -> list[Line]:
@@ -109,9 +106,7 @@ def _swarm(autolock: bool, ctx: RenderContext, cells: int) -> list[Line]:
     toggle_key = _key(ctx, "autolock", "L")
     if autolock:
         status = line(
-            (f"{sym('check')} ", "ok"),
-            "on: a restarted manager needs the unlock key   ",
-            keys((toggle_key, "turn off")),
+            bullet("check"), "on: a restarted manager needs the unlock key   ", keys((toggle_key, "turn off"))
         )
     else:
         status = line("off: a restarted manager needs no key   ", keys((toggle_key, "turn on")))
@@ -123,18 +118,14 @@ def _swarm(autolock: bool, ctx: RenderContext, cells: int) -> list[Line]:
         )
         out += _fact("settings", line(settings, keys((_key(ctx, "settings", "E"), "edit"))), room)
         if swarm.root_rotation:
-            out += _fact("authority", line((f"{sym('changing')} ", "chg"), "rotation in progress"), room)
+            out += _fact("authority", line(bullet("changing"), "rotation in progress"), room)
         elif swarm.ca_expires is not None:
             left = swarm.ca_expires - ctx.now
             style = "warn" if left < 30 * 86400 else ""
             valid = f"valid for {duration(left)}   " if left > 0 else "expired   "
             out += _fact("authority", line((valid, style), keys((_key(ctx, "authority", "A"), "rotate"))), room)
-    out += _fact(
-        "leave",
-        line("remove this node from the swarm   ", keys((_key(ctx, "leave", "X"), "show plan"))),
-        room,
-    )
-    return out
+    leave = line("remove this node from the swarm   ", keys((_key(ctx, "leave", "X"), "show plan")))
+    return out + _fact("leave", leave, room)
 
 
 def secret_of(response: object, which: str) -> str:

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from backends.change.network.users import NetworkUser, UsageKind
 from backends.state.wording import listing
 from tui.details.sheet import hanging_rows
-from tui.text.fit import cut_line, fit, wrap
+from tui.text.fit import cut_line, fit, wrapped
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
 
@@ -31,7 +31,7 @@ def blocker_rows(
 ) -> list[Line]:
     """Renders the explanation of why a network cannot be removed, with a table of what still uses it."""
     held = [h for h in held if tasks or h.kind is not UsageKind.TASK]
-    rows: list[Line] = [BLANK, *_wrapped(f"{sym('fail')} {message}", cells, "err"), BLANK]
+    rows: list[Line] = [BLANK, *wrapped(f"{sym('fail')} {message}", cells, "err", limit=3), BLANK]
     wide = cells >= 90
     sizes = _sizes(held, cells, wide)
     head = [("USED BY", sizes[0]), ("KIND", sizes[1])]
@@ -43,19 +43,12 @@ def blocker_rows(
     if hidden:
         rows.append(((f" and {hidden} more tasks", "muted"),))
     if missing:
-        rows += [
-            BLANK,
-            *_wrapped(
-                f"not checked  {format_unchecked(missing)}: a container there may also be using it", cells, "muted"
-            ),
-        ]
+        unchecked = f"not checked  {format_unchecked(missing)}: a container there may also be using it"
+        rows += [BLANK, *wrapped(unchecked, cells, "muted", limit=3)]
     if lost:
         rows += [BLANK, (("Lost on removal", "strong bold"),)]
-        for text in lost[:3]:
-            rows += _wrapped(text, cells)
-        rows += _wrapped(
-            "A network in use cannot be replaced: create the new one first (n), then move the services.", cells
-        )
+        advice = "A network in use cannot be replaced: create the new one first (n), then move the services."
+        rows += [row for text in (*lost[:3], advice) for row in wrapped(text, cells, limit=3)]
     rows += [BLANK, line((f"{'tried' if engine_error else 'command':<10}", "muted"), tried)]
     return [*rows, *hanging_rows(("engine".ljust(10), "muted"), engine_error, cells, "faint", limit=3)]
 
@@ -101,7 +94,3 @@ def _release_action(holder: NetworkUser, wide: bool) -> str:
     if holder.kind is not UsageKind.SERVICE:
         return "disconnect"
     return "remove from the service" if wide else "detach"
-
-
-def _wrapped(text: str, cells: int, style: str = "") -> list[Line]:
-    return [((row, style),) for row in wrap(text, cells, limit=3)]

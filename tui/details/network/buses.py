@@ -8,12 +8,11 @@ from typing import NamedTuple
 
 from backends.model import Key, Snapshot
 from backends.state.grouping import Memo
-from backends.state.health import network_health
 from backends.state.relations import relations
 from backends.traffic.flow import Traffic
 from backends.traffic.unused import is_up
 from tui.details.network.model import Canvas
-from tui.details.network.network import addresses
+from tui.details.network.network import address_use
 from tui.render import RenderContext
 from tui.text.ago import plural
 from tui.text.clean import clean
@@ -52,11 +51,7 @@ class _CallGraph:
 
     def __init__(self, traffic: Traffic, snapshot: Snapshot) -> None:
         self._services = snapshot.services
-        self._names = {
-            flow_endpoint.key: flow_endpoint.name
-            for flow in traffic.flows
-            for flow_endpoint in (flow.caller, flow.called)
-        }
+        self._names = {end.key: end.name for flow in traffic.flows for end in (flow.caller, flow.called)}
         counts = defaultdict[tuple[Side, Side, str], int](int)
         for flow in traffic.flows:
             if flow.caller.key != flow.called.key:
@@ -140,16 +135,10 @@ def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height:
     canvas.text(2, 0, f"{sym('ok')}{sym('heavy')} connected {sym('heavy')}{sym('more')}", "faint")
     canvas.text(2, 1, "NETWORK", "muted")
     for side, x in at.items():
-        for row, word in enumerate(graph.name(side)):
-            shown = cut_text(word, step - 1, "m")
-            tone = (
-                "onaccent on_accent bold"
-                if row and side == focus
-                else ""
-                if row and graph.has_traffic(side)
-                else "muted"
-            )
-            canvas.text(x - width(shown) // 2, row, shown, tone)
+        stack, name = (cut_text(word, step - 1, "m") for word in graph.name(side))
+        tone = "onaccent on_accent bold" if side == focus else "" if graph.has_traffic(side) else "muted"
+        canvas.text(x - width(stack) // 2, 0, stack, "muted")
+        canvas.text(x - width(name) // 2, 1, name, tone)
     tops = _tops(on, lanes, at, focus, height)
     ends = {side: max((top for name, top in tops.items() if side in on[name]), default=0) for side in at}
     for name, top in tops.items():
@@ -213,9 +202,8 @@ def _note(name: str, ctx: RenderContext) -> tuple[str, str]:
     network = relations(ctx.snapshot).network(name)
     if network is None or network.ingress:
         return ("routing mesh" if network is not None else ""), "muted"
-    use = addresses(network, ctx.snapshot)
-    tight = network_health(network, use).state in ("filling", "failing") and use.size
-    return (f"{use.used} of {use.size} {sym('look')}", "warn") if tight else ("", "")
+    use, tone = address_use(network, ctx.snapshot)
+    return (f"{use.used} of {use.size} {sym('look')}", "warn") if tone and use.size else ("", "")
 
 
 def _into_lane(lanes: list[list[_BusPair]], pair: _BusPair, at: Mapping[Side, int]) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from backends.change.network.paths import gateway_network, peers
 from backends.model import Container, Network, Snapshot
 from backends.state.wording import listing
-from tui.text.fit import cut_line, wrap
+from tui.text.fit import cut_line, wrapped
 from tui.text.span import BLANK, Line, line
 
 
@@ -36,31 +36,22 @@ def effect_rows(
     would disconnect the container again, such as recreating it.
     """
     rows: list[Line] = [(("Resulting interfaces", "strong bold"),)]
-    for attachment in container.networks:
-        rows.append(
-            cut_line(line(f"{attachment.ipv4 or attachment.ipv6 or '-':<15} ", (attachment.network, "muted")), cells)
-        )
+    rows += [line(f"{a.ipv4 or a.ipv6 or '-':<15} ", (a.network, "muted")) for a in container.networks]
     new = address or "next free address"
-    rows.append(
-        cut_line(
-            line((f"{new:<15} ", "strong bold"), network.name, ("" if address_certain else "  likely", "faint")), cells
-        )
-    )
+    rows.append(line((f"{new:<15} ", "strong bold"), network.name, ("" if address_certain else "  likely", "faint")))
     name, unchanged = gateway_network(container, network, priority, snapshot)
     if name:
-        rows.append(cut_line(line(("gateway ", "muted"), name, (", unchanged" if unchanged else "", "muted")), cells))
+        rows.append(line(("gateway ", "muted"), name, (", unchanged" if unchanged else "", "muted")))
+    rows[1:] = [cut_line(row, cells) for row in rows[1:]]
     reached = peers(container, network, snapshot)
-    rows += [BLANK, (("Can reach", "strong bold"),)]
-    rows += [((text, ""),) for text in wrap(listing(reached, 6) or "no other container yet", cells, limit=3)]
-    rows += [BLANK, (("Reachable from", "strong bold"),)]
     names = listing([*aliases, container.name, container.id[:12]], 5)
     who = f"{listing(reached, 3)}, as {names}" if reached else f"containers connected later, using the names {names}"
     if network.name == "bridge" and not network.is_swarm:
         who = "by IP only: the default bridge has no DNS"
-    rows += [((text, ""),) for text in wrap(who, cells, limit=4)]
-    rows += [BLANK, (("Persists", "strong bold"),)]
     lifetime = f"across restarts of {container.name}, until it is recreated"
     if container.service_name:
         lifetime = f"until this task ends: the next task of {container.service_name} will not be connected"
-    rows += [((text, ""),) for text in wrap(lifetime, cells, limit=3)]
+    reach = listing(reached, 6) or "no other container yet"
+    for title, text, limit in (("Can reach", reach, 3), ("Reachable from", who, 4), ("Persists", lifetime, 3)):
+        rows += [BLANK, ((title, "strong bold"),), *wrapped(text, cells, limit=limit)]
     return rows

@@ -14,7 +14,7 @@ from tui.details.container import container_name
 from tui.details.sheet import Sheet, host, one_row, spaced
 from tui.details.task import task_state
 from tui.render import Detail, RenderContext
-from tui.text.span import Line, line
+from tui.text.span import Line, muted
 from tui.text.symbols import health_state
 
 
@@ -177,8 +177,7 @@ def endpoint_state(row: EndpointRow, ctx: RenderContext) -> tuple[str, str]:
 
 def endpoint_state_line(row: EndpointRow, ctx: RenderContext) -> Line:
     """Formats the state of a task, container or load balancer on a network, such as ``● in use``."""
-    status, text = endpoint_state(row, ctx)
-    return health_state(status, text)
+    return health_state(*endpoint_state(row, ctx))
 
 
 def endpoint_detail(row: EndpointRow, ctx: RenderContext, cells: int) -> Detail:
@@ -188,51 +187,34 @@ def endpoint_detail(row: EndpointRow, ctx: RenderContext, cells: int) -> Detail:
     node = snapshot.nodes.get(row.node_id)
     sheet = Sheet(ctx, cells)
     sheet.fact("state", endpoint_state_line(row, ctx), ", the engine's load balancer" if row.balancer else "")
-    sheet.fact("network", spaced(network.name if network else row.network_id[:12], (_driver(network), "muted")))
+    driver = f"{network.driver} {', '.join(network.subnets)}" if network else ""
+    sheet.fact("network", spaced(network.name if network else row.network_id[:12], (driver, "muted")))
     sheet.fact("node", node.name if node else row.node_id[:12])
     service = snapshot.services.get(row.service_id)
     sheet.fact("belongs to", f"service {service.name}" if service else "")
     sheet.head("Endpoint", "an interface on the network")
-    for label, value in (
-        ("IPv4", row.ipv4),
-        ("IPv6", row.ipv6),
-        ("MAC", row.mac),
-        ("gateway", row.gateway),
-        ("id", row.endpoint_id),
-        ("aliases", listing(row.aliases, max_items=8)),
-    ):
-        sheet.fact(label, value)
+    sheet.fact("IPv4", row.ipv4)
+    sheet.fact("IPv6", row.ipv6)
+    sheet.fact("MAC", row.mac)
+    sheet.fact("gateway", row.gateway)
+    sheet.fact("id", row.endpoint_id)
+    sheet.fact("aliases", listing(row.aliases, max_items=8))
     if row.container is not None:
-        sheet.grid(
-            ("Sandbox", "address", ""),
-            [
-                (line(a.network), line(host(a.ipv4) or "-"), (("selected", "muted"),) if _same(a, network) else ())
-                for a in row.container.networks
-            ],
-        )
-        sheet.text(
-            ("The sandbox holds interfaces, routes and DNS of the container: one endpoint per network.", "muted")
-        )
+        selected = {network.id: muted("selected")} if network else {}
+        rows = [(a.network, host(a.ipv4) or "-", selected.get(a.network_id, ())) for a in row.container.networks]
+        sheet.grid(("Sandbox", "address", ""), rows)
+        sheet.note("The sandbox holds interfaces, routes and DNS of the container: one endpoint per network.")
     elif row.balancer:
         sheet.head("Purpose")
         sheet.text("A node has one load balancer per overlay network, to spread virtual IP traffic across the tasks.")
-    elif not row.balancer:
+    else:
         sheet.head("Sandbox", "unknown")
-        sheet.text(("dnet-tui is not connected to the container's node.", "muted"))
+        sheet.note("dnet-tui is not connected to the container's node.")
     command = command_line("docker network inspect --verbose", network.name) if network else ""
-    sheet.command(command)
     compact = (
         one_row("state", endpoint_state_line(row, ctx), cells=cells),
         one_row("node", node.name if node else row.node_id[:12], cells=cells),
         one_row("address", spaced(row.ipv4, row.ipv6, (row.mac, "muted")), cells=cells),
         one_row("aliases", listing(row.aliases, max_items=5) or ("none known", "muted"), cells=cells),
     )
-    return Detail(row.name, sheet.lines, compact, command)
-
-
-def _driver(network: Network | None) -> str:
-    return f"{network.driver} {', '.join(network.subnets)}" if network else ""
-
-
-def _same(attachment: Attachment, network: Network | None) -> bool:
-    return network is not None and network.id == attachment.network_id
+    return sheet.detail(row.name, compact, command)

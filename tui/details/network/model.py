@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from backends.model import Network
 from backends.state.relations import relations
-from tui.details.blocks import merge_cells
+from tui.details.blocks import merge_cells, write
 from tui.details.network.endpoint import EndpointRow, endpoints_of
 from tui.render import RenderContext
 from tui.text.clean import clean
@@ -73,18 +73,11 @@ class Canvas:
     """A grid of cells to draw on. A wide character occupies two cells."""
 
     def __init__(self, columns: int, rows: int) -> None:
-        self._columns = columns
         self._cells: list[list[tuple[str, str]]] = [[(" ", "")] * columns for _ in range(rows)]
 
     def text(self, x: int, y: int, text: str, style: str = "") -> None:
-        for char in text:
-            size = max(width(char), 1)
-            if not 0 <= x <= self._columns - size:
-                return
-            self._cells[y][x] = (char, style)
-            for extra in range(1, size):
-                self._cells[y][x + extra] = ("", style)
-            x += size
+        if text:
+            write(self._cells[y], x, text, style)
 
     def box(self, x: int, y: int, cells: int, text: str, style: str, edge: str) -> None:
         inner = cells - 2
@@ -109,34 +102,16 @@ class Canvas:
 
 def model_lines(ctx: RenderContext, cells: int, driver: str = "") -> tuple[Line, ...]:
     """Renders the diagram of Docker's Container Network Model and its explanation, with ``driver`` highlighted."""
-    out: list[Line] = []
-    if cells >= MIN_WIDTH:
-        out += _drawing(ctx, cells, driver)
-        out.append(BLANK)
-    for paragraph in _explanation():
-        out += [(("  ", ""), *row) for row in wrap_line(paragraph, max(cells - 4, 20))]
-        out.append(BLANK)
-    return tuple(out[:-1])
+    drawing = [*_drawing(ctx, cells, driver), BLANK] if cells >= MIN_WIDTH else []
+    return (*drawing, *(line("  ", row) for row in wrap_line(_EXPLANATION, max(cells - 4, 20))))
 
 
-def _explanation() -> tuple[Line, ...]:
-    b = "bold"
-    return (
-        line(
-            "The ",
-            ("controller", b),
-            " connects a container to a ",
-            ("network", b),
-            ": the ",
-            ("driver", b),
-            " of the network creates an ",
-            ("endpoint", b),
-            " in the ",
-            ("sandbox", b),
-            " of the container, which holds its interfaces, routes and DNS. A sandbox has one endpoint per network, "
-            "and two containers can connect only over a network that both are on.",
-        ),
-    )
+_EXPLANATION = line(
+    line("The ", ("controller", "bold"), " connects a container to a ", ("network", "bold"), ": the "),
+    line(("driver", "bold"), " of the network creates an ", ("endpoint", "bold"), " in the ", ("sandbox", "bold")),
+    " of the container, which holds its interfaces, routes and DNS. A sandbox has one endpoint per network, "
+    "and two containers can connect only over a network that both are on.",
+)
 
 
 #: Drawing order of drivers; the last are dropped first if not all fit.
@@ -155,17 +130,13 @@ def _trees(ctx: RenderContext, room: int, driver: str) -> list[_Tree]:
     for network in ctx.snapshot.networks.values():
         if not network.config_only and network.driver not in ("null", ""):
             by_driver.setdefault(network.driver, []).append(network)
-    for members in by_driver.values():
-        members.sort(
-            key=lambda n: (
-                n.ingress or n.name == "docker_gwbridge",
-                -len(related.services_on(n)) - len(related.containers_in(n)),
-                n.name,
-            )
-        )
+
+    def busiest_first(n: Network) -> tuple[bool, int, str]:
+        users = len(related.services_on(n)) + len(related.containers_in(n))
+        return n.ingress or n.name == "docker_gwbridge", -users, n.name
 
     def build_tree(name: str, size: tuple[int, ...]) -> _Tree:
-        chosen = by_driver[name][: len(size)]
+        chosen = sorted(by_driver[name], key=busiest_first)
         return _Tree(name, tuple(_Branch(n.name, _leaves(n, ctx, k)) for n, k in zip(chosen, size, strict=False)))
 
     def position(name: str) -> int:

@@ -10,7 +10,7 @@ from backends.state.relations import relations
 from backends.state.wording import listing
 from tui.details.network.driver_facts import driver_fact
 from tui.details.network.endpoint import EndpointRow, endpoint_state_line, endpoints_of
-from tui.details.sheet import Sheet, host, one_row, spaced
+from tui.details.sheet import NONE, Sheet, commas, host, labelled, one_row, pairs, spaced
 from tui.render import Detail, RenderContext
 from tui.text.ago import ago, number, plural
 from tui.text.fit import width
@@ -21,15 +21,16 @@ from tui.text.symbols import gauge, health_state, state, sym
 _TREE = 14
 
 
-def addresses(network: Network, snapshot: Snapshot) -> AddressUse:
-    """Returns how many of a network's IP addresses are used and free. The result is cached."""
-    return relations(snapshot).addresses(network)
+def address_use(network: Network, snapshot: Snapshot) -> tuple[AddressUse, str]:
+    """Returns a network's address usage, and ``warn`` if it is filling up, ``err`` if it is full, or else ``""``."""
+    use = relations(snapshot).addresses(network)
+    return use, {"filling": "warn", "failing": "err"}.get(network_health(network, use).state, "")
 
 
 def flags(network: Network) -> str:
     """Formats a network's non-default properties, such as ``encrypted`` or ``parent eth0.120``."""
-    if not network.is_swarm and network.name in _BUILT_IN:
-        return _BUILT_IN[network.name]
+    if not network.is_swarm and network.name in BUILT_IN:
+        return BUILT_IN[network.name]
     parts = [
         "routing mesh" if network.ingress else "",
         "encrypted" if network.driver == "overlay" and network.encrypted else "",
@@ -43,7 +44,8 @@ def flags(network: Network) -> str:
     return " ".join(word for word in parts if word)
 
 
-_BUILT_IN = {
+#: The predefined networks of every engine, and their purpose.
+BUILT_IN = {
     "bridge": "default network",
     "docker_gwbridge": "overlay egress",
     "host": "host network",
@@ -51,19 +53,17 @@ _BUILT_IN = {
 }
 
 
-def used_line(use: AddressUse, status: str) -> Line:
+def used_line(use: AddressUse, tone: str = "") -> Line:
     """Formats address usage as ``12 of 253``, coloured when the subnet is filling up."""
     if use.size is None:
         return ((number(use.used), "muted"),) if use.used else ()
-    tone = {"filling": "warn", "failing": "err"}.get(status, "")
     sign = "~" if use.estimated and use.used else ""
     return ((sign, "muted"), (number(use.used), f"{tone} bold" if tone else ""), (f" of {number(use.size)}", "muted"))
 
 
 def network_state_line(network: Network, ctx: RenderContext) -> Line:
     """Formats a network's usage: ``● in use by 2 services, 4 endpoints, on 3 nodes``."""
-    use = addresses(network, ctx.snapshot)
-    h = network_health(network, use)
+    h = network_health(network, relations(ctx.snapshot).addresses(network))
     if h.state in ("filling", "failing"):
         return line(health_state(h.state), f", {h.reason}")
     if network.config_only:
@@ -73,9 +73,9 @@ def network_state_line(network: Network, ctx: RenderContext) -> Line:
     if not rows and not services:
         return state("unused", "not in use")
     nodes = {r.node_id for r in rows if r.node_id}
-    parts = [plural(len(services), "service") if services else "", plural(len(rows), "endpoint")]
+    users = commas(plural(len(services), "service") if services else "", plural(len(rows), "endpoint"))
     where = f", on {plural(len(nodes), 'node')}" if len(nodes) > 1 or (network.is_swarm and nodes) else ""
-    return state("ready", f"in use by {', '.join(p for p in parts if p)}{where}")
+    return state("ready", f"in use by {users}{where}")
 
 
 def network_detail(network: Network, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
@@ -90,13 +90,12 @@ def network_detail(network: Network, ctx: RenderContext, cells: int, *, full: bo
     _tree(sheet, network)
     _driver(sheet, network)
     if full:
-        sheet.pairs("labels", network.labels)
-        sheet.pairs("options", network.options)
+        sheet.facts("labels", pairs(network.labels))
+        sheet.facts("options", pairs(network.options))
+    compact = _compact(network, ctx, cells)
     if network.name in BUILT_IN and not network.is_swarm:
-        sheet.command(command := command_line("docker network inspect", network.name))
-        return Detail(network.name, sheet.lines, _compact(network, ctx, cells), command)
-    command = sheet.creation_command(network.key, "docker network create")
-    return Detail(network.name, sheet.lines, _compact(network, ctx, cells), command, network.key)
+        return sheet.detail(network.name, compact, command_line("docker network inspect", network.name))
+    return sheet.recreating_detail(network.name, compact, network.key, "docker network create")
 
 
 def _scope(network: Network, snapshot: Snapshot) -> str:
@@ -109,36 +108,28 @@ def _scope(network: Network, snapshot: Snapshot) -> str:
 
 
 def _addresses(sheet: Sheet, network: Network) -> None:
-    use = addresses(network, sheet.ctx.snapshot)
+    use, tone = address_use(network, sheet.ctx.snapshot)
     configs = network.ipam.configs
     if not configs and use.size is None:
         return
     sheet.head("Addresses", "estimated: not all tasks are listed" if use.estimated else "usage counted by dnet-tui")
-    h = network_health(network, use)
     for index, config in enumerate(configs):
         bar: Line = ()
         if index == 0 and use.size:
             text = f"  {number(use.used)} used, {number(use.free)} free"
             cells = max(8, min(30, sheet.cells - width(config.subnet) - 3 - width(text)))
-            tone = {"filling": "warn", "failing": "err"}.get(h.state, "ok")
-            bar = line("   ", gauge(use.used, use.size, cells, tone), text)
+            bar = line("   ", gauge(use.used, use.size, cells, tone or "ok"), text)
         sheet.text(line(config.subnet, bar), hang=2)
-        sheet.text(
-            spaced(
-                line(("gateway ", "muted"), host(config.gateway)) if config.gateway else "",
-                line(("range ", "muted"), config.ip_range) if config.ip_range else "",
-                *(line(("reserved ", "muted"), f"{a} {k}") for k, a in config.aux.items()),
-            ),
-            hang=2,
-        )
+        reserved = (labelled("reserved", f"{address} {name}") for name, address in config.aux.items())
+        facts = spaced(labelled("gateway", host(config.gateway)), labelled("range", config.ip_range), *reserved)
+        sheet.text(facts, hang=2)
     parts = (
         (use.virtual, "virtual IP"),
         (use.tasks, "for tasks"),
         (use.containers, "for containers"),
         (use.balancers, "for load balancers"),
     )
-    text = ", ".join(f"{count} {word}" for count, word in parts if count)
-    sheet.text((text, "muted"))
+    sheet.note(", ".join(f"{count} {word}" for count, word in parts if count))
     if network.ipam.driver not in ("", "default"):
         sheet.fact("IPAM", network.ipam.driver)
 
@@ -189,12 +180,17 @@ def _leaf(row: EndpointRow, ctx: RenderContext) -> Line:
     return line(symbol, f" {row.ipv4 or row.ipv6 or '-'}  ", row.name, (where, "muted"))
 
 
+def vni(network: Network) -> str:
+    """Returns an overlay network's VXLAN IDs."""
+    return next((value for key, value in network.options.items() if key.endswith("vxlanid_list")), "")
+
+
 def _driver(sheet: Sheet, network: Network) -> None:
     fact = driver_fact(network.driver)
     sheet.head(f"Driver: {network.driver or 'none'}")
-    sheet.text((fact.summary, "muted"))
+    sheet.note(fact.summary)
     options = network.options
-    sheet.fact("vni", next((v for k, v in options.items() if k.endswith("vxlanid_list")), ""))
+    sheet.fact("vni", vni(network))
     sheet.fact("mtu", options.get("com.docker.network.driver.mtu", ""))
     sheet.fact("parent", options.get("parent", ""))
     sheet.fact("bridge", options.get("com.docker.network.bridge.name", ""))
@@ -209,25 +205,19 @@ def _driver(sheet: Sheet, network: Network) -> None:
 
 
 def _compact(network: Network, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
-    use = addresses(network, ctx.snapshot)
-    h = network_health(network, use)
+    use, tone = address_use(network, ctx.snapshot)
     related = relations(ctx.snapshot)
     services = [s.name for s in related.services_on(network)]
     endpoints = [r for r in endpoints_of(network, ctx.snapshot) if not r.balancer]
     ends = [f"{r.name} {host(r.ipv4)}" for r in endpoints]
     bar: Line = ()
     if use.size:
-        tone = {"filling": "warn", "failing": "err"}.get(h.state, "")
-        bar = line("  ", gauge(use.used, use.size, max(8, min(24, cells - 56)), tone), "  ", used_line(use, h.state))
+        bar = line("  ", gauge(use.used, use.size, max(8, min(24, cells - 56)), tone), "  ", used_line(use, tone))
     return (
         one_row("state", network_state_line(network, ctx), cells=cells),
         one_row("scope", _scope(network, ctx.snapshot), cells=cells),
-        one_row("addresses", ", ".join(network.subnets) or ("none", "muted"), bar, cells=cells),
-        one_row("services", listing(services, max_items=6) or ("none", "muted"), cells=cells),
-        one_row("endpoints", listing(ends, max_items=6) or ("none", "muted"), cells=cells),
+        one_row("addresses", ", ".join(network.subnets) or NONE, bar, cells=cells),
+        one_row("services", listing(services, max_items=6) or NONE, cells=cells),
+        one_row("endpoints", listing(ends, max_items=6) or NONE, cells=cells),
         one_row("driver", spaced(network.driver, (flags(network), "muted")), cells=cells),
     )
-
-
-#: Predefined networks of every engine.
-BUILT_IN = frozenset({"bridge", "host", "none", "docker_gwbridge"})

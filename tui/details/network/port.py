@@ -6,9 +6,10 @@ from backends.model import Key, Kind
 from backends.quoting import command_line
 from backends.state.ports import PublishedAt
 from backends.state.wording import listing
-from tui.details.sheet import Sheet, one_row
+from tui.details.sheet import NONE, Sheet, one_row
 from tui.render import Detail, RenderContext
 from tui.text.ago import plural
+from tui.text.span import muted
 from tui.text.symbols import state
 
 
@@ -40,25 +41,16 @@ def port_detail(port: PublishedAt, ctx: RenderContext, cells: int) -> Detail:
     nodes = [ctx.snapshot.node_name(i) for i in port.node_ids if i]
     sheet.fact("nodes", listing(nodes, max_items=12) if nodes else port_nodes_text(port, ctx))
     sheet.fact("address", port.host_ip)
-    if port.conflict:
-        sheet.head("Conflict")
-        sheet.text(port.conflict)
-    sheet.head("How it works")
-    sheet.text((_HOW[port.mode], "muted"))
-    noun = "service" if port.service_id else "container"
-    command = (
-        command_line("docker", noun, "inspect", port.name)
-        if port.service_id
-        else command_line("docker port", port.name)
-    )
-    sheet.command(command)
+    sheet.section("Conflict", port.conflict)
+    sheet.section("How it works", muted(_HOW[port.mode]))
+    command = command_line("docker service inspect" if port.service_id else "docker port", port.name)
     compact = (
         one_row("target", f"{owner_kind} {port.name}, port {port.target}/{port.protocol}", cells=cells),
         one_row("mode", port.mode, cells=cells),
         one_row("nodes", listing(nodes, max_items=6) if nodes else port_nodes_text(port, ctx), cells=cells),
-        one_row("conflict", port.conflict or ("none", "muted"), cells=cells),
+        one_row("conflict", port.conflict or NONE, cells=cells),
     )
-    return Detail(f"{port.port}/{port.protocol}", sheet.lines, compact, command)
+    return sheet.detail(f"{port.port}/{port.protocol}", compact, command)
 
 
 _HOW = {

@@ -10,9 +10,9 @@ from backends.state.wording import plural
 from tui.details.plan import section
 from tui.details.sheet import hanging_rows
 from tui.text.ago import ago
-from tui.text.fit import fit, wrap
+from tui.text.fit import fit, wrap, wrapped
 from tui.text.span import Line, line
-from tui.text.symbols import sym
+from tui.text.symbols import bullet, sym
 
 
 def prune_rows(
@@ -23,7 +23,7 @@ def prune_rows(
     Returns the rows and the index of the cursor row. ``marked`` holds the IDs of the networks selected for removal.
     ``cursor_id`` is the ID of the network under the cursor.
     """
-    rows: list[Line] = [*_wrapped("Removes the marked networks, each by name on its own node.", cells)]
+    rows = wrapped("Removes the marked networks, each by name on its own node.", cells, limit=2)
     rows += section("Unused", "space: mark" if pruning.unused else "", cells)
     at = len(rows)
     wide = cells >= 90
@@ -54,7 +54,7 @@ def _removed_rows(
         network.driver,
         candidate.node,
         ", ".join(network.subnets) or "none",
-        ago(network.created, now) if network.created is not None else "",
+        ago(network.created, now),
     )
     mark = (f"{sym('marked' if marked else 'unmarked')} ", "accent" if marked else "muted")
     style = "strong" if marked else "muted"
@@ -80,7 +80,7 @@ def _retained_rows(retained: KeptNetwork, sizes: Sequence[int], cells: int) -> l
     ]
     used = 3 + sum(sizes[:3])
     room = max(16, cells - used)
-    mark: Line = ((f"{sym('look')} ", "warn"),) if retained.at_risk else ((), ())[:0]
+    mark: Line = (bullet("look"),) if retained.at_risk else ()
     why = wrap(retained.reason, room - (2 if retained.at_risk else 0), limit=3) or [""]
     style = "" if retained.at_risk else "muted"
     rows = [line("   ", *parts, mark, (why[0], style))]
@@ -114,7 +114,3 @@ def _span(seconds: float) -> str:
 
 def _fact(label: str, text: str, cells: int) -> list[Line]:
     return hanging_rows((label.ljust(10), "muted"), text, max(30, cells), limit=2)
-
-
-def _wrapped(text: str, cells: int) -> list[Line]:
-    return [((row, ""),) for row in wrap(text, cells, limit=2)]

@@ -4,17 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from backends.model import Key, Network, Service
+from backends.model import Key, Network, Service, Snapshot
 from backends.quoting import command_line
-from backends.state.health import network_health
 from backends.state.relations import relations
 from backends.state.wording import listing
-from tui.details.network.network import addresses, flags
-from tui.details.sheet import Sheet, host, last_octet, spaced
+from tui.details.network.network import address_use, flags
+from tui.details.sheet import Sheet, host, spaced
 from tui.render import Detail, RenderContext
 from tui.text.fit import cut_line, fit, width, wrap
 from tui.text.span import BLANK, Line, Span, line
-from tui.text.symbols import sym
+from tui.text.symbols import bullet, sym
 
 #: Width of a network's column, including the gap after it.
 COLUMN = 13
@@ -45,15 +44,11 @@ class TopologyModel:
         self._top = 0
         self._left = 0
 
-    def update(self, ctx: RenderContext) -> None:
+    def update(self, ctx: RenderContext, *, by_user: bool = False) -> None:
         """Rebuilds the service-by-network matrix from new cluster state. The cursor keeps its service and network."""
-        self._follow(ctx)
-
-    def _follow(self, ctx: RenderContext, *, by_user: bool = False) -> None:
-        """Rebuilds the table of services and their networks, keeping the cursor on the same service and network."""
         at, across = self.removed or self.service, self.network
         self.ctx = ctx
-        self._apply_filter()
+        self._apply_filter(ctx.snapshot)
         ids = [s.id for s in self.services]
         self.removed = at if at is not None and at.id not in ids and not by_user else None
         self.row = _index(ids, at.id if at else "", self.row)
@@ -66,21 +61,17 @@ class TopologyModel:
         """
         self.filter = text.strip()
         if self.ctx is not None:
-            self._follow(self.ctx, by_user=self.removed is None)
+            self.update(self.ctx, by_user=self.removed is None)
 
-    def _apply_filter(self) -> None:
-        assert self.ctx is not None
-        snapshot = self.ctx.snapshot
+    def _apply_filter(self, snapshot: Snapshot) -> None:
         related = relations(snapshot)
         needle, inverted = self.filter.removeprefix("!").lower(), self.filter.startswith("!")
         services = sorted(snapshot.services.values(), key=lambda s: (s.name, s.id))
-        if needle:
-            services = [
-                s
-                for s in services
-                if inverted
-                is not (needle in s.name.lower() or any(needle in n.name.lower() for n in related.networks_of(s)))
-            ]
+
+        def matches(service: Service) -> bool:
+            return needle in service.name.lower() or any(needle in n.name.lower() for n in related.networks_of(service))
+
+        services = [service for service in services if not needle or matches(service) is not inverted]
         used = {n.id: n for s in services for n in related.networks_of(s)}
         idle = [n for n in snapshot.networks.values() if n.is_swarm and n.id not in used and not needle]
         self.services = tuple(services)
@@ -154,8 +145,8 @@ class TopologyModel:
         self._left = _scrolled(self._left, self.column, room, len(self.networks))
         self._top = _scrolled(self._top, self.row, rows, len(self.services))
         shown = self.networks[self._left : self._left + room]
-        out = [*self._head(shown, names, cells)]
-        near = {n.id for n in self._networks_of(self.service)} if self.service else set()
+        out = [*self._head(shown, names)]
+        near = {n.id for n in self._networks_of(self.service)}
         for index in range(self._top, min(self._top + rows, len(self.services))):
             out.append(self._row(index, shown, names, cells, near))
         return tuple(cut_line(row, cells) for row in out)
@@ -164,7 +155,7 @@ class TopologyModel:
         assert self.ctx is not None
         return relations(self.ctx.snapshot).networks_of(service) if service else ()
 
-    def _head(self, shown: Sequence[Network], names: int, cells: int) -> tuple[Line, Line]:
+    def _head(self, shown: Sequence[Network], names: int) -> tuple[Line, Line]:
         first: list[Span] = [("  ", ""), self._corner(names)]
         whole = f"{sym('ok')} .5 = VIP x.x.x.5"
         legend = whole if width(whole) <= names - GAP else f"{sym('ok')} .5 = VIP"
@@ -185,11 +176,9 @@ class TopologyModel:
 
         If the selected service has been removed, returns a notice such as ``gone: web`` instead.
         """
-        return (
-            (f"{fit(f'gone: {self.removed.name}', names - GAP, truncate='m')}{' ' * GAP}", "warn")
-            if self.removed
-            else (fit("SERVICE", names), "muted")
-        )
+        if self.removed is None:
+            return (fit("SERVICE", names), "muted")
+        return (fit(f"gone: {self.removed.name}", names - GAP, truncate="m") + " " * GAP, "warn")
 
     def _row(self, index: int, shown: Sequence[Network], names: int, cells: int, near: set[str]) -> Line:
         service = self.services[index]
@@ -208,7 +197,7 @@ class TopologyModel:
                 parts.append((fit("·", COLUMN), "line"))
                 continue
             tone = "accent" if own and network.id in near else ""
-            text = last_octet(vips[network.id]) if network.id in vips else _no_vip_text(service)
+            text = _last_octet(vips[network.id]) if network.id in vips else "dnsrr" * (service.endpoint_mode == "dnsrr")
             parts += [(sym("ok"), tone), (fit(f" {text}", COLUMN - 1), "muted")]
         row = tuple(parts)
         if selected:
@@ -234,49 +223,42 @@ def reach_detail(service: Service, ctx: RenderContext, cells: int) -> Detail:
     sheet = Sheet(ctx, cells)
     labels = [*(r.service.name for r in reach), *others[:_NAMED], "external"]
     names = min(max(width(name) for name in labels) + 2, max(cells // 2, 12))
-    for other in reach:
-        sheet.text(_line(True, other.service.name, f"over {listing([n.name for n in other.networks])}", names), hang=2)
+
+    def add(good: bool, name: str, how: str) -> None:
+        symbol = bullet("check" if good else "ended")
+        sheet.text(symbol, fit(line(name), names - 2, truncate="m"), "  ", (how, "muted"), hang=2)
+
+    peers = [(other.service.name, f"over {listing([n.name for n in other.networks])}") for other in reach]
+    for peer in peers:
+        add(True, *peer)
     out = [n for n in networks if not n.internal]
     if out or not networks:
-        route = "through docker_gwbridge" if out else "through its node's bridge"
-        sheet.text(_line(True, "external", route, names), hang=2)
+        add(True, "external", "through docker_gwbridge" if out else "through its node's bridge")
     else:
-        sheet.text(_line(False, "external", "all its networks are internal", names), hang=2)
+        add(False, "external", "all its networks are internal")
     sheet.head("cannot reach")
     for name in others[:_NAMED]:
-        sheet.text(_line(False, name, "no network in common", names), hang=2)
+        add(False, name, "no network in common")
     if len(others) > _NAMED:
-        sheet.text(_line(False, f"{len(others) - _NAMED} more", "no network in common", names), hang=2)
+        add(False, f"{len(others) - _NAMED} more", "no network in common")
     if not others:
-        sheet.text(("none: every service shares a network with this one", "muted"))
+        sheet.note("none: every service shares a network with this one")
     sheet.head("reachable from")
-    for other in reach:
-        sheet.text(_line(True, other.service.name, f"over {listing([n.name for n in other.networks])}", names), hang=2)
+    for peer in peers:
+        add(True, *peer)
     for port in ports:
         where = "every node" if port.mode == "ingress" else "the nodes that run a task"
-        sheet.text(_line(True, "external", f"{port.published}/{port.protocol} on {where}", names), hang=2)
+        add(True, "external", f"{port.published}/{port.protocol} on {where}")
     if not reach and not ports:
-        sheet.text(("none", "muted"))
+        sheet.note("none")
     notes = _notes(service, networks, ctx)
     if notes:
         sheet.gap()
         for note in notes:
             sheet.text(note, hang=2)
     command = command_line("docker service inspect --pretty", service.name)
-    return Detail(
-        f"{service.name} can reach",
-        sheet.lines,
-        _compact(service, reach_names(service, ctx), others, ctx, cells),
-        command,
-    )
-
-
-def reach_names(service: Service, ctx: RenderContext) -> list[str]:
-    """Returns a label such as ``mysql over myoverlaynetwork`` for each service that ``service`` can reach."""
-    return [
-        f"{r.service.name} over {listing([n.name for n in r.networks])}"
-        for r in relations(ctx.snapshot).reaches(service)
-    ]
+    compact = _compact(service, [" ".join(peer) for peer in peers], others, ctx, cells)
+    return Detail(f"{service.name} can reach", sheet.lines, compact, command)
 
 
 def _notes(service: Service, networks: Sequence[Network], ctx: RenderContext) -> list[Line]:
@@ -284,14 +266,10 @@ def _notes(service: Service, networks: Sequence[Network], ctx: RenderContext) ->
     if any(n.ingress for n in relations(ctx.snapshot).networks_of(service)):
         notes.append((("ingress carries published ports only; services cannot reach each other over it.", "muted"),))
     for network in networks:
-        use = addresses(network, ctx.snapshot)
-        if network_health(network, use).state in ("filling", "failing"):
-            warning = (
-                f" {network.name} is nearly full: {use.used} of {use.size}"
-                if use.size
-                else f" {network.name} has no subnet"
-            )
-            notes.append(line((sym("look"), "warn"), warning))
+        use, tone = address_use(network, ctx.snapshot)
+        if tone:
+            problem = f"is nearly full: {use.used} of {use.size}" if use.size else "has no subnet"
+            notes.append(line(bullet("look"), f"{network.name} {problem}"))
     return notes
 
 
@@ -303,7 +281,7 @@ def _compact(service: Service, names: list[str], others: list[str], ctx: RenderC
         spaced(*reached, more) if reached else (f"{service.name} shares no network with other services", "muted")
     )
     if others:
-        sheet.text((f"{sym('ended')} no network in common with {listing(others, max_items=4)}", "muted"), hang=2)
+        sheet.note(f"{sym('ended')} no network in common with {listing(others, max_items=4)}", hang=2)
     ports = [
         f"{p.published} on {'every node' if p.mode == 'ingress' else 'its nodes'}" for p in service.ports if p.published
     ]
@@ -312,19 +290,16 @@ def _compact(service: Service, names: list[str], others: list[str], ctx: RenderC
     return sheet.lines[:6]
 
 
-def _line(good: bool, name: str, how: str, names: int) -> Line:
-    symbol: Span = (sym("check"), "ok") if good else (sym("ended"), "muted")
-    return line(symbol, " ", fit(line(name), names - 2, truncate="m"), "  ", (how, "muted"))
-
-
 def _kind(network: Network) -> str:
     if network.driver != "overlay":
         return network.driver
     return flags(network).partition(" ")[0] if not network.ingress else "mesh"
 
 
-def _no_vip_text(service: Service) -> str:
-    return "dnsrr" if service.endpoint_mode == "dnsrr" else ""
+def _last_octet(address: str) -> str:
+    """Returns the last part of an address with its separator: ``.5`` for IPv4, ``:5`` for IPv6."""
+    sign = ":" if ":" in address else "."
+    return sign + address.rpartition(sign)[2] if address else ""
 
 
 def _index(ids: Sequence[str], wanted: str, before: int) -> int:

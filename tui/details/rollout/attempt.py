@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from math import ceil
 
 from backends.model import Task
 from backends.quoting import command_line
@@ -10,11 +11,12 @@ from backends.rollouts.rollout import Phase, Replica, ReplicaStep, Rollout, poli
 from backends.state.wording import plural, short_image
 from tui.details.errors import error_text, last_log_block, last_log_rows, state_time
 from tui.details.rollout.rollout import change_line, counts_line, failures_line, phase_line
-from tui.details.sheet import Sheet, one_row, spaced
-from tui.details.task import explain_error, note, previous_image_note, task_state_line
+from tui.details.sheet import Sheet, labelled, one_row, spaced
+from tui.details.spec_text import format_pace
+from tui.details.task import explain_error, note, previous_image_note, task_node, task_state_line
 from tui.render import Detail, RenderContext
 from tui.text.ago import age, duration, ordinal
-from tui.text.fit import cut_line, image_line, wrap
+from tui.text.fit import cut_line, image_line, wrapped
 from tui.text.span import Line, line
 
 
@@ -26,16 +28,13 @@ def attempt_detail(replica: Replica, task: Task, number: int, run: Rollout, ctx:
     """
     sheet = Sheet(ctx, cells, label=13)
     sheet.fact("state", _state(task, ctx))
-    sheet.fact("node", ctx.snapshot.node_name(task.node_id) if task.node_id else "none yet")
+    sheet.fact("node", task_node(task, ctx))
     sheet.fact("image", image_line(short_image(task.image)) if task.image != run.service.image else "")
     sheet.fact("container", task.container_id[:12])
-    task_note = note(task, ctx)
-    if task_note:
+    if task_note := note(task, ctx):
         sheet.text(task_note)
     text = error_text(task)
-    if text:
-        sheet.head("Error")
-        sheet.verbatim(text, "warn" if task.state == "pending" else "err" if task.failed else "")
+    sheet.quote("Error", text, "warn" if task.state == "pending" else "err" if task.failed else "")
     last_log_block(sheet, [task])
     explanation = explain_error(text, task.exit_code) if task.failed else ""
     if explanation:
@@ -44,9 +43,7 @@ def attempt_detail(replica: Replica, task: Task, number: int, run: Rollout, ctx:
         if run.sides.is_new(task):
             sheet.text(previous_image_note(task, ctx))
     policy_block(sheet, run)
-    command = rollout_command(run)
-    sheet.command(command)
-    return Detail(attempt_title(replica, number, ctx), sheet.lines, _compact(task, run, ctx, cells), command)
+    return sheet.detail(attempt_title(replica, number, ctx), _compact(task, run, ctx, cells), rollout_command(run))
 
 
 def _state(task: Task, ctx: RenderContext) -> Line:
@@ -61,21 +58,18 @@ def _state(task: Task, ctx: RenderContext) -> Line:
 
 
 def _compact(task: Task, run: Rollout, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
-    where = ctx.snapshot.node_name(task.node_id) if task.node_id else "none yet"
-    rows = [one_row("state", spaced(_state(task, ctx), line(("on ", "muted"), where)), cells=cells)]
+    rows = [one_row("state", spaced(_state(task, ctx), labelled("on", task_node(task, ctx))), cells=cells)]
     text = error_text(task)
-    rows += [((row, "err" if task.failed else "warn"),) for row in wrap(text, cells, limit=2)] if text else []
+    rows += wrapped(text, cells, "err" if task.failed else "warn", limit=2) if text else []
     if log_rows := last_log_rows(task, ctx, cells):
         rows += log_rows
     elif task.failed and explain_error(text, task.exit_code):
-        rows += [((row, ""),) for row in wrap(explain_error(text, task.exit_code), cells, limit=1)]
+        rows += wrapped(explain_error(text, task.exit_code), cells, limit=1)
     elif note(task, ctx):
         rows.append(((note(task, ctx), ""),))
-    config = run.config
-    pace = "all at once" if not config.parallelism else f"{config.parallelism} at a time"
-    rows.append(one_row("policy", f"{pace}; on failure {_on_failure(run)}", cells=cells))
+    rows.append(one_row("policy", f"{format_pace(run.config)}; on failure {_on_failure(run)}", cells=cells))
     back = _rollback_preview(run) if _can_roll_back(run) else ()
-    rows.append(one_row("rollback" if back else "", *back, cells=cells))
+    rows.append(one_row("rollback" if back else "", back, cells=cells))
     return tuple(row for row in rows if row)[:6]
 
 
@@ -102,16 +96,10 @@ def rollout_detail(run: Rollout, ctx: RenderContext, cells: int) -> Detail:
         sheet.head("Latest failure")
         sheet.verbatim(run.convergence.failures[0], "err")
     policy_block(sheet, run)
-    command = rollout_command(run)
-    sheet.command(command)
     rows = [line(phase_line(run), "   ", change_line(run, cells - 16)), spaced(counts_line(run), failures_line(run))]
-    message = (
-        run.convergence.message
-        if run.phase not in (Phase.DONE, Phase.UPDATING)
-        else "".join(run.convergence.failures[:1])
-    )
-    rows += [((text, ""),) for text in wrap(message, cells, limit=3)] if message else []
-    return Detail(run.service.name, sheet.lines, tuple(cut_line(row, cells) for row in rows[:6]), command)
+    quiet = run.phase in (Phase.DONE, Phase.UPDATING)
+    rows += wrapped("".join(run.convergence.failures[:1]) if quiet else run.convergence.message, cells, limit=3)
+    return sheet.detail(run.service.name, (cut_line(row, cells) for row in rows[:6]), rollout_command(run))
 
 
 def _can_roll_back(run: Rollout) -> bool:
@@ -125,15 +113,13 @@ def policy_block(sheet: Sheet, run: Rollout) -> None:
     """
     config = run.config
     sheet.head("Rollback policy" if run.phase.is_rollback else "Update policy")
-    pace = "all at once" if not config.parallelism else f"{config.parallelism} at a time"
     apart = f", {duration(config.delay)} apart" if config.delay else ""
-    sheet.fact("parallelism", pace + apart)
+    sheet.fact("parallelism", format_pace(config) + apart)
     sheet.fact("order", config.order.replace("-", " "))
     sheet.fact("monitor", f"each new task for {duration(config.monitor)}" if config.monitor else "off")
     sheet.fact("on failure", _on_failure(run))
     if _can_roll_back(run):
-        sheet.head("If it rolls back", ((sheet.ctx.hint("^l"), "strong bold"), (" now", "muted")))
-        sheet.text(*_rollback_preview(run))
+        sheet.section("If it rolls back", _rollback_preview(run), right=sheet.ctx.key_hint("^l", "now"))
 
 
 def _on_failure(run: Rollout) -> str:
@@ -145,22 +131,16 @@ def _on_failure(run: Rollout) -> str:
     return f"{verb} if more than {ratio:.0%} fail" if ratio else f"{verb} at the first failure"
 
 
-def _rollback_preview(run: Rollout) -> tuple[Line, ...]:
+def _rollback_preview(run: Rollout) -> Line:
     """Renders what a rollback would do: the image to return to, the number of replicas and the estimated time."""
     config = policy(run.service, rollback=True)
-    changed = sum(
-        1 for replica in run.replicas if replica.step not in (ReplicaStep.WAITING, ReplicaStep.NEXT, ReplicaStep.KEPT)
-    )
+    changed = sum(one.step not in (ReplicaStep.WAITING, ReplicaStep.NEXT, ReplicaStep.KEPT) for one in run.replicas)
     batch_size = config.parallelism or max(1, changed)
-    pace = "all at once" if not config.parallelism else f"{config.parallelism} at a time"
     back = run.sides.other if run.sides.images_differ else ""
     first = line(image_line(short_image(back)), ", ") if back else line("previous settings, ")
-    rounds = -(-changed // batch_size) if changed else 0
-    seconds = rounds * (2.0 + config.delay) + config.monitor
-    estimate = (
-        f"{plural(changed, 'replica')}, {pace}; about {duration(seconds)}" if changed else "no replica replaced yet"
-    )
-    return (first, line(estimate))
+    seconds = ceil(changed / batch_size) * (2.0 + config.delay) + config.monitor
+    estimate = f"{plural(changed, 'replica')}, {format_pace(config)}; about {duration(seconds)}"
+    return line(first, estimate if changed else "no replica replaced yet")
 
 
 def attempt_title(replica: Replica, number: int, ctx: RenderContext) -> str:

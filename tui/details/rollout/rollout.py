@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 
@@ -15,34 +16,30 @@ from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import gauge, sym
 
 #: (symbol, tone) of a phase.
-PHASES: Mapping[Phase, tuple[str, str]] = MappingProxyType(
-    {
-        Phase.UPDATING: ("changing", "chg"),
-        Phase.ROLLING_BACK: ("changing", "warn"),
-        Phase.STARTING: ("changing", "chg"),
-        Phase.PAUSED: ("paused", "err"),
-        Phase.ROLLBACK_PAUSED: ("paused", "err"),
-        Phase.ROLLED_BACK: ("look", "warn"),
-        Phase.FAILED: ("fail", "err"),
-        Phase.DONE: ("ok", "ok"),
-    }
-)
+PHASES: Mapping[Phase, tuple[str, str]] = {
+    Phase.UPDATING: ("changing", "chg"),
+    Phase.ROLLING_BACK: ("changing", "warn"),
+    Phase.STARTING: ("changing", "chg"),
+    Phase.PAUSED: ("paused", "err"),
+    Phase.ROLLBACK_PAUSED: ("paused", "err"),
+    Phase.ROLLED_BACK: ("look", "warn"),
+    Phase.FAILED: ("fail", "err"),
+    Phase.DONE: ("ok", "ok"),
+}
 #: (symbol, tone, label below the gauge) of a step.
-STEPS: Mapping[ReplicaStep, tuple[str, str, str]] = MappingProxyType(
-    {
-        ReplicaStep.DONE: ("check", "ok", "new"),
-        ReplicaStep.MONITORING: ("changing", "chg", "new"),
-        ReplicaStep.STARTING: ("changing", "chg", "start"),
-        ReplicaStep.RETRYING: ("changing", "chg", "retry"),
-        ReplicaStep.PENDING: ("look", "warn", "pending"),
-        ReplicaStep.FAILED: ("fail", "err", "failed"),
-        ReplicaStep.STOPPING: ("changing", "chg", "stop"),
-        ReplicaStep.NEXT: ("ended", "off", "next"),
-        ReplicaStep.WAITING: ("ended", "off", "old"),
-        ReplicaStep.KEPT: ("ended", "off", "old"),
-        ReplicaStep.AWAITING_ROLLBACK: ("ended", "warn", "tried"),
-    }
-)
+STEPS: Mapping[ReplicaStep, tuple[str, str, str]] = {
+    ReplicaStep.DONE: ("check", "ok", "new"),
+    ReplicaStep.MONITORING: ("changing", "chg", "new"),
+    ReplicaStep.STARTING: ("changing", "chg", "start"),
+    ReplicaStep.RETRYING: ("changing", "chg", "retry"),
+    ReplicaStep.PENDING: ("look", "warn", "pending"),
+    ReplicaStep.FAILED: ("fail", "err", "failed"),
+    ReplicaStep.STOPPING: ("changing", "chg", "stop"),
+    ReplicaStep.NEXT: ("ended", "off", "next"),
+    ReplicaStep.WAITING: ("ended", "off", "old"),
+    ReplicaStep.KEPT: ("ended", "off", "old"),
+    ReplicaStep.AWAITING_ROLLBACK: ("ended", "warn", "tried"),
+}
 #: Width of one replica in the gauge, including the gap after it.
 SEGMENT = 11
 _LABEL = 12
@@ -136,13 +133,8 @@ def counts_line(run: Rollout, *, short: bool = False) -> Line:
     if not run.tasks_listed:
         return (("loading tasks", "muted"),)
     if run.phase.is_rollback:
-        label = (
-            "back"
-            if short
-            else f"back on {fit_image(run.sides.image, 24)}"
-            if run.sides.images_differ
-            else "rolled back"
-        )
+        back = f"back on {fit_image(run.sides.image, 24)}" if run.sides.images_differ else "rolled back"
+        label = "back" if short else back
     elif run.service.update is None:
         label = "running"
     else:
@@ -217,7 +209,7 @@ def _gauge(run: Rollout, ctx: RenderContext, cells: int) -> tuple[Line, Line]:
     return (*label, *bar), fit((*pad, *step_counts(run)), _LABEL + wide)
 
 
-def lane_label(replica: Replica, run: Rollout, ctx: RenderContext, short: bool = False) -> Line:
+def lane_label(replica: Replica, run: Rollout, ctx: RenderContext) -> Line:
     """Formats one replica's status in a rolling update, such as ``4 ◐ retry`` for replica 4."""
     name, tone, label = STEPS[replica.step]
     if replica.step is ReplicaStep.DONE:
@@ -225,7 +217,7 @@ def lane_label(replica: Replica, run: Rollout, ctx: RenderContext, short: bool =
         label = "back" if run.phase.is_rollback else "runs" if unchanged or run.service.update is None else "new"
     who = str(replica.slot) if replica.slot else fit(ctx.snapshot.node_name(replica.node_id), 7, truncate="m").rstrip()
     bold = f"{tone} bold" if tone in ("err", "warn") else tone if tone == "chg" else ""
-    suffix = "" if short or (not replica.slot and len(who) > 3) else f" {label}"
+    suffix = "" if not replica.slot and len(who) > 3 else f" {label}"
     return line((f"{who} ", ""), (sym(name), tone), (suffix, bold))
 
 
@@ -236,14 +228,8 @@ def step_counts(run: Rollout) -> Line:
     """
     if not run.tasks_listed:
         return ()
-    counts: dict[ReplicaStep, int] = {}
-    for replica in run.replicas:
-        counts[replica.step] = counts.get(replica.step, 0) + 1
-    return spaced(*(line(f"{count} ", step_line(step)) for step, count in sorted(counts.items(), key=_order)), gap=2)
-
-
-def _order(item: tuple[ReplicaStep, int]) -> int:
-    return list(ReplicaStep).index(item[0])
+    counts = Counter(replica.step for replica in run.replicas)
+    return spaced(*(line(f"{counts[step]} ", step_line(step)) for step in ReplicaStep if step in counts), gap=2)
 
 
 def compact_lines(

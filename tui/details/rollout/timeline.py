@@ -94,14 +94,8 @@ def timeline(
 def _shown(replicas: Sequence[Replica], limit: int, cursor: tuple[int, str] | None) -> Sequence[Replica]:
     if len(replicas) <= limit:
         return replicas
-    at = next(
-        (
-            i
-            for i, replica in enumerate(replicas)
-            if (replica.slot, replica.node_id if not replica.slot else "") == cursor
-        ),
-        0,
-    )
+    places = [(replica.slot, "" if replica.slot else replica.node_id) for replica in replicas]
+    at = places.index(cursor) if cursor in places else 0
     first = max(0, min(at - limit // 2, len(replicas) - limit))
     return replicas[first : first + limit]
 

@@ -11,13 +11,13 @@ from backends.quoting import command_line
 from tui.details.objects import short_name
 from tui.details.sheet import Sheet, one_row
 from tui.render import Detail, RenderContext
-from tui.tables.cells import muted, text_column
+from tui.tables.cells import text_column
 from tui.tables.spec import Column, TableSpec
 from tui.text.ago import clock, number, size
 from tui.text.clean import clean
 from tui.text.fit import cut_text
-from tui.text.span import BLANK, Line, Span, line
-from tui.text.symbols import sym
+from tui.text.span import BLANK, Line, Span, line, muted
+from tui.text.symbols import bullet, sym
 
 if TYPE_CHECKING:
     # Imported on the first capture, to keep startup fast.
@@ -30,10 +30,6 @@ _DELIVERY_LABELS = {"yes": ("yes", "muted"), "lost": (f"{sym('fail')} lost", "er
 _NARROW = 90
 #: Maximum number of unreachable pairs listed.
 _MAX_PAIRS = 3
-
-
-def _key(number: int) -> Key:
-    return Key(Kind.ENGINE, f"packet/{number}")
 
 
 def time_of(packet: Packet, now: float) -> str:
@@ -75,12 +71,8 @@ def _detail(packet: Packet, ctx: RenderContext, cells: int, capture: Capture) ->
     for label, id in ends if packet.sender_id != packet.receiver_id else [("within", packet.sender_id)]:
         if id:
             node = ctx.snapshot.node_name(capture.nodes.get(id, ""))
-            sheet.fact(
-                label,
-                (f"{sym('check')} ", "ok"),
-                connections.containers.get(id, ""),
-                (f"  on {node}" * bool(node), "muted"),
-            )
+            where = (f"  on {node}" if node else "", "muted")
+            sheet.fact(label, bullet("check"), connections.containers.get(id, ""), where)
     if packet.arrived in ("lost", "missed"):
         why = "not seen within 2 s" if packet.arrived == "lost" else "the capture fell behind on that node"
         sheet.fact("arriving", _delivery(packet), f", {why}")
@@ -120,10 +112,10 @@ def _footer(capture: Capture | None, ctx: RenderContext, cells: int) -> Sequence
     for (source, target), lost in connections.lost.most_common(_MAX_PAIRS):
         if lost > 1:
             text = f"{source} cannot reach {target}: the last {number(lost)} packets were lost"
-            rows.append(line((f"{sym('fail')} ", "err"), text))
+            rows.append(line(bullet("fail"), text))
     for id, problem in capture.problems.items():
         name = connections.containers.get(id) or ctx.snapshot.node_name(id) or "this machine"
-        rows.append(line((f"{sym('look')} ", "warn"), f"{name}: {problem.removeprefix(f'{name}: ')}"))
+        rows.append(line(bullet("look"), f"{name}: {problem.removeprefix(f'{name}: ')}"))
     if cells >= _NARROW:
         rows.insert(0, BLANK)
         rows.append(line((f"{'Captured at':<24}{'NODE':<16}{'PACKETS':>9}{'MISSED':>9}", "faint")))
@@ -135,11 +127,8 @@ def _footer(capture: Capture | None, ctx: RenderContext, cells: int) -> Sequence
             )
             rows.append(line(f"{name[:22]:<24}", (f"{node[:14]:<16}", "muted"), counts))
     elif missed := sum(connections.missed.values()):
-        rows.append(
-            line(
-                (f"{sym('look')} {number(missed)} packets missed: they arrived faster than they could be read", "warn")
-            )
-        )
+        text = f"{number(missed)} packets missed: they arrived faster than they could be read"
+        rows.append(line((f"{sym('look')} {text}", "warn")))
     rows.append(_file(capture, cells))
     return rows
 
@@ -147,11 +136,11 @@ def _footer(capture: Capture | None, ctx: RenderContext, cells: int) -> Sequence
 def _file(capture: Capture, cells: int) -> Line:
     file = capture.file
     if file is None:
-        return line((f"{sym('ended')} ", "muted"), "not saving to a file")
+        return line(bullet("ended"), "not saving to a file")
     room = f"   {size(file.size)} of {size(file.limit)}"
     snap_note = f", first {capture.options.snaplen} bytes of each packet" if cells >= _NARROW else ""
     path = cut_text(clean(abbreviate(file.path)), max(10, cells - 2 - len(room + snap_note)), "l")
-    sign = (f"{sym('ended')} ", "muted") if capture.ended else (f"{sym('ok')} ", "ok")
+    sign = bullet("ended") if capture.ended else bullet("ok")
     return line(sign, path, (room + snap_note, "muted"))
 
 
@@ -167,9 +156,8 @@ def capture_table(
     return TableSpec(
         id="capture",
         title="Capture",
-        kind=None,
         rows=lambda _, __: packets(),
-        key=lambda p: _key(p.number),
+        key=lambda p: Key(Kind.ENGINE, f"packet/{p.number}"),
         subject=lambda _: None,
         affected=lambda _, __, ___: (),
         columns=(

@@ -8,17 +8,19 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
-from backends.model import Key, Kind, Snapshot, Value
+from msgspec import Struct
+from msgspec.structs import replace
+
+from backends.model import Key, Kind, Value
 from backends.state.wording import listing, plural
 from tui.details.command import command_lines
 from tui.details.sheet import Sheet, grid, one_row
-from tui.locations import Location
 from tui.render import Detail, RenderContext
 from tui.tables.spec import Column, TableSpec
 from tui.text.ago import clock
-from tui.text.fit import wrap, wrap_line
-from tui.text.span import Line, line
-from tui.text.symbols import sym
+from tui.text.fit import wrap_line, wrapped
+from tui.text.span import Line, line, muted
+from tui.text.symbols import bullet, sym
 
 if TYPE_CHECKING:
     from backends.doctor.examine import DoctorReport
@@ -30,19 +32,21 @@ _CAUSE_WIDTH = 22
 _RESULT_TEXTS = {"lost": "sent but not received", "filtered": "blocked by the target's firewall"}
 
 
-class DoctorRow(Value, frozen=True, kw_only=True):
+class DoctorRow(Struct, frozen=True):
     """A row in the results of ``:doctor``, which checks the swarm's networking.
 
     The row shows either one problem or a summary, such as "12 checks passed".
     """
 
-    key: Key
-    position: int
     label: str
     text: str
-    tone: str = ""
-    symbol: str = "check"
+    symbol: str
     fault: NetworkFault | None = None
+    position: int = 0
+
+    @property
+    def key(self) -> Key:
+        return Key(Kind.ENGINE, f"doctor/{self.position if self.fault is None else self.fault.message}")
 
 
 class DoctorResult(Value, frozen=True, kw_only=True):
@@ -52,33 +56,23 @@ class DoctorResult(Value, frozen=True, kw_only=True):
     runs: tuple[Run, ...] = ()
 
     def rows(self) -> Iterable[DoctorRow]:
-        """Yields the table rows for a swarm network check: the problems found, worst first, then a summary."""
+        """Returns the table rows for a swarm network check: the problems found, worst first, then a summary."""
         from backends.doctor.examine import is_minor
 
-        parts: list[tuple[str, str, str, str, NetworkFault | None]] = []
-        for fault in self.report.faults:
-            tone, symbol = ("warn", "look") if is_minor(fault) else ("err", "fail")
-            parts.append((fault.cause.value, fault.message, tone, symbol, fault))
+        report = self.report
+        rows = [DoctorRow(f.cause.value, f.message, "look" if is_minor(f) else "fail", f) for f in report.faults]
         if unseen := self.unprobed:
-            parts.append(("partial", f"{listing(list(unseen), 4)} could not be probed", "muted", "unknown", None))
-        if self.report.manager_problem:
-            parts.append(
-                ("partial", f"Only this node was checked. {self.report.manager_problem}", "muted", "unknown", None)
-            )
-        port_checks = self.report.port_checks
-        passed = sum(result == "ok" for result in port_checks.values())
-        if port_checks:
-            all_passed = passed == len(port_checks)
-            text = f"{passed} of {plural(len(port_checks), 'port check')} passed"
-            parts.append(("ports", text, "ok" if all_passed else "err", "check" if all_passed else "fail", None))
-        if self.report.passed:
-            parts.append(("passed", f"{plural(len(self.report.passed), 'check')} passed", "ok", "check", None))
-        parts.append(("history", self._history_summary(), "muted", "ended", None))
-        for position, (label, text, tone, symbol, row_fault) in enumerate(parts):
-            key = Key(Kind.ENGINE, f"doctor/{position if row_fault is None else row_fault.message}")
-            yield DoctorRow(
-                key=key, position=position, label=label, text=text, tone=tone, symbol=symbol, fault=row_fault
-            )
+            rows.append(DoctorRow("partial", f"{listing(list(unseen), 4)} could not be probed", "unknown"))
+        if report.manager_problem:
+            rows.append(DoctorRow("partial", f"Only this node was checked. {report.manager_problem}", "unknown"))
+        if checks := report.port_checks:
+            passed = sum(result == "ok" for result in checks.values())
+            text = f"{passed} of {plural(len(checks), 'port check')} passed"
+            rows.append(DoctorRow("ports", text, "check" if passed == len(checks) else "fail"))
+        if report.passed:
+            rows.append(DoctorRow("passed", f"{plural(len(report.passed), 'check')} passed", "check"))
+        rows.append(DoctorRow("history", self._history_summary(), "ended"))
+        return [replace(row, position=position) for position, row in enumerate(rows)]
 
     @property
     def unprobed(self) -> dict[str, str]:
@@ -92,6 +86,11 @@ class DoctorResult(Value, frozen=True, kw_only=True):
         resolved = set(self.runs[0].findings) - {fault.message for fault in self.report.faults}
         changes = f"{len(new)} new, {len(resolved)} resolved" if new or resolved else "nothing new"
         return f"{changes} since the last run ({len(self.runs)} saved)"
+
+
+def _cause(row: DoctorRow, _: RenderContext) -> Line:
+    symbol, tone = bullet(row.symbol)
+    return ((symbol + row.label, tone),)
 
 
 def _since(row: DoctorRow, result: DoctorResult, ctx: RenderContext) -> Line:
@@ -116,17 +115,14 @@ def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int
         sheet.fact("cause", fault.cause.value)
         sheet.fact("where", fault.location_text)
         sheet.fact("since", _since(row, result, ctx))
-        if fault.evidence:
-            sheet.head("Evidence")
-        for text in fault.evidence:
-            sheet.text(text, hang=2)
+        sheet.section("Evidence", *fault.evidence, hang=2)
         if fault.fix:
-            sheet.head("Fix", line((ctx.hint("c"), "strong bold"), (" copy", "muted")))
-            sheet.text((f"on {fault.fix_on}" if fault.fix_on else "on a manager", "muted"))
+            sheet.head("Fix", ctx.key_hint("c", "copy"))
+            sheet.note(f"on {fault.fix_on}" if fault.fix_on else "on a manager")
             sheet.rows += command_lines(fault.fix, cells, "strong")
         fix = f"{fault.fix}{f'   (on {fault.fix_on})' if fault.fix_on else ''}"
         compact = (
-            *(part for part in wrap_line(line(row.text), cells)[:2]),
+            *wrap_line(line(row.text), cells)[:2],
             *(one_row("evidence" if at == 0 else "", text, cells=cells) for at, text in enumerate(fault.evidence[:2])),
             *([one_row("fix", fix, cells=cells)] if fault.fix else ()),
         )
@@ -135,7 +131,7 @@ def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int
         sheet.rows += matrix(result.report, cells)
     elif row.label == "passed":
         for text in result.report.passed:
-            sheet.text((f"{sym('check')} ", "ok"), text, hang=2)
+            sheet.text(bullet("check"), text, hang=2)
     elif row.label == "partial":
         sheet.text(result.report.manager_problem)
         for name, why in result.unprobed.items():
@@ -144,7 +140,7 @@ def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int
         for run in result.runs:
             sheet.fact(clock(run.at, ctx.now), plural(len(run.findings), "finding"))
             for text in run.findings:
-                sheet.text((text, "muted"), indent=2, hang=2)
+                sheet.note(text, indent=2, hang=2)
     return Detail(row.label, sheet.lines)
 
 
@@ -169,31 +165,23 @@ def matrix(report: DoctorReport, cells: int) -> list[Line]:
         rows.append(row)
     lines = list(grid(["from     to", *(str(number) for number in range(1, len(names) + 1))], rows, cells, "l"))
     ports = dict.fromkeys(port for _, _, port in report.port_checks)
-    lines += [
-        (),
-        *(((part, "muted"),) for part in wrap(f"Tested in both directions: {listing(list(ports), 9)}.", cells)),
-    ]
-    for (source, target), results_ in by_pair.items():
-        for port, result in results_.items():
+    lines += [(), *wrapped(f"Tested in both directions: {listing(list(ports), 9)}.", cells, "muted")]
+    for (source, target), by_port in by_pair.items():
+        for port, result in by_port.items():
             if result != "ok":
-                text = f"{source} → {target}, {port}: {_RESULT_TEXTS.get(result, result)}"
-                lines += [((part, "err"),) for part in wrap(text, cells)]
+                lines += wrapped(f"{source} → {target}, {port}: {_RESULT_TEXTS.get(result, result)}", cells, "err")
     return lines
 
 
 def summary(result: DoctorResult, cells: int) -> list[Line]:
     """Renders the swarm network checks that passed, and a matrix of which nodes can reach each other."""
     room = max(24, cells // 3)
-    good = [line((f"{sym('check')} ", "ok"), f"{text:<{room - 2}}"[: room - 2]) for text in result.report.passed]
+    good = [line(bullet("check"), f"{text:<{room - 2}}"[: room - 2]) for text in result.report.passed]
     rows = [line(*good[at : at + 3]) for at in range(0, len(good), 3)]
     return [*rows, (), *matrix(result.report, cells)] if result.report.port_checks else rows
 
 
 def doctor_table(get_result: Callable[[], DoctorResult | None]) -> TableSpec[DoctorRow]:
-
-    def rows(_: Snapshot, __: Location) -> Iterable[DoctorRow]:
-        result = get_result()
-        return result.rows() if result is not None else ()
 
     def detail(row: DoctorRow, ctx: RenderContext, cells: int) -> Detail:
         result = get_result()
@@ -202,27 +190,13 @@ def doctor_table(get_result: Callable[[], DoctorResult | None]) -> TableSpec[Doc
     return TableSpec(
         id="doctor",
         title="Doctor",
-        kind=None,
-        rows=rows,
+        rows=lambda _, __: result.rows() if (result := get_result()) else (),
         subject=lambda _: None,
         affected=lambda _, __, ___: (),
         columns=(
+            Column("cause", "", _CAUSE_WIDTH, _cause, lambda r, ctx: r.position, keep=True),
             Column(
-                "cause",
-                "",
-                _CAUSE_WIDTH,
-                lambda r, ctx: ((f"{sym(r.symbol)} ", r.tone), (r.label, r.tone)),
-                lambda r, ctx: r.position,
-                keep=True,
-            ),
-            Column(
-                "what",
-                "",
-                0,
-                lambda r, ctx: ((r.text, "" if r.fault is not None else "muted"),),
-                truncate="w",
-                keep=True,
-                wraps=True,
+                "what", "", 0, lambda r, ctx: r.text if r.fault else muted(r.text), truncate="w", keep=True, wraps=True
             ),
         ),
         order=("cause",),

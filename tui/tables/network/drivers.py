@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 
 from backends.model import Changes, Key, Kind, Network, Snapshot, Value
 from backends.state.relations import relations
 from backends.state.wording import listing
 from tui.details.network.driver_facts import DRIVERS, DriverFact, driver_fact
-from tui.details.sheet import Sheet, one_row
+from tui.details.sheet import NONE, Sheet, one_row
 from tui.locations import Location
 from tui.render import Detail, RenderContext
+from tui.tables.cells import text_column
 from tui.tables.spec import Column, TableSpec
 from tui.text.ago import plural
-from tui.text.fit import wrap
-from tui.text.span import Line, line
+from tui.text.fit import wrapped
+from tui.text.span import Line, line, muted
 from tui.text.symbols import state
 
 
@@ -46,10 +47,6 @@ def driver_rows(snapshot: Snapshot) -> tuple[DriverRow, ...]:
     return (*built_in, *(DriverRow(name=n, position=len(names) + i, plugin=True) for i, n in enumerate(plugins)))
 
 
-def _rows(snapshot: Snapshot, location: Location) -> Iterable[DriverRow]:
-    return driver_rows(snapshot)
-
-
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
     kinds = {key.kind for key in changes.keys}
     return None if changes.links or kinds & {Kind.NETWORK, Kind.NODE} else ()
@@ -62,13 +59,13 @@ def networks_with(driver: str, snapshot: Snapshot) -> tuple[Network, ...]:
 
 def nodes_with(driver: str, snapshot: Snapshot) -> tuple[str, ...]:
     """Returns the names of the nodes that have the driver installed as a plugin."""
-    return tuple(
-        sorted(
-            node.name
-            for node in snapshot.nodes.values()
-            if any(p.type == "Network" and p.name.removesuffix(":latest") == driver for p in node.plugins)
-        )
-    )
+    nodes = snapshot.nodes.values()
+    plugins = ((node.name, plugin.name) for node in nodes for plugin in node.plugins if plugin.type == "Network")
+    return tuple(sorted(node for node, plugin in plugins if plugin.removesuffix(":latest") == driver))
+
+
+def _name(row: DriverRow, ctx: RenderContext) -> str:
+    return "none" if row.name == "null" else row.name
 
 
 def _span(row: DriverRow, ctx: RenderContext) -> str:
@@ -78,15 +75,15 @@ def _span(row: DriverRow, ctx: RenderContext) -> str:
     return row.fact.span
 
 
-def _network_count(row: DriverRow, ctx: RenderContext) -> Line:
-    count = len(networks_with(row.name, ctx.snapshot))
+def _network_count(row: DriverRow, ctx: RenderContext) -> int:
+    return len(networks_with(row.name, ctx.snapshot))
+
+
+def _in_use(row: DriverRow, ctx: RenderContext) -> Line:
+    count = _network_count(row, ctx)
     if row.name in ("host", "null") and count:
         return line("1", (" per node", "muted"))
     return ((plural(count, "network") if count else "none", "" if count else "faint"),)
-
-
-def _under(row: DriverRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    return [((part, "muted"),) for part in wrap(row.fact.use_case, cells)]
 
 
 def _note(ctx: RenderContext, location: Location) -> str:
@@ -104,38 +101,31 @@ def driver_detail(row: DriverRow, ctx: RenderContext, cells: int) -> Detail:
     sheet.fact("state", state("ready", where if not row.plugin or nodes else "on this node"))
     sheet.fact("scope", _SCOPES.get(fact.scope, fact.scope))
     names = [n.name for n in networks]
-    sheet.fact("networks", f"{len(names)}   " if names else ("none", "muted"), (listing(names, max_items=4), "muted"))
+    sheet.fact("networks", f"{len(names)}   " if names else NONE, (listing(names, max_items=4), "muted"))
     related = relations(snapshot)
     services = {s.id for n in networks for s in related.services_on(n)}
     containers = {c.id for n in networks for c in related.containers_in(n)}
     users = [plural(len(services), "service")] if services else []
     users += [plural(len(containers), "container") + " on connected nodes"] if containers else []
-    sheet.fact("in use by", ", ".join(users) or ("none", "muted"))
+    sheet.fact("in use by", ", ".join(users) or NONE)
     if nodes and row.plugin:
         sheet.fact("nodes", listing(nodes, max_items=6))
-    sheet.head("How it works")
-    sheet.text(fact.how_it_works)
+    sheet.section("How it works", fact.how_it_works)
     for title, pairs in (("Features", fact.features), ("Requirements", fact.requirements)):
         if pairs:
             sheet.head(title)
             for label, text in pairs:
                 sheet.fact(label, text)
-    if fact.limits:
-        sheet.head("Limitations")
-        sheet.text(fact.limits)
-    if fact.options:
-        sheet.head("Options", "--opt")
-        for label, text in fact.options:
-            sheet.text((label, "muted"), f"  {text}", hang=2)
-    if fact.create:
-        sheet.head("Equivalent command")
-        sheet.text((fact.create, "muted"), hang=2)
+    sheet.section("Limitations", fact.limits)
+    options = (line((label, "muted"), f"  {text}") for label, text in fact.options)
+    sheet.section("Options", *options, right="--opt", hang=2)
+    sheet.section("Equivalent command", muted(fact.create) if fact.create else "", hang=2)
     compact = (
         one_row("scope", _SCOPES.get(fact.scope, fact.scope), cells=cells),
-        one_row("networks", listing(names, max_items=6) or ("none", "muted"), cells=cells),
-        *(((part, ""),) for part in wrap(fact.how_it_works, cells, limit=4)),
+        one_row("networks", listing(names, max_items=6) or NONE, cells=cells),
+        *wrapped(fact.how_it_works, cells, limit=4),
     )
-    return Detail("none" if row.name == "null" else row.name, sheet.lines, tuple(compact[:6]), fact.create)
+    return Detail(_name(row, ctx), sheet.lines, compact, fact.create)
 
 
 _SCOPES = {
@@ -149,36 +139,18 @@ _SCOPES = {
 DRIVER_TABLE: TableSpec[DriverRow] = TableSpec(
     id="drivers",
     title="Drivers",
-    kind=None,
-    rows=_rows,
+    rows=lambda snapshot, _: driver_rows(snapshot),
     subject=lambda r: None,
     affected=_affected,
     columns=(
-        Column(
-            "driver",
-            "DRIVER",
-            9,
-            lambda r, ctx: "none" if r.name == "null" else r.name,
-            lambda r, ctx: r.position,
-            keep=True,
-        ),
-        Column(
-            "scope", "SCOPE", 6, lambda r, ctx: ((r.fact.scope, "muted"),), lambda r, ctx: r.fact.scope, drop_order=2
-        ),
-        Column("joins", "SPANS", 10, lambda r, ctx: ((_span(r, ctx), ""),), lambda r, ctx: _span(r, ctx), drop_order=1),
-        Column(
-            "here",
-            "IN USE",
-            12,
-            _network_count,
-            lambda r, ctx: len(networks_with(r.name, ctx.snapshot)),
-            keep=True,
-            descending=True,
-        ),
+        Column("driver", "DRIVER", 9, _name, lambda r, ctx: r.position, keep=True),
+        text_column("scope", "SCOPE", 6, lambda r, ctx: r.fact.scope, "muted", drop_order=2),
+        text_column("joins", "SPANS", 10, _span, drop_order=1),
+        Column("here", "IN USE", 12, _in_use, _network_count, keep=True, descending=True),
         Column("what", "PURPOSE", 0, lambda r, ctx: r.fact.summary, keep=True),
     ),
     order=("driver",),
-    extra_lines=_under,
+    extra_lines=lambda r, ctx, cells: wrapped(r.fact.use_case, cells, "muted"),
     filters={"driver": lambda r, ctx: r.name, "scope": lambda r, ctx: r.fact.scope},
     detail=driver_detail,
     note=_note,

@@ -16,9 +16,9 @@ from tui.details.network.endpoint import (
 )
 from tui.locations import Location
 from tui.render import RenderContext
-from tui.tables.cells import muted, node_column, state_column, text_column
+from tui.tables.cells import name_column, node_column, state_column, text_column
 from tui.tables.spec import Column, TableSpec
-from tui.text.span import Line
+from tui.text.span import Line, muted
 
 
 def _network(snapshot: Snapshot, location: Location) -> Network | None:
@@ -39,7 +39,7 @@ def _row(snapshot: Snapshot, location: Location, key: Key) -> EndpointRow | None
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
     keys: set[Key] = set()
     for key in changes.keys:
-        if key in location.scope:
+        if key in location.scope or key.kind is Kind.NODE:
             return None
         if key.kind is Kind.TASK:
             keys.add(key)
@@ -48,8 +48,6 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[K
             container = snapshot.containers.get(key.id)
             if container is not None and container.task_id:
                 keys.add(Key(Kind.TASK, container.task_id))
-        elif key.kind is Kind.NODE:
-            return None
     return keys
 
 
@@ -78,16 +76,8 @@ ENDPOINTS: TableSpec[EndpointRow] = TableSpec(
     affected=_affected,
     depends=frozenset({Kind.NETWORK, Kind.TASK, Kind.NODE}),
     columns=(
-        Column(
-            "container",
-            "CONTAINER",
-            18,
-            lambda r, ctx: r.name,
-            lambda r, ctx: (r.balancer, r.name),
-            truncate="m",
-            keep=True,
-            sort_key="N",
-            narrow=14,
+        name_column(
+            "container", "CONTAINER", 18, lambda r, ctx: r.name, lambda r, ctx: (r.balancer, r.name), narrow=14
         ),
         node_column(10, lambda r: r.node_id),
         Column("ipv4", "IPv4", 15, lambda r, ctx: r.ipv4, _address_sort, keep=True, sort_key="I"),

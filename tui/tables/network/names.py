@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from backends.model import Key, Kind
@@ -56,10 +56,6 @@ def names_table(names: Callable[[], DnsReport | None]) -> TableSpec[NameComparis
     ``names`` is a function that returns the DNS lookup results, or ``None`` while they are loading.
     """
 
-    def rows() -> Sequence[NameComparison]:
-        result = names()
-        return result.rows if result is not None else ()
-
     def detail(row: NameComparison, ctx: RenderContext, cells: int) -> Detail:
         from tui.details.names import detail
 
@@ -73,8 +69,7 @@ def names_table(names: Callable[[], DnsReport | None]) -> TableSpec[NameComparis
     return TableSpec(
         id="names",
         title="Names",
-        kind=None,
-        rows=lambda _, __: rows(),
+        rows=lambda _, __: result.rows if (result := names()) else (),
         key=lambda r: Key(Kind.ENGINE, f"name/{r.entry.name}"),
         subject=lambda _: None,
         affected=lambda _, __, ___: (),

@@ -5,17 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from backends.model import Changes, Key, Kind, Network, Snapshot
-from backends.state.health import Health, network_health
+from backends.state.health import network_health
 from backends.state.relations import relations
 from tui.details.network.endpoint import has_addresses
-from tui.details.network.network import addresses, flags, network_detail, used_line
+from tui.details.network.network import address_use, flags, network_detail, used_line, vni
+from tui.details.sheet import commas
 from tui.locations import Location
 from tui.render import RenderContext
-from tui.tables.cells import age_column, count_column, labels_text, muted, text_column
+from tui.tables.cells import age_column, count_cell, count_column, labels_text, name_column, text_column
 from tui.tables.spec import Column, Record, TableSpec
 from tui.tables.unconnected import unconnected_rows
 from tui.text.ago import stamp
-from tui.text.span import Line
+from tui.text.span import Line, line, muted
 from tui.text.symbols import sym
 
 
@@ -79,21 +80,17 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[K
     return keys
 
 
-def _health(network: Network, ctx: RenderContext) -> Health:
-    return network_health(network, addresses(network, ctx.snapshot))
-
-
 def _used(network: Network, ctx: RenderContext) -> Line:
-    return used_line(addresses(network, ctx.snapshot), _health(network, ctx).state)
+    return used_line(*address_use(network, ctx.snapshot))
 
 
 def _used_fraction(network: Network, ctx: RenderContext) -> float:
-    use = addresses(network, ctx.snapshot)
+    use = relations(ctx.snapshot).addresses(network)
     return use.used / use.size if use.size else -1.0
 
 
 def _used_count(network: Network, ctx: RenderContext) -> float:
-    use = addresses(network, ctx.snapshot)
+    use = relations(ctx.snapshot).addresses(network)
     return use.used if use.used or use.size else -1.0
 
 
@@ -105,23 +102,22 @@ def endpoint_count(network: Network, snapshot: Snapshot) -> int:
     return len(tasks) + sum(1 for c in related.containers_in(network) if c.task_id not in task_ids and has_addresses(c))
 
 
+def _service_count(network: Network, ctx: RenderContext) -> int:
+    return len(relations(ctx.snapshot).services_on(network))
+
+
 def _services(network: Network, ctx: RenderContext) -> Line:
-    count = len(relations(ctx.snapshot).services_on(network))
-    if not count and not network.is_swarm:
-        return ()
-    return ((f"{count:,}", "" if count else "muted"),)
+    count = _service_count(network, ctx)
+    return count_cell(count) if count or network.is_swarm else ()
 
 
 def _flags(network: Network, ctx: RenderContext) -> Line:
-    flags_cell: Line = ((flags(network), "muted"),)
-    h = _health(network, ctx)
-    if h.state not in ("filling", "failing"):
-        return flags_cell
-    tone, label = ("warn", "near full") if h.state == "filling" else ("err", "full" if network.subnets else "no subnet")
-    return ((f"{sym('look')} {label} ", tone), *flags_cell)
+    _, tone = address_use(network, ctx.snapshot)
+    label = "near full" if tone == "warn" else "full" if network.subnets else "no subnet"
+    return line((f"{sym('look')} {label} ", tone) if tone else (), muted(flags(network)))
 
 
-def _subnet(network: Network) -> str:
+def _subnet(network: Network, ctx: RenderContext) -> str:
     return ", ".join(network.subnets)
 
 
@@ -136,14 +132,6 @@ def _note(ctx: RenderContext, location: Location) -> str:
         return ""
     swarm = sum(1 for n in ctx.snapshot.networks.values() if n.is_swarm)
     return f"{swarm} swarm, {len(ctx.snapshot.networks) - swarm} local"
-
-
-def _gateways(network: Network) -> list[str]:
-    return [config.gateway for config in network.ipam.configs]
-
-
-def _vni(network: Network) -> str:
-    return next((v for k, v in network.options.items() if k.endswith("vxlanid_list")), "")
 
 
 def _record(n: Network, ctx: RenderContext) -> Record:
@@ -171,31 +159,17 @@ def _record(n: Network, ctx: RenderContext) -> Record:
 
 
 _COLUMNS: tuple[Column[Network], ...] = (
-    text_column("name", "NAME", 17, lambda r, ctx: r.name, truncate="m", keep=True, sort_key="N"),
+    name_column("name", "NAME", 17, lambda r, ctx: r.name),
     text_column("driver", "DRIVER", 8, lambda r, ctx: r.driver, "muted", drop_order=3, sort_key="I"),
     Column(
-        "subnet",
-        "SUBNET",
-        16,
-        lambda r, ctx: muted(_subnet(r) or "none"),
-        lambda r, ctx: _subnet(r),
-        drop_order=4,
-        sort_key="B",
+        "subnet", "SUBNET", 16, lambda r, ctx: muted(_subnet(r, ctx) or "none"), _subnet, drop_order=4, sort_key="B"
     ),
     count_column("used", "USED", 11, _used_fraction, _used, keep=True, sort_key="U"),
     count_column("endpoints", "ENDPTS", 6, lambda r, ctx: endpoint_count(r, ctx.snapshot), drop_order=2, sort_key="P"),
-    count_column(
-        "services",
-        "SVCS",
-        4,
-        lambda r, ctx: len(relations(ctx.snapshot).services_on(r)),
-        _services,
-        drop_order=1,
-        sort_key="S",
-    ),
+    count_column("services", "SVCS", 4, _service_count, _services, drop_order=1, sort_key="S"),
     Column("flags", "FLAGS", 21, _flags, lambda r, ctx: flags(r), keep=True, sort_key="L", narrow=14),
-    Column("gateway", "GATEWAY", 14, lambda r, ctx: muted(", ".join(filter(None, _gateways(r)))), wide=True),
-    text_column("vni", "VNI", 6, lambda r, ctx: _vni(r), "muted", align="r", wide=True),
+    Column("gateway", "GATEWAY", 14, lambda r, ctx: muted(commas(*(c.gateway for c in r.ipam.configs))), wide=True),
+    text_column("vni", "VNI", 6, lambda r, ctx: vni(r), "muted", align="r", wide=True),
     Column(
         "mtu", "MTU", 5, lambda r, ctx: muted(r.options.get("com.docker.network.driver.mtu", "")), align="r", wide=True
     ),
@@ -219,8 +193,8 @@ NETWORKS: TableSpec[Network] = TableSpec(
         "name": lambda r, ctx: r.name,
         "driver": lambda r, ctx: r.driver,
         "scope": lambda r, ctx: r.scope,
-        "subnet": lambda r, ctx: _subnet(r),
-        "state": lambda r, ctx: _health(r, ctx).state,
+        "subnet": _subnet,
+        "state": lambda r, ctx: network_health(r, relations(ctx.snapshot).addresses(r)).state,
         "flag": lambda r, ctx: flags(r),
         "stack": lambda r, ctx: r.stack,
         "node": lambda r, ctx: ctx.snapshot.node_name(r.node_id),
@@ -228,8 +202,8 @@ NETWORKS: TableSpec[Network] = TableSpec(
         "label": lambda r, ctx: labels_text(r.labels),
         "id": lambda r, ctx: r.id,
     },
-    haystack=lambda r, ctx: f"{r.name}\n{r.driver}\n{_subnet(r)}\n{flags(r)}\n{r.id[:12]}",
-    fault=lambda r, ctx: _health(r, ctx).state in ("filling", "failing"),
+    haystack=lambda r, ctx: f"{r.name}\n{r.driver}\n{_subnet(r, ctx)}\n{flags(r)}\n{r.id[:12]}",
+    fault=lambda r, ctx: bool(address_use(r, ctx.snapshot)[1]),
     record=_record,
     cli_columns="id name driver scope node subnets services flags labels+",
     detail=network_detail,

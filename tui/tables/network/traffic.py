@@ -9,17 +9,17 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from backends.model import Changes, Key, Snapshot
+from backends.model import Snapshot
 from backends.state.wording import listing
-from backends.traffic.flow import NO_RESPONSE_YET
+from backends.traffic.flow import NO_RESPONSE_YET, Flow
 from tui.locations import Location
 from tui.render import Detail, RenderContext
-from tui.tables.cells import count_column, muted, text_column
+from tui.tables.cells import count_column, name_column, text_column
 from tui.tables.spec import Column, TableSpec
 from tui.text.ago import clock, plural
 from tui.text.fit import wrap_line
-from tui.text.span import Line, line
-from tui.text.symbols import sym
+from tui.text.span import Line, line, muted
+from tui.text.symbols import bullet, sym
 
 if TYPE_CHECKING:
     # Imported on first use, to keep startup fast.
@@ -38,8 +38,17 @@ def _peer(row: TrafficRow, _: RenderContext) -> Line:
     return ((f"{sym('look')} {row.names[2]}", "warn"),) if row.fault else ((row.names[2], ""),)
 
 
-def _count(count: int, row: TrafficRow, tone: str) -> Line:
-    return ((f"{count:,}", tone if count else "muted"),) if row.has_traffic else ()
+def _connections(
+    id: str, title: str, width: int, count: Callable[[Flow], int], tone: str, sort_key: str = ""
+) -> Column[TrafficRow]:
+    def cell(row: TrafficRow, _: RenderContext) -> Line:
+        return ((f"{count(row.flow):,}", tone if count(row.flow) else "muted"),) if row.has_traffic else ()
+
+    return count_column(id, title, width, lambda r, ctx: count(r.flow), cell, keep=True, sort_key=sort_key)
+
+
+def _network(row: TrafficRow, _: RenderContext) -> str:
+    return row.flow.network
 
 
 def _detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
@@ -58,7 +67,7 @@ def _gaps(ctx: RenderContext, _: Location, cells: int) -> Sequence[Line]:
         nodes[reason].append(ctx.snapshot.node_name(id))
     rows: list[Line] = []
     for reason, names in nodes.items():
-        sign, tone = ("", "muted") if reason == NO_RESPONSE_YET else (f"{sym('look')} ", "warn")
+        sign, tone = ("", "muted") if reason == NO_RESPONSE_YET else bullet("look")
         rows += wrap_line(((f"{sign}no data: {listing(sorted(names))}: {reason}", tone),), cells, indent=2)
     if traffic.unattributed and (cells >= _WIDE_FOOTER or not rows):
         count = plural(traffic.unattributed, "connection")
@@ -79,74 +88,39 @@ def _empty(ctx: RenderContext) -> tuple[str, str] | None:
     return ("Cannot read connections on any node.", "See below for the reasons.") if unread else None
 
 
-def _affected(_: Snapshot, __: Location, changes: Changes) -> Iterable[Key] | None:
-    return None if changes.traffic else ()
+_PEER: tuple[Column[TrafficRow], ...] = (
+    name_column("caller", "PEER", 24, _peer, lambda r, ctx: r.names[2], narrow=22),
+)
+_PAIR: tuple[Column[TrafficRow], ...] = (
+    name_column("caller", "CLIENT", 18, lambda r, ctx: r.names[0], narrow=14),
+    name_column("called", "SERVER", 21, lambda r, ctx: r.names[1], sort_key="I", narrow=14),
+)
 
 
 def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *, pairs: bool) -> TableSpec[TrafficRow]:
     """Builds the traffic table. With ``pairs``, it has CLIENT and SERVER columns; otherwise a single PEER column."""
-    first: tuple[Column[TrafficRow], ...] = (
-        Column(
-            "caller", "PEER", 24, _peer, lambda r, ctx: r.names[2], truncate="m", keep=True, sort_key="N", narrow=22
-        ),
-    )
-    if pairs:
-        first = (
-            text_column(
-                "caller", "CLIENT", 18, lambda r, ctx: r.names[0], truncate="m", keep=True, sort_key="N", narrow=14
-            ),
-            text_column(
-                "called", "SERVER", 21, lambda r, ctx: r.names[1], truncate="m", keep=True, sort_key="I", narrow=14
-            ),
-        )
     return TableSpec(
         id="traffic",
         title="Traffic",
-        kind=None,
         rows=rows,
         subject=lambda r: r.peer.key,
-        affected=_affected,
+        affected=lambda _, __, changes: None if changes.traffic else (),
         columns=(
-            *first,
+            *(_PAIR if pairs else _PEER),
             Column(
                 "port",
                 "PORT",
                 8,
                 _port,
                 lambda r, ctx: (r.flow.port, r.flow.protocol),
-                align="r",
+                "r",
                 keep=True,
                 sort_key="P",
                 narrow=5,
             ),
-            count_column(
-                "now",
-                "OPEN",
-                5,
-                lambda r, ctx: r.flow.now,
-                lambda r, ctx: _count(r.flow.now, r, ""),
-                keep=True,
-                sort_key="C",
-            ),
-            count_column(
-                "recent",
-                "5 MIN",
-                6,
-                lambda r, ctx: r.flow.recent,
-                lambda r, ctx: _count(r.flow.recent, r, "muted"),
-                keep=True,
-            ),
-            text_column(
-                "over",
-                "NETWORK",
-                16,
-                lambda r, ctx: r.flow.network,
-                "muted",
-                truncate="m",
-                drop_order=2,
-                sort_key="W",
-                narrow=12,
-            ),
+            _connections("now", "OPEN", 5, lambda flow: flow.now, "", sort_key="C"),
+            _connections("recent", "5 MIN", 6, lambda flow: flow.recent, "muted"),
+            text_column("over", "NETWORK", 16, _network, "muted", truncate="m", drop_order=2, sort_key="W", narrow=12),
             text_column("how", "DETAILS", 0, lambda r, ctx: r.via_text, "muted", drop_order=1),
         ),
         order=("recent", "caller", "called"),
@@ -155,7 +129,7 @@ def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *,
             "caller": lambda r, ctx: r.names[0],
             "called": lambda r, ctx: r.names[1],
             "port": lambda r, ctx: str(r.flow.port),
-            "network": lambda r, ctx: r.flow.network,
+            "network": _network,
         },
         haystack=lambda r, ctx: (
             f"{r.names[0]}\n{r.names[1]}\n{r.flow.port}/{r.flow.protocol}\n{r.flow.network}\n{r.via_text}"
