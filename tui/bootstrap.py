@@ -8,7 +8,7 @@ from __future__ import annotations
 import functools
 import logging
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -25,12 +25,12 @@ from tui.start.settings import banner_of, choose_theme
 from tui.start.startup import Startup
 
 if TYPE_CHECKING:
-    from backends.api import Interest, NodeLink
+    from backends.api import Interest
     from backends.cluster_api import Cluster, HostConnector, RouteSource
     from backends.engine.prefetch import Prefetch
     from backends.swarm import SwarmCluster
     from tui.actions.line.history import CommandHistory
-    from tui.config import AlarmSettings, Settings
+    from tui.config import Settings
     from tui.config_nodes import NodeMappings
     from tui.look.tokens import ColorMode
 
@@ -50,6 +50,7 @@ class Composition:
         self._options = options
         self._config = config
         self._home = Path(folders.home())
+        self.tools_image, self.columns, self.alarms = config.tools_image, config.columns, config.alarms
 
     @functools.cached_property
     def mappings(self) -> NodeMappings:
@@ -79,18 +80,6 @@ class Composition:
             name = options.host or options.context or os.environ.get("DOCKER_HOST", "") or "the engine"
             return self._failed_session(name, error, options.context or "none"), options.demo_if_none
         return self._session(spec, None), options.demo_if_none
-
-    @property
-    def tools_image(self) -> str:
-        return self._config.tools_image
-
-    @property
-    def columns(self) -> Mapping[str, Sequence[str]]:
-        return self._config.columns
-
-    @property
-    def alarms(self) -> AlarmSettings:
-        return self._config.alarms
 
     def context(self, name: str) -> Session:
         """Returns a session for a docker context; raises ``Unreachable`` if the context is invalid."""
@@ -161,19 +150,15 @@ class Composition:
         )
 
     def _failed_session(self, name: str, error: BackendError, context: str) -> Session:
+        from backends.cluster import EngineCluster
+        from backends.engine.client import SdkEngine
+
         return Session(
-            cluster=_failing_cluster(FailingTransport(name, error)),
+            cluster=EngineCluster(SdkEngine(FailingTransport(name, error)), interest=_first_interest("")),
             context=context,
             endpoint=name,
             readonly=self._config.effective_readonly(self._options.readonly),
         )
-
-
-def _failing_cluster(transport: NodeLink) -> Cluster:
-    from backends.cluster import EngineCluster
-    from backends.engine.client import SdkEngine
-
-    return EngineCluster(SdkEngine(transport), interest=_first_interest(""))
 
 
 def _demo_routes(cluster: Cluster) -> RouteSource:

@@ -21,6 +21,7 @@ from msgspec import Struct
 
 from backends.cluster_api import Cluster
 from backends.model import Changes, Kind
+from backends.state.feed.listening import STEADY_RATE
 from tui.render import RenderContext
 
 _log = logging.getLogger(__name__)
@@ -32,7 +33,7 @@ BURST = 3
 #: ``FLOOD_SLOWDOWN`` intervals apart.
 FLOOD, FLOOD_EVENTS, FLOOD_SLOWDOWN = 10, 10, 2
 #: In a flood of more than ``STEADY_RATE`` events a second, frames are at least ``STEADY_INTERVAL`` seconds apart.
-STEADY_RATE, STEADY_INTERVAL = 50, 1 / 3
+STEADY_INTERVAL = 1 / 3
 #: Above ``STORM_RATE`` events a second, further changes of the same kinds are shown every ``STORM_INTERVAL`` seconds,
 #: and ages use the slowest tick.
 STORM_RATE, STORM_INTERVAL = 600, 2.0
@@ -78,7 +79,6 @@ class Bridge:
         self._get_context = get_context
         self._interval = interval
         self._pending: list[Changes] = []
-        self._full_refresh = False
         self._busy_frames = 0
         """Number of consecutive frames that contained several changes."""
         self._rate = self._flushed = 0.0
@@ -115,7 +115,7 @@ class Bridge:
     def pause(self) -> None:
         """Stops sending cluster updates to the UI while another program, such as a shell, uses the terminal.
 
-        Updates that arrive meanwhile only set a flag that a redraw is needed.
+        Updates that arrive meanwhile are dropped, because ``resume`` redraws everything.
         """
         self._paused = True
 
@@ -136,13 +136,9 @@ class Bridge:
         busy = len(self._pending) > 1 or events >= FLOOD_EVENTS or self._rate > FLOOD_EVENTS / INTERVAL
         # One quiet frame does not end a flood; several do.
         self._busy_frames = min(2 * FLOOD, self._busy_frames + 1) if busy else self._busy_frames // 2
-        changes = None if whole or self._full_refresh else merged(self._pending)
+        changes = None if whole else merged(self._pending)
         self._pending.clear()
-        self._full_refresh = False
-        if self._paused:
-            self._full_refresh = True
-            return
-        if changes is not None and not changes:
+        if self._paused or (changes is not None and not changes):
             return
         burst_credit = (BURST - 1) * self._interval
         storm = self._rate > STORM_RATE
@@ -161,12 +157,9 @@ class Bridge:
             _log.debug("frame %d: %s in %.0f ms", self.frames, changed, (time.perf_counter() - started) * 1000)
 
     def _changed(self, changes: Changes) -> None:
-        if not changes or (self._full_refresh and self._paused):
+        if not changes or self._paused:
             return
         self._pending.append(changes)
-        if self._paused:
-            self._pending, self._full_refresh = [], True
-            return
         loop = asyncio.get_running_loop()
         due = max(self._next_allowed, loop.time() + DEBOUNCE)
         if self._rate > STORM_RATE and not changes.links and changes.kinds <= self._storm_kinds:

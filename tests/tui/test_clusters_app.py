@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import collections
 import contextlib
 import gc
 import weakref
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -14,15 +16,19 @@ from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.errors import Unreachable
-from backends.model import EMPTY, Changes, Kind, Link, LinkState
+from backends.model import EMPTY, Changes, Container, Kind, Link, LinkState
+from backends.model.load import Load, NodeLoad
+from backends.state.alarms import RULES
 from backends.transport.base import transport_for
 from tests.fake import FakeServer
-from tests.tui.stage import FakeSessionFactory, cluster_of, make_app, screen_text
+from tests.tui.stage import NOW, FakeSessionFactory, cluster_of, make_app, screen_text
 from tests.tui.test_changing_app import Stage
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
+from tui.app import alarms, clusters
 from tui.app import workspace as workspaces
 from tui.app.app import DnetApp
+from tui.config import AlarmSettings
 from tui.frame.session import ContextRow, Session
 from tui.locations import Location
 from tui.options import parse
@@ -202,12 +208,126 @@ async def test_remaining_commands_never_reach_the_cluster_on_screen() -> None:
 async def test_alarm_in_the_background_names_its_cluster_and_leads_to_it() -> None:
     async with two_swarms() as s:
         dev = s.app.workspace
-        await s.until(lambda: dev.has("alarms"), "the alarms")
         await s.open("prod")
         dev.alarms.send_test()
         await s.see("dev: test: this is a test alarm")
         await s.pilot.press("exclamation_mark")
         assert (s.app.workspace, dev.location.view) == (dev, "alarms")
+
+
+async def test_cluster_in_the_background_collects_what_its_alarms_need(monkeypatch) -> None:
+    requests = collections.defaultdict(list)
+    monkeypatch.setattr(EngineCluster, "_get_watchers", lambda cluster: SimpleNamespace(watch=requests[cluster].append))
+    # WHEN a cluster is opened in the background, and never shown
+    async with two_swarms(others=["prod"]) as s:
+        prod = s.app.clusters.all[0]
+        # THEN it reads networks and containers, and starts its collectors without asking for the fast rate
+        await s.until(lambda: {Kind.NETWORK, Kind.CONTAINER} <= prod.cluster.snapshot.listed.keys(), "its objects")
+        assert requests[prod.cluster]
+        assert not any(one.load or one.traffic or one.processes for one in requests[prod.cluster])
+
+
+async def test_disk_and_load_alarms_fire_in_the_background(monkeypatch) -> None:
+    monkeypatch.setattr(alarms, "CHECK_INTERVAL", 0.01)
+    app, now = make_app(other_contexts=["prod-eu"]), [NOW]
+    context = app.session_factory.context
+    app.session_factory.context = lambda name: replace(context(name), clock=lambda: now[0])
+    async with app.run_test(size=(120, 36)) as pilot:
+        s = TwoSwarms(app, pilot, None)
+        await s.until(lambda: "prod-eu" in s.header, "both clusters")
+        prod = app.clusters.all[0]
+        cluster = prod.cluster
+        await s.until(lambda: any(one.alarm_load for one in cluster.watched), "the request for metrics")
+        # WHEN a node reports a full disk and a container at its memory limit, for long enough
+        node = next(iter(cluster.snapshot.nodes))
+        full = Container(id="f" * 64, name="full", state="running", node_id=node)
+        usage = {"f" * 12: Load(1.0, 1 << 30, 1 << 30, 0.0, 0.0)}
+        load = NodeLoad(containers=usage, under_pressure=tuple(usage), at=5.0, disk=100 << 30, disk_free=1 << 30)
+        now[0] += 60
+        cluster.change(replace(cluster.snapshot, containers={full.id: full}, load={node: load}), Changes(load=True))
+        await s.until(lambda: ("disk-full", node) in prod.alarms.state.current, "the pending alarm")
+        now[0] += 60
+        prod.alarms.check()
+        # THEN both fire, and the message names the cluster
+        assert {"disk-full", "load"} <= {one.rule for one in prod.alarms.state.listed}
+        assert app.main.toast.text.startswith("prod-eu: ")
+        assert "its disk is nearly full" in app.main.toast.text
+
+
+async def test_background_collects_nothing_for_rules_that_are_off() -> None:
+    app = make_app(view="nodes", other_contexts=["prod-eu"])
+    app.session_factory.alarms = AlarmSettings(rules=tuple(replace(rule, off=("*",)) for rule in RULES))
+    async with app.run_test() as pilot:
+        s = TwoSwarms(app, pilot, None)
+        await s.until(lambda: "prod-eu" in s.header and app.clusters.all[0].cluster.watched, "its interest")
+        assert not any(one.alarm_load or one.load for one in app.clusters.all[0].cluster.watched)
+
+
+async def test_keys_evaluate_no_cluster_for_the_header(monkeypatch) -> None:
+    app = make_app(other_contexts=["prod-eu"])
+    async with app.run_test(size=(120, 36)) as pilot:
+        s = TwoSwarms(app, pilot, None)
+        await s.until(lambda: "prod-eu" in s.header, "both clusters")
+        app.workspace.bridge.pause()  # frames and ticks do evaluate them
+        evaluated = []
+        monkeypatch.setattr(clusters, "worst_state", lambda *arguments: evaluated.append(arguments) or "ok")
+        await pilot.press("j", "enter", "escape")
+        assert evaluated == []
+
+
+async def test_list_of_contexts_can_be_filtered() -> None:
+    app = make_app()
+    async with app.run_test(size=(120, 36)) as pilot:
+        s = TwoSwarms(app, pilot, None)
+        await s.line("ctx")
+        await s.see("unix:///var/run/docker.sock")
+        await pilot.press("slash", *"prod", "enter")
+        assert [key.id for key in app.workspace.page.table.keys] == ["prod-eu"]
+        await pilot.press("enter")
+        assert app.workspace.session.id == "prod-eu"
+
+
+async def test_switch_key_closes_the_palette_and_switches() -> None:
+    app = make_app(other_contexts=["prod-eu"])
+    async with app.run_test(size=(120, 36)) as pilot:
+        s = TwoSwarms(app, pilot, None)
+        await s.until(lambda: "prod-eu" in s.header, "both clusters")
+        # WHEN the other switch key, a printable one, is pressed in the palette THEN it is text
+        await pilot.press("ctrl+p", "backslash")
+        assert (app.screen is app.main, app.workspace.session.id) == (False, "default")
+        await pilot.press("f6")
+        await s.until(lambda: app.screen is app.main and app.workspace.session.id == "prod-eu", "the switch")
+        await s.see("shop/web:1")
+
+
+async def test_quit_asks_about_a_port_forward_in_the_background() -> None:
+    async with two_swarms(others=["prod"]) as s:
+        # GIVEN a port forward in a cluster that is not on screen
+        dev = s.app.workspace
+        await s.line("containers toolbox")
+        await s.see("▌ toolbox")
+        await s.pilot.press("F", *"80", "enter")
+        await s.until(lambda: dev.forwards.open, "the forward")
+        # WHEN the user quits THEN that asks first, and declining keeps the forward
+        await s.pilot.press("f6", "ctrl+q")
+        await s.see("dev: 1 port forward will be stopped.")
+        await s.pilot.press("n")
+        assert s.app.is_running
+        assert dev.forwards.open
+        dev.forwards.close()
+
+
+async def test_objects_are_frozen_again_after_a_close(monkeypatch) -> None:
+    calls = []
+    monkeypatch.setattr(clusters, "FREEZE_DELAY", 0.0)
+    spy = {name: lambda name=name: calls.append(name) for name in ("unfreeze", "collect", "freeze")}
+    monkeypatch.setattr(clusters, "gc", SimpleNamespace(**spy))
+    app = make_app(other_contexts=["prod-eu"])
+    async with app.run_test() as pilot:
+        s = TwoSwarms(app, pilot, None)
+        await s.until(lambda: "prod-eu" in s.header, "both clusters")
+        await s.line("close")
+        await s.until(lambda: calls == ["unfreeze", "collect", "freeze"], "the collection")
 
 
 async def test_header_shows_the_worst_state_of_a_cluster_in_the_background() -> None:

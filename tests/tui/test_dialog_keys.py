@@ -47,8 +47,8 @@ OTHER_KEYS = [
     "space",
     "delete",
 ]
-#: A base class, and a panel beside the log that has no buttons and asks nothing.
-NO_DIALOGS = {"QuestionDialog", "LogSourcesDialog"}
+#: Base classes, and a panel beside the log that has no buttons and asks nothing.
+NO_DIALOGS = {"QuestionDialog", "ConfirmDialog", "LogSourcesDialog"}
 
 
 def subclasses(base: type) -> Iterator[type]:
@@ -59,57 +59,57 @@ def subclasses(base: type) -> Iterator[type]:
 
 async def dialogs(s: Stage) -> list[Callable[[], Dialog | YesNo]]:
     """A factory for each kind of dialog."""
-    screen = s.app.workspace
+    workspace = s.app.workspace
     request = parse_line("docker service rm webapp1")
     assert isinstance(request, Request)
-    prepared = await screen.change_flow.changer.prepare(request, expected=())
+    prepared = await workspace.change_flow.changer.prepare(request, expected=())
     assert isinstance(prepared, Prepared)
-    networks = await survey(screen.cluster)
+    networks = await survey(workspace.cluster)
     snapshot = networks.snapshot
     service = next(service for service in snapshot.services.values() if service.name == "webapp1")
     network = next(network for network in snapshot.networks.values() if network.name == "myoverlaynetwork")
-    node = next(iter(screen.ctx.snapshot.nodes.values()))
+    node = next(iter(workspace.ctx.snapshot.nodes.values()))
     stub: Any = SimpleNamespace(name="x", rows=(), kind="password", echo=False, fingerprint="", tools=None)
     stub.now = stub
 
     def ignore(*_: object) -> None: ...
 
     return [
-        lambda: YesNo(screen, "Continue?", ("Something.",), "continue", ignore),
-        lambda: ConfirmPrompt(screen, prepared.plan, ignore),
-        lambda: LeavePrompt(screen, "Quit", ("A change.",), (), ignore),
-        lambda: PlanDialog(screen, prepared, False, ignore),
-        lambda: DryRunDialog(screen, prepared, ignore),
-        lambda: OverwriteDialog(screen, Overwrite(("/a",)), "web", False, ignore),
-        lambda: PruneDialog(screen, networks),
-        lambda: NetworkInUseDialog(screen, network, networks),
-        lambda: ConnectDialog(screen, service.key),
-        lambda: availability_dialog(screen, (node.key,)),
-        lambda: FileErrorDialog(screen, FlagError("", "Wrong."), FilePosition("-", 1), ignore),
-        lambda: ConflictDialog(screen, stub, "", ignore),
-        lambda: HelperConsentDialog(screen, (), ignore, optional=True),
-        lambda: JoinAnyway(screen, stub, ignore),
-        lambda: ReplicaPicker(screen, service.key, (), stub),
-        lambda: UnknownHostKeyDialog(screen.prompts, stub),
-        lambda: SecretDialog(screen.prompts, stub),
-        lambda: HostKeysDialog(screen, node),
+        lambda: YesNo(workspace, "Continue?", ("Something.",), "continue", ignore),
+        lambda: ConfirmPrompt(workspace, prepared.plan, ignore),
+        lambda: LeavePrompt(workspace, "Quit", ("A change.",), (), ignore),
+        lambda: PlanDialog(workspace, prepared, False, ignore),
+        lambda: DryRunDialog(workspace, prepared, ignore),
+        lambda: OverwriteDialog(workspace, Overwrite(("/a",)), "web", False, ignore),
+        lambda: PruneDialog(workspace, networks),
+        lambda: NetworkInUseDialog(workspace, network, networks),
+        lambda: ConnectDialog(workspace, service.key),
+        lambda: availability_dialog(workspace, (node.key,)),
+        lambda: FileErrorDialog(workspace, FlagError("", "Wrong."), FilePosition("-", 1), ignore),
+        lambda: ConflictDialog(workspace, stub, "", ignore),
+        lambda: HelperConsentDialog(workspace, (), ignore, optional=True),
+        lambda: JoinAnyway(workspace, stub, ignore),
+        lambda: ReplicaPicker(workspace, service.key, (), stub),
+        lambda: UnknownHostKeyDialog(workspace.prompts, stub),
+        lambda: SecretDialog(workspace.prompts, stub),
+        lambda: HostKeysDialog(workspace, node),
     ]
 
 
 def answers(s: Stage, dialog: Any, *keys: str) -> list[bool]:
     """Opens a dialog with the focus on its first button, presses keys, and returns the answers that it got."""
-    screen, given = s.app.workspace, list[bool]()
+    workspace, given = s.app.workspace, list[bool]()
     if isinstance(dialog, YesNo):
         dialog._on_answer = given.append
-        screen.prompt_pane.open(dialog)
+        workspace.prompt_pane.open(dialog)
     else:
         yes = dialog.yes
         dialog.at, dialog.on_button = dialog.fields, lambda act: given.append(act == yes)
-        screen.dialog.open(dialog)
+        workspace.dialog.open(dialog)
     for key in keys:
         s.app.main.on_key(events.Key(key, None))
-    screen.prompt_pane.close()
-    screen.dialog.close()
+    workspace.prompt_pane.close()
+    workspace.dialog.close()
     return given
 
 

@@ -241,15 +241,15 @@ def shell_started(monkeypatch: pytest.MonkeyPatch) -> asyncio.Event:
 
 async def test_keys_typed_for_a_shell_never_reach_the_list(shell_started: asyncio.Event) -> None:
     async with stage("containers") as s:
-        screen = s.app.workspace
+        workspace = s.app.workspace
         # GIVEN a shell that is being opened
         await s.pilot.press("x")
-        assert screen.shell_active
+        assert workspace.shell_active
         # WHEN its first line is typed THEN it is kept for it, in order
         await s.pilot.press(*"redis-cli", "enter", "up")
-        assert await screen.typed_ahead.drain(s.app.enqueue_key) == b"redis-cli\r\x1b[A"
+        assert await workspace.typed_ahead.drain(s.app.enqueue_key) == b"redis-cli\r\x1b[A"
         # WHEN it does not open THEN what was typed is dropped, and that is reported
-        screen.typed_ahead.start()
+        workspace.typed_ahead.start()
         await s.pilot.press(*"rm", "enter")
         shell_started.set()
         await s.see("keys typed for the shell were dropped")

@@ -189,4 +189,4 @@ def test_a_change_that_was_applied_after_all_keeps_its_warnings() -> None:
     flow = Mock()
     ChangeFlow._report_recheck(flow, Mock(), Mock(ok=True, message="web created"), ["Port 80 moves."])
     text = "web created: the change was applied after all. Port 80 moves."
-    flow._screen.show_toast.assert_called_once_with(text, "warn", replace=True)
+    flow._ui.show_toast.assert_called_once_with(text, "warn", replace=True)

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from backends import folders
+from backends.api import Interest
 from backends.model import Changes, Key, Kind, LinkState
 from backends.state.alarms import CHANNELS, Alarm, Alarms, advance
 from backends.state.wording import listing
@@ -55,8 +56,6 @@ class AlarmWatcher:
         """Number of unread alarms dropped from ``_unread``, which is capped because the screen may be unattended for
         days.
         """
-        self._message = ""
-        """The toast text that lists the alarms in ``_unread``."""
         self._command_slots = asyncio.Semaphore(MAX_COMMANDS)
         self._next: asyncio.TimerHandle | None = None
         self._interval = CHECK_INTERVAL
@@ -67,6 +66,18 @@ class AlarmWatcher:
         self._unsubscribe()
         if self._next is not None:
             self._next.cancel()
+
+    def with_needs(self, interest: Interest) -> Interest:
+        """Adds the data that the alarm rules need to ``interest``.
+
+        On screen, the pages decide when containers and metrics are first read. In the background there is no page to
+        do so, and the rules that are turned on decide.
+        """
+        checks = set() if self._workspace.on_screen else {rule.check for rule in self.state.rules if not rule.is_off}
+        metrics = not checks.isdisjoint({"disk", "load"})
+        if metrics or "health" in checks or Kind.CONTAINER in self._session.cluster.snapshot.listed:
+            return replace(interest, kinds=interest.kinds | {Kind.CONTAINER}, alarm_load=metrics)
+        return interest
 
     def _changed(self, _: Changes) -> None:
         self._schedule_check(
@@ -126,8 +137,7 @@ class AlarmWatcher:
     def _show(self, alarms: Sequence[Alarm]) -> None:
         """Shows alarms in a toast until the next key press, together with earlier alarms that are still unread."""
         toast, key = self._workspace.screen.toast, self._workspace.keymap.key("alarm.go")
-        unread = bool(self._message) and self._message in toast.text.split("\n")
-        others = "\n".join(row for row in toast.text.split("\n") if row != self._message)
+        unread = any(message.alarms_of is self._workspace for message in toast.messages)
         combined = (*(self._unread if unread else ()), *alarms)
         # Of the unlisted alarms, keep one error so that the message gets its colour.
         self._unread = (
@@ -137,9 +147,8 @@ class AlarmWatcher:
         self._more = (self._more if unread else 0) + len(combined) - len(self._unread)
         action = "go to it" if len(self._unread) == 1 else "show all"
         listed = self._workspace.labelled(_format_alarms(self._unread, self._more))
-        self._message = listed + (f"   {key} {action}" if key else "   :alarms")
-        bad = bool(others) or any(one.severity == "err" for one in self._unread)
-        toast.show_message("\n".join(filter(None, (others, self._message))), "err" if bad else "warn")
+        tone = "err" if any(one.severity == "err" for one in self._unread) else "warn"
+        toast.show_alarms(self._workspace, listed + (f"   {key} {action}" if key else "   :alarms"), tone)
 
     async def _run(self, alarm: Alarm) -> None:
         """Runs the user's alarm command without a shell, passing the alarm as JSON on stdin.
@@ -192,40 +201,17 @@ class AlarmWatcher:
 
     # Keys
 
-    @property
-    def was_announced(self) -> bool:
-        """Whether the key being handled has dismissed a toast with this cluster's alarms."""
-        return bool(self._message) and self._message in self._workspace.screen.toast.dismissed_text.split("\n")
-
-    def go(self) -> None:
-        """Handles the ``!`` key: opens the alarm list.
-
-        If a notification about a single alarm was on screen, goes to the affected object instead, such as a service or
-        node.
-        """
-        key = self._unread[0].key if self.was_announced and len(self._unread) == 1 else None
-        exists = (
-            key is not None and key.kind is not Kind.SWARM and get(self._workspace.cluster.snapshot, key) is not None
-        )
-        self._workspace.go(
-            Location(f"{key.kind.value}s", cursor=key) if key is not None and exists else Location("alarms")
-        )
+    def go(self, *, announced: bool) -> None:
+        """Opens the alarm list or, if a single alarm was just ``announced``, the affected object."""
+        key = self._unread[0].key if announced and len(self._unread) == 1 else None
+        if key is not None and key.kind is not Kind.SWARM and get(self._workspace.cluster.snapshot, key) is not None:
+            self._workspace.go(Location(f"{key.kind.value}s", cursor=key))
+        else:
+            self._workspace.go(Location("alarms"))
 
     def send_test(self) -> None:
-        key, now = Key(Kind.SWARM, ""), self._session.clock()
-        self.notify(
-            [
-                Alarm(
-                    rule="",
-                    subject_id="",
-                    key=key,
-                    name="test",
-                    severity="warn",
-                    reason="this is a test alarm",
-                    since=now,
-                )
-            ]
-        )
+        key, now, reason = Key(Kind.SWARM, ""), self._session.clock(), "this is a test alarm"
+        self.notify([Alarm(rule="", subject_id="", key=key, name="test", severity="warn", reason=reason, since=now)])
 
     def silence(self, alarm: Alarm) -> None:
         """Stops this alarm from firing again for the same object, and saves that choice in the configuration file."""

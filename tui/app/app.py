@@ -87,11 +87,10 @@ class DnetApp(TerminalApp, inherit_bindings=False):
         self.exit_callback: Callable[[int], None] | None = None
         """Called with the exit code as soon as the program starts to exit."""
         self._takeover = takeover
-        self._other_contexts = other_contexts
         self._problems = problems
         self._errors = 0
         self.main = MainScreen(self, keymap)
-        self.clusters = OpenClusters(self, session, start, demo_if_none=demo_if_none)
+        self.clusters = OpenClusters(self, session, start, others=other_contexts, demo_if_none=demo_if_none)
         if takeover is not None:
             self.prepare_driver = takeover.prepare
             self.workspace.first_snapshot = takeover.snapshot
@@ -117,6 +116,9 @@ class DnetApp(TerminalApp, inherit_bindings=False):
         if typed and self._takeover is not None:
             self._takeover.keys.append(event)
         elif typed and self.screen is self.main:
+            self.deliver(event)
+        elif typed and isinstance(event, Key) and self.main.works_above_dialogs(event.key):
+            self.pop_screen()  # the palette lists the actions and objects of the cluster that is being left
             self.deliver(event)
         else:
             await super().on_event(event)
@@ -159,7 +161,6 @@ class DnetApp(TerminalApp, inherit_bindings=False):
         first = self.workspace
         if first.first_snapshot is None:
             await first.start()
-        self.clusters.open_in_background(self._other_contexts)
         if self._takeover is not None:
             first.start_task(self._take_over(self._takeover, first), "startup")
         self.set_timer(STARTUP_DELAY, _finish_startup)

@@ -45,6 +45,7 @@ class Chrome:
         """Redraws the header and the footer if the cluster changes listed in ``frame`` may affect them."""
         changes = frame.changes
         if changes is None or changes.links or changes.kinds or changes.events:
+            self._app.clusters.update_states()
             self.header()
         if changes is None or changes.links or changes.keys:
             self.footer()
@@ -54,6 +55,7 @@ class Chrome:
 
         Returns ``True`` while the engine is not connected.
         """
+        self._app.clusters.update_states()
         self.header()
         state = states.state_of(self._app.workspace.ctx.snapshot)
         return state in (ScreenState.CONNECTING, ScreenState.STALE, ScreenState.UNREACHABLE, ScreenState.DENIED)
@@ -77,9 +79,8 @@ class Chrome:
 
     def show_status(self, text: str, *, done: bool = True) -> None:
         """Shows a message at the right of the tab bar for a few seconds, with a check mark if ``done``."""
-        self._status = line((f" {sym('check')} " if done else " ", "ok"), (text, "strong bold" if done else ""), " ")
-        if not text:
-            self._status = ()
+        mark = (f" {sym('check')} " if done else " ", "ok")
+        self._status = line(mark, (text, "strong bold" if done else ""), " ") if text else ()
         self._draw_status()
         if self._timer is not None:
             self._timer.stop()

@@ -24,40 +24,40 @@ if TYPE_CHECKING:
 
 #: Seconds over which changes of background clusters are batched into one update of the header.
 HEADER_INTERVAL = 1.0
+#: Seconds for Textual to let go of a closed cluster's widgets, before garbage is collected and the rest frozen again.
+FREEZE_DELAY = 2.0
 
 
 class OpenClusters:
     """The workspaces of all open clusters, in the order of the header. ``current`` is the one on screen."""
 
-    def __init__(self, app: DnetApp, session: Session, start: Location, *, demo_if_none: bool) -> None:
-        self._app, self._start = app, start
+    def __init__(
+        self, app: DnetApp, session: Session, start: Location, *, others: Sequence[str], demo_if_none: bool
+    ) -> None:
+        """``others`` are docker contexts to open in the background, once the screen is mounted."""
+        self._app, self._start, self._others = app, start, others
+        self._mounted = False
         self.all: list[Workspace] = []
         self._unsubscribe: dict[Workspace, Callable[[], None]] = {}
         self._header_timer: asyncio.TimerHandle | None = None
+        self._freeze_timer: asyncio.TimerHandle | None = None
+        self._states: dict[Workspace, str] = {}
+        """Each cluster's worst state, cached so that a key which redraws the header evaluates no cluster."""
         self._closing: dict[Workspace, asyncio.Task[None]] = {}
         self.current = self._add(session, start, 0)
         self._on_probation = self.current if demo_if_none else None
         """The workspace that the demo replaces if its first connection attempt fails."""
-        self._early: Sequence[str] | None = ()
-        """Contexts to open once the screen is mounted; ``None`` afterwards."""
 
     # Opening
 
-    def open_in_background(self, names: Sequence[str]) -> None:
-        """Opens docker contexts without showing them. They are listed before the current cluster."""
-        if self._early is not None:
-            self._early = names
-            return
-        for name in names:
-            self._open(name, self.all.index(self.current))
-        self._app.main.chrome.update()
-
     def screen_mounted(self) -> None:
-        """Draws the cluster updates that arrived before the main screen was mounted."""
-        names, self._early = self._early, None
+        """Draws the updates that arrived before the main screen was mounted, and opens the other contexts."""
+        self._mounted = True
         self.current.redraw()
-        if names:
-            self.open_in_background(names)
+        for name in self._others:
+            self._open(name, self.all.index(self.current))
+        if self._others:
+            self._app.main.chrome.update()
 
     def open_context(self, name: str) -> None:
         """Shows a docker context, opening it if necessary. If it is invalid, shows the error instead."""
@@ -84,7 +84,7 @@ class OpenClusters:
         link = workspace.cluster.snapshot.link
         if workspace is not self._on_probation or (link.state is LinkState.CONNECTING and not link.problem):
             return False
-        if self._early is not None:
+        if not self._mounted:
             return False  # ``screen_mounted`` comes back here
         self._on_probation = None
         if link.state is LinkState.LIVE:
@@ -96,7 +96,7 @@ class OpenClusters:
         try:
             session = self._app.session_factory.context(name)
         except BackendError as error:
-            self._app.main.toast.add(f"Context {name}: {error} {error.hint}".strip())
+            self.current.report_error(f"Context {name}", error)
             return None
         # An unused session has not connected, and needs no clean-up.
         same = (one for one in self.all if (one.session.id, one.session.endpoint) == (session.id, session.endpoint))
@@ -105,6 +105,7 @@ class OpenClusters:
     def _add(self, session: Session, start: Location, position: int) -> Workspace:
         workspace = Workspace(self._app, session.named_apart_from([one.session for one in self.all]), start)
         self.all.insert(position, workspace)
+        self.update_states()
         self._unsubscribe[workspace] = workspace.cluster.subscribe(lambda changes: self._changed(workspace, changes))
         return workspace
 
@@ -159,6 +160,7 @@ class OpenClusters:
 
     def _close(self, workspace: Workspace) -> None:
         self.all.remove(workspace)
+        self.update_states()
         self._unsubscribe.pop(workspace)()
         # Not a task of another workspace, which may itself be closed next.
         self._closing[workspace] = task = asyncio.create_task(workspace.aclose(), name="close")
@@ -168,34 +170,32 @@ class OpenClusters:
     def _closed(self, workspace: Workspace) -> None:
         del self._closing[workspace]
         gc.unfreeze()  # the first clusters were frozen with the other objects of start-up
+        if self._freeze_timer is not None:
+            self._freeze_timer.cancel()
+        self._freeze_timer = asyncio.get_running_loop().call_later(FREEZE_DELAY, _freeze)
 
     def quit(self) -> None:
         """Quits, asking first if any cluster has a change in progress or a form that is partly filled in."""
         confirm_leaving(self.current, self.all, self._app.exit, quitting=True)
 
     async def aclose(self) -> None:
-        if self._header_timer is not None:
-            self._header_timer.cancel()
+        for timer in filter(None, (self._header_timer, self._freeze_timer)):
+            timer.cancel()
         for unsubscribe in self._unsubscribe.values():
             unsubscribe()
         await asyncio.gather(*(workspace.disconnect() for workspace in (*self.all, *self._closing)))
 
     # State for the header and the list of contexts
 
+    def update_states(self) -> None:
+        shown = self.all if len(self.all) > 1 else ()
+        self._states = {one: worst_state(one.cluster.snapshot, one.session.clock()) for one in shown}
+
     def tabs(self) -> tuple[ClusterTab, ...]:
         """Returns each cluster's name and worst state; nothing while only one is open."""
-        if len(self.all) == 1:
-            return ()
         return tuple(
-            ClusterTab(
-                one.session.context,
-                worst_state(one.cluster.snapshot, one.session.clock()),
-                current=one is self.current,
-                pending=bool(
-                    one.prompts.deferred or one.prompts.waiting or one.dialog.content or one.prompt_pane.prompt
-                ),
-            )
-            for one in self.all
+            ClusterTab(one.session.context, state, current=one is self.current, pending=one.prompts.any_unanswered)
+            for one, state in self._states.items()
         )
 
     def context_rows(self) -> list[ContextRow]:
@@ -212,4 +212,11 @@ class OpenClusters:
 
     def _update_header(self) -> None:
         self._header_timer = None
+        self.update_states()
         self._app.main.chrome.header()
+
+
+def _freeze() -> None:
+    """Frees the closed clusters, then excludes the remaining objects from garbage collection, as after start-up."""
+    gc.collect()
+    gc.freeze()

@@ -12,7 +12,6 @@ from tui.actions.keys.keymap import availability
 from tui.actions.registry import CALLED
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.details.objects import name_of
-from tui.frame.input_guard import KEY_ORIGIN, KeyOrigin
 
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace
@@ -23,7 +22,7 @@ SHELLS = ("shell", "shell.node", "shell.tools", "shell.exec")
 
 def press(workspace: Workspace, key: str) -> None:
     """Runs the action bound to a key."""
-    KEY_ORIGIN.set(KeyOrigin(workspace.input_guard.count, workspace.nav.location))
+    workspace.prompts.set_origin()
     page, view = workspace.page, workspace.location.view
     kind = page.targets[0].kind if page.targets else None
     action = workspace.keymap.resolve(key, view=view, kind=kind, pane=page.pane)
@@ -137,10 +136,10 @@ def _refresh(workspace: Workspace) -> None:
 def _go_to_alarm(workspace: Workspace) -> None:
     """Goes to the alarm that was just announced, in whichever cluster it fired."""
     clusters = workspace.app.clusters
-    announced = (one for one in (workspace, *clusters.all) if one.has("alarms") and one.alarms.was_announced)
-    source = next(announced, workspace)
+    announced = [message.alarms_of for message in workspace.screen.toast.dismissed]
+    source = next((one for one in (workspace, *clusters.all) if one in announced), workspace)
     clusters.show(source)
-    source.alarms.go()
+    source.alarms.go(announced=source in announced)
 
 
 #: Handlers that work on every page. Each takes the workspace and the action's arguments.

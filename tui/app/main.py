@@ -16,7 +16,7 @@ from tui.actions.keys.remapped import remapped
 from tui.actions.views import VIEWS
 from tui.app.chrome import Chrome
 from tui.app.toast import Toast
-from tui.frame.input_guard import KEY_ORIGIN, InputGuard, KeyOrigin
+from tui.frame.input_guard import InputGuard
 from tui.frame.layout import DETAIL_SIZES, layout
 from tui.locations import Location
 from tui.textual_internals.base import SteadyScreen, wait_until_mounted
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from tui.app.workspace import Workspace
 
 _CLASSES = ("-narrow", "-list-over", "-wide", "-huge", "-short", "-low")
-#: Actions whose global keys also work while a dialog or prompt has the keyboard.
+#: Actions whose global keys also work while a dialog, a prompt or the palette has the keyboard.
 _ABOVE_DIALOGS = ("quit", "cluster.next")
 
 
@@ -136,8 +136,8 @@ class MainScreen(SteadyScreen):
             workspace.hint("^d ignored: pressed just after the shell or editor exited")
             return
         self.toast.dismiss_on_input(event)
-        KEY_ORIGIN.set(KeyOrigin(guard.count, workspace.nav.location))
-        if keymap.is_global(key) and any(keymap.is_bound_to(key, action_id) for action_id in _ABOVE_DIALOGS):
+        workspace.prompts.set_origin()
+        if self.works_above_dialogs(key):
             workspace.press(key)
         elif workspace.typed_ahead.active and not (accepted and workspace.input_has_focus):
             if key not in ("escape", "ctrl+c") or not workspace.cancel_shell():
@@ -148,6 +148,9 @@ class MainScreen(SteadyScreen):
             workspace.hint(keymap.quit_hint(typing=workspace.page.typing or workspace.filter_input.active))
         elif not (any(target.key(event) for target in workspace.inputs) or workspace.page.consume_key(event)):
             workspace.press(key)
+
+    def works_above_dialogs(self, key: str) -> bool:
+        return self.keymap.is_global(key) and any(self.keymap.is_bound_to(key, action) for action in _ABOVE_DIALOGS)
 
     def _escape_discards_input(self) -> bool:
         """Returns whether ``esc`` would discard typed text. If so, the first ``esc`` only closes an open toast."""

@@ -23,6 +23,7 @@ from tui.tables.spec import TableSpec
 
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace
+    from tui.widgets.table import ResourceTable
 
 
 class PageHost(Container):
@@ -114,7 +115,7 @@ class PageHost(Container):
             if (parent := self.nav.parent()) is not None:
                 self.nav.go_up(parent)
                 self._show_location()
-            elif not workspace.screen.toast.dismissed_text:
+            elif not workspace.screen.toast.dismissed:
                 workspace.hint(f"already at the top level; {workspace.keymap.quit_hint()}")
 
     def walk(self, step: int) -> None:
@@ -126,6 +127,11 @@ class PageHost(Container):
         else:
             self._show_location()
 
+    def on_resource_table_row_selected(self, message: ResourceTable.RowSelected) -> None:
+        """Handles a double click on a row as if Enter had been pressed."""
+        message.stop()
+        self._workspace.press("enter")
+
     # Showing pages
 
     def _page_of(self, location: Location) -> Page:
@@ -134,6 +140,7 @@ class PageHost(Container):
         if page is None:
             page = self.by_id[name] = make_page(location, self.table_of)
             page.ui, page.pane_layout = self._workspace, self._workspace.pane_layout
+            page.when_mounted = self._page_mounted
         return page
 
     def _show_location(self) -> None:
@@ -150,7 +157,7 @@ class PageHost(Container):
             elif not page.is_attached and self.is_attached:
                 self.mount(page)
 
-    def on_page_ready(self, page: Page) -> None:
+    def _page_mounted(self, page: Page) -> None:
         """Opens a page that Textual has just mounted, unless the user has navigated elsewhere in the meantime."""
         if self.by_id.get(page_id(self.nav.location)) is page:
             self._open(page)
@@ -198,7 +205,6 @@ class PageHost(Container):
         page.focus_pane()
 
     def fit(self) -> None:
-        """Adapts the pages to the screen's size."""
         shape = self._workspace.pane_layout
         for page in self.by_id.values():
             page.pane_layout = shape

@@ -15,10 +15,8 @@ from msgspec import Struct
 
 from tui.details.machines.access import question_of
 from tui.frame.input_guard import KEY_ORIGIN, KeyOrigin
-from tui.frame.questions import QuestionQueue
 from tui.render import RenderContext
 from tui.screens.dialog import Dialog
-from tui.screens.prompt import Prompt
 
 if TYPE_CHECKING:
     from backends.access.questions import Question
@@ -35,16 +33,13 @@ class DeferredPrompt(Struct, frozen=True, eq=False):
     drop: Callable[[], None]
     """Called if the prompt is discarded without being opened."""
 
-    @property
-    def title(self) -> str:
-        return self.question.title()
-
 
 class PromptScheduler:
     """Opens each confirmation or SSH login prompt immediately, or defers it if it would interrupt the user."""
 
     def __init__(self, workspace: Workspace) -> None:
         self.workspace = workspace
+        self._queue = workspace.session.question_queue
         self.deferred: list[DeferredPrompt] = []
         self._requested_nodes: dict[str, float] = {}
         """Expiry time of each of the user's requests to connect to a node, by node ID."""
@@ -55,23 +50,21 @@ class PromptScheduler:
         self._seen: set[Question] = set()
 
     @property
-    def queue(self) -> QuestionQueue | None:
-        """The session's queue of SSH login questions, such as password prompts; ``None`` if it has none."""
-        return self.workspace.session.question_queue
-
-    @property
     def waiting(self) -> tuple[Question, ...]:
         """The unanswered SSH login questions, oldest first."""
-        return self.queue.waiting if self.queue is not None else ()
+        return self._queue.waiting if self._queue is not None else ()
+
+    @property
+    def any_unanswered(self) -> bool:
+        """Whether a dialog or prompt is open or queued."""
+        return bool(self.deferred or self.waiting or self.workspace.dialog.content or self.workspace.prompt_pane.prompt)
 
     @property
     def ctx(self) -> RenderContext:
         return self.workspace.ctx
 
-    @property
-    def active(self) -> bool:
-        """Whether a dialog has the keyboard focus."""
-        return self.workspace.dialog.active
+    def set_origin(self) -> None:
+        KEY_ORIGIN.set(KeyOrigin(self.workspace.input_guard.count, self.workspace.nav.location))
 
     def expect_login(self, node_id: str) -> None:
         """Records that the user asked to connect to a node.
@@ -158,13 +151,9 @@ class PromptScheduler:
 
     def _withdraw(self, question: Dialog) -> None:
         """Removes a prompt whose answer is no longer needed, whether it is open or deferred."""
-        workspace = self.workspace
-        if not workspace.screen.is_running:
+        if not self.workspace.screen.is_running:
             return
-        if workspace.dialog.content is question:
-            workspace.dialog.close()
-        elif workspace.prompt_pane.prompt is question:
-            workspace.prompt_pane.close()
+        self.workspace.close_dialog(question)
         self.deferred = [one for one in self.deferred if one.question is not question]
         self._update_header()
 
@@ -176,7 +165,9 @@ class PromptScheduler:
 
     def _update_header(self) -> None:
         workspace = self.workspace
-        workspace.ctx = replace(workspace.ctx, pending_confirmations=tuple(one.title for one in self.deferred))
+        workspace.ctx = replace(
+            workspace.ctx, pending_confirmations=tuple(one.question.title() for one in self.deferred)
+        )
         workspace.screen.chrome.update()
 
     @property
@@ -227,8 +218,8 @@ class PromptScheduler:
             (question.key, asyncio.get_running_loop().time() + REQUEST_WINDOW) if text is not None else None
         )
         self.workspace.dialog.close()
-        if self.queue is not None:
-            self.queue.answer(question, text)
+        if self._queue is not None:
+            self._queue.answer(question, text)
         if text is None:
             self._requested_nodes.clear()
 
@@ -258,9 +249,10 @@ class PromptScheduler:
         return any(self._question_for(node) == question for node, end in self._requested_nodes.items() if end > now)
 
     def _open_login(self, question: Question, *, unsolicited: bool = False) -> None:
-        from tui.app.questions import dialog_for
+        from tui.app.questions import SecretDialog, UnknownHostKeyDialog
 
-        self._open(dialog_for(self, question), unsolicited=unsolicited)
+        dialog = UnknownHostKeyDialog if question.kind == "host key" else SecretDialog
+        self._open(dialog(self, question), unsolicited=unsolicited)
 
     def _open(self, question: Dialog, *, unsolicited: bool = False) -> None:
         """Opens and focuses a prompt.
@@ -268,9 +260,6 @@ class PromptScheduler:
         ``unsolicited`` means that the user may not expect it. Keys are then ignored until the user pauses typing, so
         that the prompt is not answered by accident.
         """
-        if isinstance(question, Prompt):
-            self.workspace.prompt_pane.open(question)
-        else:
-            self.workspace.dialog.open(question)
+        self.workspace.open_dialog(question)
         if unsolicited:
             self.workspace.input_guard.interrupt()

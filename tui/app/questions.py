@@ -50,7 +50,12 @@ class SecretDialog(QuestionDialog):
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         return ssh_prompts.secret_rows(
-            self.question, ctx, cells, self._edit, shown=self._revealed, active=self.at == 0 and self._prompts.active
+            self.question,
+            ctx,
+            cells,
+            self._edit,
+            shown=self._revealed,
+            active=self.at == 0 and self._prompts.workspace.dialog.active,
         )
 
     def buttons(self) -> Sequence[Button]:
@@ -104,7 +109,6 @@ class UnknownHostKeyDialog(QuestionDialog):
     confirm_act, confirm_label = "trust", "trust"
 
     def note(self) -> str:
-        """Returns the status shown in the dialog's title bar."""
         return super().note() or "not connected"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
@@ -124,7 +128,6 @@ class UnknownHostKeyDialog(QuestionDialog):
         return False
 
     def on_button(self, act: str) -> None:
-        """Accepts the host key if the trust button was pressed; any other action rejects it."""
         from backends.access.questions import YES
 
         self._prompts.answer(self.question, YES if act == "trust" else None)
@@ -141,19 +144,14 @@ class HostKeysDialog(Dialog):
 
     @property
     def _changed(self) -> HostKeyChanged | None:
-        access_status = self._workspace.ctx.access_status.get(self._node.id)
-        return (
-            access_status.problem
-            if access_status is not None and isinstance(access_status.problem, HostKeyChanged)
-            else None
-        )
+        status = self._workspace.ctx.access_status.get(self._node.id)
+        return status.problem if status is not None and isinstance(status.problem, HostKeyChanged) else None
 
     def title(self) -> str:
         name = self._node.name
         return f"Host key of {name} has changed" if self._changed is not None else f"Host key of {name}"
 
     def note(self) -> str:
-        """Returns the title bar note: ``not connected`` if the host key has changed, otherwise empty."""
         return "not connected" if self._changed is not None else ""
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
@@ -192,7 +190,3 @@ class HostKeysDialog(Dialog):
             self._workspace.copy(ssh_prompts.commands_to_copy(changed, name), "2 lines")
         elif report is not None and report.fingerprint:
             self._workspace.copy(report.fingerprint, "the fingerprint")
-
-
-def dialog_for(prompts: PromptScheduler, question: Question) -> QuestionDialog:
-    return UnknownHostKeyDialog(prompts, question) if question.kind == "host key" else SecretDialog(prompts, question)

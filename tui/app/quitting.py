@@ -31,8 +31,8 @@ def confirm_leaving(
     forwards: list[str] = []
     for one in ending:
         own_sent, own_dropped = _unfinished(one)
-        if not (quitting and one.on_screen) and one.has("forwards") and one.forwards.open:
-            forwards.append(one.labelled(f"{plural(len(one.forwards.open), 'port forward')} will be stopped."))
+        if not (quitting and one.on_screen) and one.forward_count:
+            forwards.append(one.labelled(f"{plural(one.forward_count, 'port forward')} will be stopped."))
         sent += map(one.labelled, own_sent) if quitting else own_sent
         dropped += map(one.labelled, own_dropped) if quitting else own_dropped
     if not (sent or dropped or forwards):
@@ -40,7 +40,7 @@ def confirm_leaving(
         return
     # A plan arriving during this prompt would replace it with another prompt.
     for waiting in tuple(workspace.active_changes.planned):
-        waiting.on_dismiss()
+        waiting.on_button("cancel")
     workspace.command.close()
     workspace.prompt_pane.open(LeavePrompt(workspace, "Quit" if quitting else "Close", sent, dropped, leave, forwards))
 
@@ -49,7 +49,7 @@ def _unfinished(workspace: Workspace) -> tuple[list[str], list[str]]:
     """Returns warnings about the work that was already sent to the engine, and about the work that was not."""
     sent, dropped = workspace.active_changes.messages(workspace.joining())
     dropped += filter(None, [workspace.page.unsent_warning])
-    copies = workspace.copies.running if workspace.has("copies") else ()
+    copies = workspace.running_copies
     dropped += [f"{copy.label}: the copy will be cancelled and its partial data removed." for copy in copies]
     unanswered = [late.question for late in workspace.prompts.deferred]
     if not workspace.on_screen:

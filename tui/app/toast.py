@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING
 
+from msgspec import Struct
 from textual import events
 from textual.strip import Strip
 from textual.widget import Widget
@@ -16,9 +17,16 @@ from tui.widgets.paint import painter_of
 
 if TYPE_CHECKING:
     from tui.app.main import MainScreen
+    from tui.app.workspace import Workspace
 
 #: Usual text width in cells, and maximum rows per message.
 WIDTH, ROWS = 62, 8
+
+
+class ToastMessage(Struct, frozen=True):
+    text: str
+    alarms_of: Workspace | None = None
+    """The workspace whose alarms the message lists, if it lists alarms."""
 
 
 class Toast(Widget):
@@ -31,36 +39,42 @@ class Toast(Widget):
     def __init__(self, screen: MainScreen) -> None:
         super().__init__(id="toast")
         self._main = screen
-        self._text = ""
+        self.messages: tuple[ToastMessage, ...] = ()
         self._rows: list[Line] = []
         self._tone = "err"
         self._since = -math.inf
-        self.dismissed_text = ""
-        """The toast message that the last key press dismissed; empty if it dismissed none."""
+        self.dismissed: tuple[ToastMessage, ...] = ()
+        """The messages that the last key press dismissed."""
 
     @property
     def text(self) -> str:
-        """The current message, or an empty string."""
-        return self._text
+        return "\n".join(message.text for message in self.messages)
 
     def show_message(self, text: str, tone: str = "err") -> None:
-        """Replaces the message. A message set before the toast is mounted is shown after mounting."""
-        self._text, self._tone = text, tone
+        """Replaces all messages."""
+        self._show(tone, ToastMessage(text))
+
+    def add(self, text: str, tone: str = "err") -> None:
+        """Adds a message to those that the toast already shows. Errors come first, then the newest messages."""
+        if any(message.text.startswith(text) for message in self.messages):
+            self._show("err" if tone == "err" else self._tone, *self.messages)
+        elif self.messages and self._tone == "err" != tone:
+            self._show("err", *self.messages, ToastMessage(text))
+        else:
+            self._show(tone, ToastMessage(text), *self.messages)
+
+    def show_alarms(self, workspace: Workspace, text: str, tone: str) -> None:
+        """Shows a cluster's alarms below the other messages, in place of its earlier alarms."""
+        others = [message for message in self.messages if message.alarms_of is not workspace]
+        self._show("err" if others else tone, *others, ToastMessage(text, workspace))
+
+    def _show(self, tone: str, *messages: ToastMessage) -> None:
+        """Messages that are set before the toast is mounted are shown after mounting."""
+        self.messages, self._tone = messages, tone
         self.display = True
         if self.is_attached:
             self._since = self._clock.now()
             self.fit()
-
-    def add(self, text: str, tone: str = "err") -> None:
-        """Adds a message to those that the toast already shows. Errors come first, then the newest messages."""
-        if not self._text:
-            self.show_message(text, tone)
-        elif f"\n{text}" in f"\n{self._text}":
-            self.show_message(self._text, "err" if tone == "err" else self._tone)
-        elif self._tone == "err" != tone:
-            self.show_message(f"{self._text}\n{text}")
-        else:
-            self.show_message(f"{text}\n{self._text}", tone)
 
     @property
     def _clock(self) -> KeyClock:
@@ -71,28 +85,28 @@ class Toast(Widget):
         self.fit()
 
     def hide(self) -> None:
-        self._text = ""
+        self.messages = ()
         self.display = False
 
     def dismiss_on_input(self, event: events.Event) -> None:
         """Dismisses the toast on a key press or paste. A toast that has just appeared is dismissed only by ``esc``."""
-        self.dismissed_text = ""
+        self.dismissed = ()
         is_escape = isinstance(event, events.Key) and event.key == "escape"
-        if self._text and (is_escape or self._clock.event_time(event) - self._since >= IDLE_TIME):
-            self.dismissed_text = self._text
+        if self.messages and (is_escape or self._clock.event_time(event) - self._since >= IDLE_TIME):
+            self.dismissed = self.messages
             self.hide()
 
     def fit(self) -> None:
         """Lays out the toast above the footer and any open command line or prompt."""
-        if not self._text or not self.is_attached:
+        if not self.messages or not self.is_attached:
             return
         workspace = self._main.workspace
         width, height = workspace.size
         height -= max(workspace.command.rows_taken, workspace.prompt_pane.rows_taken)
-        limit = max(1, min(ROWS * (self._text.count("\n") + 1), height - 4))
-        texts = wrap(self._text, max(8, min(WIDTH, width - 6)))
+        limit = max(1, min(ROWS * (self.text.count("\n") + 1), height - 4))
+        texts = wrap(self.text, max(8, min(WIDTH, width - 6)))
         if len(texts) > limit:
-            texts = wrap(self._text, max(8, min(2 * WIDTH, width - 6)), limit=limit)
+            texts = wrap(self.text, max(8, min(2 * WIDTH, width - 6)), limit=limit)
         cells = max(len(text) for text in texts) + 4
         self._rows = [(), *(((text, ""),) for text in texts), ()]
         self.styles.width = min(width, cells)
@@ -101,7 +115,6 @@ class Toast(Widget):
         self.refresh(layout=True)
 
     def on_click(self) -> None:
-        """Dismisses the toast."""
         self.hide()
 
     def render_line(self, y: int) -> Strip:

@@ -15,6 +15,7 @@ from textual.app import SuspendNotSupported
 from textual.geometry import Size
 from textual.timer import Timer
 
+from backends import own_container
 from backends.api import ExecRequest, Interest
 from backends.errors import BackendError
 from backends.model import Changes, Key, Kind, Snapshot, Task
@@ -32,9 +33,11 @@ from tui.frame.tally import Tally
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.change.active import ActiveChanges
-from tui.screens.dialog import DialogWidget
+from tui.screens.dialog import Dialog, DialogWidget
 from tui.screens.page import Page
-from tui.screens.prompt import PromptPane
+from tui.screens.prompt import Prompt, PromptPane
+from tui.screens.yes_no import YesNo
+from tui.tables.interest import ALWAYS
 from tui.terminal.clipboard import copy_and_report
 from tui.textual_internals.painting import paint_now
 from tui.textual_internals.typeahead import TypedAhead
@@ -47,7 +50,7 @@ if TYPE_CHECKING:
     from tui.app.app import DnetApp
     from tui.logs.last_lines import LastLinesReader
     from tui.screens.change.flow import ChangeFlow
-    from tui.screens.copies import Copies
+    from tui.screens.copies import Copies, Copy
     from tui.screens.form.create_and_return import CreateAndReturn
 
 _log = logging.getLogger(__name__)
@@ -62,7 +65,7 @@ class Workspace:
     """One open cluster: its connection, pages, dialogs, alarms, port forwards, running changes and shell.
 
     A workspace keeps its cluster for life, and pages and dialogs reach a cluster only through their workspace. So
-    nothing that was started for one cluster can act on another. Implements ``ScreenUi``.
+    nothing that was started for one cluster can act on another. Implements ``PageUi`` and its extensions.
     """
 
     def __init__(self, app: DnetApp, session: Session, start: Location) -> None:
@@ -73,7 +76,7 @@ class Workspace:
         self.first_snapshot: Snapshot | None = None
         """The snapshot of the first paint, which is shown until ``start`` is called."""
         self.pages = PageHost(self, start)
-        self.nav, self.table_of = self.pages.nav, self.pages.table_of
+        self.nav = self.pages.nav
         self.command, self.prompt_pane, self.dialog = CommandPane(self), PromptPane(self), DialogWidget(self)
         self.filter_input = FilterInput(self)
         self.overlays = (self.command, self.prompt_pane, self.dialog)
@@ -93,7 +96,11 @@ class Workspace:
         self._tasks: set[asyncio.Task[None]] = set()
         self._shell_task: asyncio.Task[None] | None = None
         self._watch_timer: Timer | None = None
-        self._timers: list[Timer] = []
+        self._start_timer: Timer | None = None
+        self._alarms: AlarmWatcher | None = None
+        self._forwards: Forwards | None = None
+        self._copies: Copies | None = None
+        self._last_logs: LastLinesReader | None = None
         self._on_shown = session.on_shown
 
     # Parts that are created on first use
@@ -104,33 +111,34 @@ class Workspace:
 
         return ChangeFlow(self, self.active_changes)
 
-    @cached_property
+    @property
     def alarms(self) -> AlarmWatcher:
         from tui.app.alarms import AlarmWatcher
 
-        return AlarmWatcher(self)
+        self._alarms = self._alarms or AlarmWatcher(self)
+        return self._alarms
 
-    @cached_property
+    @property
     def forwards(self) -> Forwards:
         from backends.forwards import Forwards
 
-        return Forwards(self.cluster)
+        self._forwards = self._forwards or Forwards(self.cluster)
+        return self._forwards
 
-    @cached_property
+    @property
     def copies(self) -> Copies:
         from tui.screens.copies import Copies
 
-        return Copies(self)
+        self._copies = self._copies or Copies(self)
+        return self._copies
 
-    @cached_property
-    def last_logs(self) -> LastLinesReader:
-        from tui.logs.last_lines import LastLinesReader
+    @property
+    def forward_count(self) -> int:
+        return len(self._forwards.open) if self._forwards else 0
 
-        return LastLinesReader(self.cluster, self._on_last_logs)
-
-    def has(self, part: str) -> bool:
-        """Returns whether one of the parts above has been created."""
-        return part in vars(self)
+    @property
+    def running_copies(self) -> Sequence[Copy]:
+        return self._copies.running if self._copies else ()
 
     # Life cycle
 
@@ -143,7 +151,7 @@ class Workspace:
             self.session.question_queue.on_change = self.prompts.on_questions_changed
         await self.cluster.start()
         self.bridge.start()
-        self._timers.append(self.app.set_timer(STARTUP_DELAY, self._after_start))
+        self._start_timer = self.app.set_timer(STARTUP_DELAY, self._after_start)
         if reason := states.demo_reason(self.session):
             self.show_toast(reason, "warn")
 
@@ -190,7 +198,6 @@ class Workspace:
             self.bridge.flush(whole=True)
 
     def fit(self) -> None:
-        """Adapts the pages and dialogs to the screen's size."""
         self.pages.fit()
         for overlay in self.overlays:
             overlay.fit()
@@ -199,8 +206,8 @@ class Workspace:
         """Cancels running file copies and closes the connection to the cluster."""
         self._closed = True
         self.bridge.stop()
-        if self.has("copies"):
-            await self.copies.close()
+        if self._copies:
+            await self._copies.close()
         await self.cluster.aclose()
 
     async def aclose(self) -> None:
@@ -211,14 +218,14 @@ class Workspace:
         self.prompts.discard_deferred()
         if self.page.ready:
             self.page.close()
-        for timer in filter(None, (self._watch_timer, *self._timers)):
+        for timer in filter(None, (self._watch_timer, self._start_timer)):
             timer.stop()
-        if self.has("forwards"):
-            self.forwards.close()
-        if self.has("alarms"):
-            self.alarms.close()
-        if self.has("last_logs"):
-            self.last_logs.stop()
+        if self._forwards:
+            self._forwards.close()
+        if self._alarms:
+            self._alarms.close()
+        if self._last_logs:
+            self._last_logs.stop()
         await asyncio.sleep(0)  # lets the tasks whose prompts were just declined write that to the journal
         for task in self._tasks:
             task.cancel()
@@ -249,9 +256,9 @@ class Workspace:
             history=self.cluster.history,
             ssh_prompts=nodes.waiting if nodes is not None else (),
             joining=self.joining(),
-            pending_confirmations=tuple(one.title for one in self.prompts.deferred),
+            pending_confirmations=tuple(one.question.title() for one in self.prompts.deferred),
             traffic=self.traffic,
-            last_logs=self.last_logs.by_task if self.has("last_logs") else {},
+            last_logs=self._last_logs.by_task if self._last_logs else {},
         )
 
     @property
@@ -299,10 +306,9 @@ class Workspace:
 
     def _watch_now(self) -> None:
         self._watch_timer = None
-        interest = self.page.interest if self.on_screen else Interest(kinds=frozenset({Kind.NODE, Kind.SERVICE}))
-        if self.has("alarms") and Kind.CONTAINER in self.cluster.snapshot.listed:
-            # Alarms report new containers on every page.
-            interest = replace(interest, kinds=interest.kinds | {Kind.CONTAINER})
+        interest = self.page.interest if self.on_screen else Interest(ALWAYS)
+        if self._alarms:
+            interest = self._alarms.with_needs(interest)
         self.cluster.watch(self.change_flow.with_running_changes(interest) if self.active_changes.sent else interest)
         if self.on_screen:
             self._read_last_logs()
@@ -315,7 +321,10 @@ class Workspace:
         from tui.details.errors import described_failure
 
         if (task := described_failure(key, self.cluster.snapshot)) is not None:
-            self.last_logs.request(task)
+            from tui.logs.last_lines import LastLinesReader
+
+            self._last_logs = self._last_logs or LastLinesReader(self.cluster, self._on_last_logs)
+            self._last_logs.request(task)
 
     def _on_last_logs(self, task: Task) -> None:
         self.ctx = self.render_context()
@@ -358,9 +367,6 @@ class Workspace:
     def history(self, step: int) -> None:
         self.pages.walk(step)
 
-    def page_mounted(self, page: Page) -> None:
-        self.pages.on_page_ready(page)
-
     def cursor_moved(self) -> None:
         self.nav.amend(self.page.current_location)
         self.redraw_footer()
@@ -388,6 +394,18 @@ class Workspace:
             or self.filter_input.active
             or self.app.screen is not self.screen
         )
+
+    def open_dialog(self, dialog: Dialog) -> None:
+        if isinstance(dialog, Prompt):
+            self.prompt_pane.open(dialog)
+        else:
+            self.dialog.open(dialog)
+
+    def close_dialog(self, dialog: Dialog) -> None:
+        if self.dialog.content is dialog:
+            self.dialog.close()
+        elif self.prompt_pane.prompt is dialog:
+            self.prompt_pane.close()
 
     def edit_command(self, text: str, *, refused: str = "") -> None:
         self.filter_input.end()
@@ -426,6 +444,7 @@ class Workspace:
             self.screen.chrome.show_status(text, done=False)
 
     def report_error(self, what: str, error: BaseException) -> None:
+        """Shows an error, and logs the traceback if it is unexpected."""
         if isinstance(error, BackendError):
             self.show_toast(f"{what}: {error}" + (f" {error.hint}" if error.hint else ""))
             return
@@ -445,13 +464,12 @@ class Workspace:
 
     # Actions
 
-    def context(self, arguments: Sequence[str] = ()) -> ActionContext:
+    def context(self) -> ActionContext:
         return ActionContext(
             ui=self,
             snapshot=self.cluster.snapshot,
             location=self.location,
             targets=self.page.targets,
-            arguments=arguments,
             no_target_reason=self.page.no_target_reason,
             candidates=self.page.candidates,
         )
@@ -466,18 +484,29 @@ class Workspace:
         dispatch.call(self, name, arguments)
 
     def defer_until_confirmed(self, retry: Callable[[], object]) -> bool:
+        """Asks once whether to make changes, if dnet-tui runs in a container that lacks the user's configuration.
+
+        Without that file, dnet-tui cannot know which contexts are marked as read-only or as production. Returns
+        ``True`` if it asked, and the caller must then stop. Answering yes calls ``retry``.
+        """
         if not self.screen.config_missing or self.session.demo or self.readonly:
             return False
-        from tui.app.no_config import confirm
-
-        self.start_task(confirm(self, retry))
+        self.start_task(self._confirm_without_config(retry))
         return True
+
+    async def _confirm_without_config(self, proceed: Callable[[], object]) -> None:
+        messages = (own_container.NO_GUARDS, own_container.CONFIG_HINT)
+        if await YesNo.ask(self, "Make changes without safeguards?", messages, "continue"):
+            self.screen.config_missing = False
+            proceed()
+        else:
+            self.hint("cancelled, nothing was changed")
 
     def change(self, *lines: str, targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
         self.change_flow.lines(lines, targets, typed, dry)
 
     def prompt(self, what: str, *keys: Key, label: str = "") -> None:
-        from tui.screens.change.dialogs import open_prompt
+        from tui.app.dialogs import open_prompt
 
         open_prompt(self, what, keys, label)
 

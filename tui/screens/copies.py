@@ -24,7 +24,7 @@ from tui.text.symbols import sym
 
 if TYPE_CHECKING:
     from tui.actions.copy_line import CopyLine
-    from tui.screens.protocol import ScreenUi
+    from tui.screens.change.protocol import ChangeUi
 
 #: Number of finished copies that stay visible.
 _SHOWN = 3
@@ -72,8 +72,8 @@ class Copy:
 class Copies:
     """Runs and tracks a session's background file copies to and from containers."""
 
-    def __init__(self, screen: ScreenUi) -> None:
-        self._screen, self._cluster = screen, screen.cluster
+    def __init__(self, ui: ChangeUi) -> None:
+        self._ui, self._cluster = ui, ui.cluster
         self.all: list[Copy] = []
 
     @property
@@ -84,9 +84,9 @@ class Copies:
         """Starts a file copy to or from a container in the background. A message is shown when it ends."""
         remote = f"{copied.name}:{copied.path}"
         label = f"{copied.local} → {remote}" if copied.into else f"{remote} → {copied.local}"
-        copy = Copy(label, self._screen.session.clock())
+        copy = Copy(label, self._ui.session.clock())
         self.all.append(copy)
-        copy.task = self._screen.start_task(self._copy(copy, key, copied), "copy")
+        copy.task = self._ui.start_task(self._copy(copy, key, copied), "copy")
         return copy
 
     def cancel(self) -> bool:
@@ -106,11 +106,11 @@ class Copies:
 
     async def _copy(self, copy: Copy, key: Key, copied: CopyLine) -> None:
         cluster, local = self._cluster, folders.expand(copied.local)
-        confirm = confirm_on(self._screen, copied.name)
+        confirm = confirm_on(self._ui, copied.name)
         try:
             container = await container_at(cluster, key)
             if copied.into:
-                changer = self._screen.change_flow.changer
+                changer = self._ui.change_flow.changer
                 command = copy_line(changer, container, local, copied.path, *copied.flags)
                 options = {"follow_link": copied.follow_link, "archive": copied.archive}
                 work = copy_in(cluster, container, local, copied.path, copy.progress, confirm, **options)
@@ -125,28 +125,28 @@ class Copies:
                 True,
             )
             if str(cancelled):
-                self._screen.show_message(f"{copy.label}: {copy.outcome}", bad=True)
+                self._ui.show_message(f"{copy.label}: {copy.outcome}", bad=True)
             raise
         except Declined:
             copy.outcome, copy.cancelled = "cancelled; nothing was changed", True
-            self._screen.hint(copy.outcome)
+            self._ui.hint(copy.outcome)
         except (BackendError, OSError) as error:
             copy.outcome = str(error)
             hint = getattr(error, "hint", "")
-            self._screen.show_message(f"{copy.label}: {error}" + (f" {hint}" if hint else ""), bad=True)
+            self._ui.show_message(f"{copy.label}: {error}" + (f" {hint}" if hint else ""), bad=True)
         else:
             skipped = copy.progress.skipped
             copy.outcome = size(copy.progress.done) + (f", {len(skipped)} skipped: {skipped[0]}" if skipped else "")
             copy.succeeded = True
             remarks = (*((f"Skipped: {listing(skipped)}.",) if skipped else ()), copy.progress.warning)
             if remark := " ".join(remarks).strip():
-                self._screen.show_toast(f"copied {copy.label}. {remark}", "warn")
+                self._ui.show_toast(f"copied {copy.label}. {remark}", "warn")
             else:
-                self._screen.show_message(f"copied {copy.label}")
+                self._ui.show_message(f"copied {copy.label}")
 
     def rows(self, now: float, cells: int) -> tuple[Line, ...]:
         """Renders one status row for each running file copy and for the most recently finished ones."""
         shown = [copy for copy in self.all if not copy.outcome or copy in self.all[-_SHOWN:]]
         rows = tuple(copy.row(now, cells) for copy in shown)
-        ends = ((f"{self._screen.keymap.key('files.end')} cancels the newest copy", "faint"),)
+        ends = ((f"{self._ui.keymap.key('files.end')} cancels the newest copy", "faint"),)
         return (*rows, ends) if self.running else rows

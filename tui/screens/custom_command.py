@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from backends import quoting
 from backends.model import Key
 from tui.actions.custom_commands import CustomCommand
+from tui.screens.protocol import PageUi
 from tui.screens.yes_no import YesNo
-from tui.terminal.editor import EditorError, run_in_terminal
-
-if TYPE_CHECKING:
-    from tui.screens.protocol import ScreenUi
+from tui.terminal.editor import EditorError, Suspendable, run_in_terminal
 
 #: Shell script that runs its arguments and then waits, so that their output can be read.
 RUN_AND_WAIT = (
@@ -19,20 +17,24 @@ RUN_AND_WAIT = (
 )
 
 
-async def run_custom_command(screen: ScreenUi, key: Key, name: str) -> None:
+class TerminalUi(PageUi, Suspendable, Protocol):
+    """For code that hands the terminal to another program."""
+
+
+async def run_custom_command(ui: TerminalUi, key: Key, name: str) -> None:
     """Runs the custom command ``name`` on an object, after confirmation if the command's configuration requires it."""
-    action = screen.keymap.by_id(f"own.{name}")
+    action = ui.keymap.by_id(f"own.{name}")
     command = action.run if action is not None else None
     if not isinstance(command, CustomCommand):
         return
-    args = command.argv(screen.cluster.snapshot, key)
+    args = command.argv(ui.cluster.snapshot, key)
     title = command.title or name
-    if command.ask and not await YesNo.ask(screen, f"{title}?", (quoting.join(args),), "run"):
-        screen.hint("cancelled, nothing was run")
+    if command.ask and not await YesNo.ask(ui, f"{title}?", (quoting.join(args),), "run"):
+        ui.hint("cancelled, nothing was run")
         return
     try:
-        code = await run_in_terminal(screen, "sh", "-c", RUN_AND_WAIT, "sh", *args)
+        code = await run_in_terminal(ui, "sh", "-c", RUN_AND_WAIT, "sh", *args)
     except EditorError as error:
-        screen.show_message(str(error), bad=True)
+        ui.show_message(str(error), bad=True)
         return
-    screen.show_message(f"{title} exited with code {code}." if code else f"{title} finished.", bad=bool(code))
+    ui.show_message(f"{title} exited with code {code}." if code else f"{title} finished.", bad=bool(code))

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from typing import Protocol
 
 from msgspec import Struct
 from textual import events
+from textual.geometry import Size
 from textual.strip import Strip
 from textual.widget import Widget
 
+from tui.frame.input_guard import InputGuard
+from tui.frame.layout import Layout
+from tui.frame.session import Session
 from tui.render import RenderContext
-from tui.screens.protocol import ScreenUi
 from tui.text.bar import BarItem
 from tui.text.fit import cut_line, cut_text, fit, line_width
 from tui.text.fit import width as width_of
@@ -23,6 +27,29 @@ from tui.widgets.paint import painter_of
 WIDTH = 104
 #: Below this screen width, a dialog fills the screen.
 FULL_SCREEN_BELOW = 120
+
+
+class OverlayUi(Protocol):
+    """What the widgets that are drawn over the page use of their workspace."""
+
+    session: Session
+    input_guard: InputGuard
+    dialog: DialogWidget
+    ctx: RenderContext
+    """The state that was last drawn."""
+
+    @property
+    def on_screen(self) -> bool: ...
+
+    @property
+    def size(self) -> Size: ...
+
+    @property
+    def pane_layout(self) -> Layout: ...
+
+    def hint(self, text: str) -> None: ...
+
+    def redraw_footer(self) -> None: ...
 
 
 class Button(Struct, frozen=True):
@@ -58,6 +85,8 @@ class Dialog:
 
     names_cluster = True
     """Whether the cluster's name follows the title, so that the user sees which cluster they are about to change."""
+    status = ""
+    """The text that ``note`` returns, for a dialog in which it is fixed."""
     at = 0
 
     @property
@@ -80,7 +109,7 @@ class Dialog:
 
     def note(self) -> str:
         """Returns the text at the right of the top border."""
-        return ""
+        return self.status
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         """Renders the dialog's content, ``cells`` wide. Called after every key press and cluster update."""
@@ -101,7 +130,7 @@ class Dialog:
     def on_button(self, act: str) -> None:
         """Handles a button press. ``act`` is the button's ID, such as ``cancel``.
 
-        The Escape key counts as pressing ``cancel``.
+        The Escape key counts as pressing ``cancel``. So does replacing a prompt with another.
         """
 
     def intercept_key(self, key: str, character: str | None) -> bool:
@@ -134,7 +163,7 @@ class Dialog:
 
 
 def handle_key(
-    screen: ScreenUi,
+    ui: OverlayUi,
     dialog: Dialog,
     event: events.Key,
     *,
@@ -142,13 +171,13 @@ def handle_key(
     scroll: Callable[[str], bool] = lambda _: False,
 ) -> None:
     """Handles a key in a dialog. The keys that all dialogs share are handled here, and others go to ``press``."""
-    guard, buttons = screen.input_guard, dialog.buttons()
+    guard, buttons = ui.input_guard, dialog.buttons()
     stops, on_button = max(1, dialog.fields + len(buttons)), dialog.at >= dialog.fields and bool(buttons)
 
     def choose(act: Callable[[], str]) -> None:
         if is_open():
             dialog.on_button(act())
-            screen.dialog.redraw()
+            ui.dialog.redraw()
 
     match event.key:
         case "escape" | "ctrl+c":
@@ -171,17 +200,17 @@ def handle_key(
             dialog.on_button("cancel")
         case _:
             confirms = f"y: {dialog.confirm_label}; n or esc: cancel"
-            screen.hint(confirms if dialog.yes else "nothing to confirm here; n or esc closes")
+            ui.hint(confirms if dialog.yes else "nothing to confirm here; n or esc closes")
             # The user is typing for something else, and a "y" may follow.
             guard.interrupt()
 
 
-def titled(screen: ScreenUi, dialog: Dialog, cells: int, border: Span) -> Line:
+def titled(ui: OverlayUi, dialog: Dialog, cells: int, border: Span) -> Line:
     """Renders a dialog's title and its cluster's name in at most ``cells``. A long title never displaces the name."""
     cluster: Line = ()
     if dialog.names_cluster:
-        style = {"production": "strong on_prodbg bold", "staging": "strong on_stagebg bold"}.get(screen.session.mark)
-        name = cut_text(screen.session.context, max(8, cells // 2 - 10), "m")
+        style = {"production": "strong on_prodbg bold", "staging": "strong on_stagebg bold"}.get(ui.session.mark)
+        name = cut_text(ui.session.context, max(8, cells // 2 - 10), "m")
         cluster = (border, (" cluster ", "muted"), (name, style or "strong"), (" ", ""))
     return line(" ", cut_line(((dialog.title(), "strong bold"),), cells - line_width(cluster) - 2), " ", cluster)
 
@@ -202,9 +231,9 @@ class DialogWidget(Widget):
     DialogWidget { layer: over; display: none; position: absolute; }
     """
 
-    def __init__(self, screen: ScreenUi) -> None:
+    def __init__(self, ui: OverlayUi) -> None:
         super().__init__()
-        self._screen = screen
+        self._ui = ui
         self.content: Dialog | None = None
         self.active = False
         """Whether the dialog has the keyboard focus."""
@@ -221,7 +250,7 @@ class DialogWidget(Widget):
         """Shows a dialog and focuses it."""
         self.content, self.active, self._top = content, True, 0
         self.fit()
-        self._screen.redraw_footer()
+        self._ui.redraw_footer()
 
     def close(self) -> None:
         """Hides the dialog and returns the keyboard focus to the page behind it."""
@@ -229,7 +258,7 @@ class DialogWidget(Widget):
             self.content, self.active = None, False
             self._rows = []
             self.display = False
-            self._screen.redraw_footer()
+            self._ui.redraw_footer()
 
     def leave(self) -> None:
         """Closes the dialog as if the user had pressed its Cancel button."""
@@ -241,7 +270,7 @@ class DialogWidget(Widget):
         """Gives the keyboard focus to the dialog if ``on`` is true, otherwise to the page behind it."""
         self.active = on
         self.redraw()
-        self._screen.redraw_footer()
+        self._ui.redraw_footer()
 
     # Keys
 
@@ -252,7 +281,7 @@ class DialogWidget(Widget):
             return False
         last = content.at + 1 >= content.fields + len(content.buttons())
         if not content.intercept_key(event.key, event.character):
-            handle_key(self._screen, content, event, is_open=lambda: self.content is content, scroll=self._scroll)
+            handle_key(self._ui, content, event, is_open=lambda: self.content is content, scroll=self._scroll)
             if event.key == "tab" and last and content.docked and not self._full_screen:
                 self.activate(False)
         self.redraw()
@@ -276,7 +305,7 @@ class DialogWidget(Widget):
 
     @property
     def _full_screen(self) -> bool:
-        return self._screen.size.width < FULL_SCREEN_BELOW
+        return self._ui.size.width < FULL_SCREEN_BELOW
 
     @property
     def _room(self) -> int:
@@ -286,9 +315,9 @@ class DialogWidget(Widget):
         """Redraws the dialog, or closes it if it no longer applies."""
         if self.content is None:
             return
-        if not self.content.is_relevant(self._screen.ctx):
+        if not self.content.is_relevant(self._ui.ctx):
             if self.active:
-                self._screen.input_guard.interrupt()
+                self._ui.input_guard.interrupt()
             self.close()
             return
         self.fit()
@@ -296,24 +325,24 @@ class DialogWidget(Widget):
     def fit(self) -> None:
         """Renders the dialog's content, and sets its size and position for the current screen size."""
         content = self.content
-        if content is None or not self._screen.on_screen:
+        if content is None or not self._ui.on_screen:
             return
         self.display = True
-        screen = self._screen
-        width, height = screen.size
-        top = 2 if screen.pane_layout.tabs and not self._full_screen else 1
+        ui = self._ui
+        width, height = ui.size
+        top = 2 if ui.pane_layout.tabs and not self._full_screen else 1
         max_rows = max(4, height - top - 1)
         if self._full_screen:
             x, cells = 0, width
         elif content.docked:
-            cells = max(54, screen.pane_layout.detail_width)
+            cells = max(54, ui.pane_layout.detail_width)
             x = width - cells
         else:
             cells = min(content.width, width - 4)
             x = (width - cells) // 2
         inner = max(10, cells - 6)
-        self._rows = list(content.body(screen.ctx, inner))
-        foot = list(content.foot(screen.ctx, inner))
+        self._rows = list(content.body(ui.ctx, inner))
+        foot = list(content.foot(ui.ctx, inner))
         self._tail = [*foot, BLANK, button_row(content, active=self.active)] if content.buttons() else foot
         needed = len(self._rows) + len(self._tail) + 2
         rows = max_rows if self._full_screen else min(max_rows, needed)
@@ -333,7 +362,7 @@ class DialogWidget(Widget):
         tone = content.tone if self.active or content.tone == "err" else "line"
         base = "on_raised"
         if y == 0:
-            title = titled(self._screen, content, width - 4, ("─", tone))
+            title = titled(self._ui, content, width - 4, ("─", tone))
             return painter.strip(_edge("╭", "╮", title, content.note(), width, tone), width, base)
         if y == height - 1:
             hints = key_line(*content.all_keys()) if self.active else (("list has focus", "muted"),)

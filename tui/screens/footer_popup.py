@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from textual.strip import Strip
 from textual.widget import Widget
 
-from tui.screens.protocol import ScreenUi
+from tui.screens.dialog import OverlayUi
 from tui.text.span import Line
 from tui.widgets.paint import painter_of
 
@@ -22,9 +22,9 @@ class FooterPopup(Widget):
     FooterPopup { layer: over; display: none; position: absolute; }
     """
 
-    def __init__(self, screen: ScreenUi) -> None:
+    def __init__(self, ui: OverlayUi) -> None:
         super().__init__()
-        self._screen = screen
+        self._ui = ui
         self._rows: Sequence[tuple[Line, str]] = ()
 
     @property
@@ -42,23 +42,21 @@ class FooterPopup(Widget):
         return len(self._rows) if self.is_open else 0
 
     def redraw(self) -> None:
-        """Redraws the popup, and updates the key hints in the footer."""
         if self.is_open:
             self.fit()
-            self._screen.redraw_footer()
+            self._ui.redraw_footer()
 
     def hide(self) -> None:
-        """Hides this popup and restores the footer."""
         self.display = False
-        self._screen.redraw_footer()
+        self._ui.redraw_footer()
 
     def fit(self) -> None:
         """Sizes the popup for the current screen and places it just above the footer."""
-        if not self.is_open or not self._screen.on_screen:
+        if not self.is_open or not self._ui.on_screen:
             return
         self.display = True
-        width, height = self._screen.size
-        shape = self._screen.pane_layout
+        width, height = self._ui.size
+        shape = self._ui.pane_layout
         cells = width - shape.detail_width - 1 if shape.detail_width else width
         self._rows = self.rows(cells)
         self.styles.width, self.styles.height = cells, len(self._rows)

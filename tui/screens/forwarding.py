@@ -2,28 +2,35 @@
 
 from __future__ import annotations
 
-from backends.forwards import PortsSwapped
+from typing import Protocol
+
+from backends.forwards import Forwards, PortsSwapped
 from backends.model import Key, Kind
-from tui.screens.protocol import ScreenUi
+from tui.screens.protocol import PageUi
 from tui.screens.yes_no import YesNo
 
 
-async def forward(screen: ScreenUi, kind: str, id: str, name: str, port: str, local: str, all_users: str) -> None:
+class ForwardsUi(PageUi, Protocol):
+    @property
+    def forwards(self) -> Forwards: ...
+
+
+async def forward(ui: ForwardsUi, kind: str, id: str, name: str, port: str, local: str, all_users: str) -> None:
     """Forwards port ``local`` on this machine to a container's ``port``. Raises ``BackendError``.
 
     If the user seems to have typed the two ports in the wrong order, offers to swap them.
     """
-    screen.hint(f"checking port {port} of {name}")
+    ui.hint(f"checking port {port} of {name}")
     try:
-        opened = await screen.forwards.add(Key(Kind(kind), id), name, int(port), int(local), all_users=bool(all_users))
+        opened = await ui.forwards.add(Key(Kind(kind), id), name, int(port), int(local), all_users=bool(all_users))
     except PortsSwapped as error:
-        screen.hint("")
+        ui.hint("")
         messages = (
             f"{error} In PORT:LOCAL the container's port comes first.",
             f"Forward local port {port} to port {local} of {name} instead?",
         )
-        if await YesNo.ask(screen, "Swap the ports?", messages, "swap"):
-            await forward(screen, kind, id, name, local, port, all_users)
+        if await YesNo.ask(ui, "Swap the ports?", messages, "swap"):
+            await forward(ui, kind, id, name, local, port, all_users)
         return
     shared = f", open to {opened.access}" if opened.users is None else ""
-    screen.show_message(f"local {opened.listen_address} → port {port} of {name}{shared}")
+    ui.show_message(f"local {opened.listen_address} → port {port} of {name}{shared}")

@@ -15,10 +15,9 @@ from backends.probe.helper import CAPABILITIES, equivalent_command, sweep
 from backends.probe.probes import NodeAccess, PrivilegeMethod
 from backends.state.wording import listing, plural
 from tui.details.sheet import Sheet
-from tui.frame.input_guard import KEY_ORIGIN, KeyOrigin
 from tui.render import RenderContext
 from tui.screens.dialog import Button, Dialog
-from tui.screens.protocol import ScreenUi
+from tui.screens.protocol import PageUi
 from tui.text.fit import cut_text
 from tui.text.span import BLANK, Line
 from tui.text.symbols import sym
@@ -30,29 +29,29 @@ _MAX_SKIPPED = 4
 
 
 async def prepare_node_access(
-    main: ScreenUi, node_ids: Iterable[str], *, optional: bool = True, on_ask: Callable[[], object] = lambda: None
+    ui: PageUi, node_ids: Iterable[str], *, optional: bool = True, on_ask: Callable[[], object] = lambda: None
 ) -> bool:
     """Gets root access to nodes, asking the user first if a privileged container is needed.
 
     ``True`` means "go ahead". It does not promise that every node is accessible.
     """
     # The question belongs to the page that is open now, not to the one on which the key that opened it was pressed.
-    KEY_ORIGIN.set(KeyOrigin(main.input_guard.count, main.nav.location))
-    cluster, nodes = main.cluster, tuple(node_ids)
+    ui.prompts.set_origin()
+    cluster, nodes = ui.cluster, tuple(node_ids)
     for node_id in nodes:
-        main.prompts.expect_login(node_id)
+        ui.prompts.expect_login(node_id)
     try:
         accesses = await cluster.inside.check_access(nodes)
     finally:
         for node_id in nodes:
-            main.prompts.done(node_id)
+            ui.prompts.done(node_id)
     need_helper = [one.node_id for one in accesses if one.needs_helper]
     decided = cluster.inside.helpers is not None if optional else cluster.inside.helpers
-    if decided or main.readonly or not need_helper:
+    if decided or ui.session.readonly or not need_helper:
         return True
     await asyncio.gather(*(_sweep(cluster, node_id) for node_id in need_helper))
     on_ask()
-    return await main.prompts.confirmed(lambda answer: HelperConsentDialog(main, accesses, answer, optional=optional))
+    return await ui.prompts.confirmed(lambda answer: HelperConsentDialog(ui, accesses, answer, optional=optional))
 
 
 async def _sweep(cluster: Cluster, node_id: str) -> None:
@@ -70,16 +69,17 @@ class HelperConsentDialog(Dialog):
     It lists the affected nodes. The default answer is no.
     """
 
+    status = "not started yet"
     docked = False
     tone = "warn"
     confirm_act, confirm_label = "start", "start"
 
     def __init__(
-        self, screen: ScreenUi, accesses: Sequence[NodeAccess], answer: Callable[[bool], None], *, optional: bool
+        self, ui: PageUi, accesses: Sequence[NodeAccess], answer: Callable[[bool], None], *, optional: bool
     ) -> None:
-        self._screen, self._accesses, self._answer, self._optional = screen, accesses, answer, optional
-        self._inside = screen.cluster.inside
-        engine = screen.cluster.snapshot.engine
+        self._ui, self._accesses, self._answer, self._optional = ui, accesses, answer, optional
+        self._inside = ui.cluster.inside
+        engine = ui.cluster.snapshot.engine
         self._command = (
             equivalent_command(engine.api_version, rootless=engine.rootless) if engine else equivalent_command()
         )
@@ -89,9 +89,6 @@ class HelperConsentDialog(Dialog):
         if len(self._need_helper) == 1:
             return f"Start a helper container on {self._name(self._need_helper[0])}?"
         return f"Start helper containers on {len(self._need_helper)} nodes?"
-
-    def note(self) -> str:
-        return "not started yet"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         sheet = Sheet(ctx, cells, label=_LABEL)
@@ -133,7 +130,7 @@ class HelperConsentDialog(Dialog):
         return sheet.lines
 
     def _name(self, access: NodeAccess) -> str:
-        return self._screen.cluster.snapshot.node_name(access.node_id) or "this machine"
+        return self._ui.cluster.snapshot.node_name(access.node_id) or "this machine"
 
     def buttons(self) -> Sequence[Button]:
         start, cancel = Button("Start helpers", "start"), Button("Cancel", "cancel")
@@ -145,11 +142,11 @@ class HelperConsentDialog(Dialog):
     def press(self, key: str, character: str | None) -> bool:
         if key != "c":
             return False
-        self._screen.copy(self._command, "the command")
+        self._ui.copy(self._command, "the command")
         return True
 
     def on_button(self, act: str) -> None:
-        self._screen.dialog.close()
+        self._ui.close_dialog(self)
         if act != "cancel":
             self._inside.helpers = act == "start"
         self._answer(act != "cancel")

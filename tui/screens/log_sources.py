@@ -2,22 +2,36 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Mapping, Sequence
+from typing import Protocol
 
 from backends.model import Snapshot
-from tui.details.sheet import grid
 from tui.details.task import task_state_line
 from tui.logs.render import label as label_of
 from tui.render import RenderContext
 from tui.screens.dialog import Dialog
-from tui.screens.picker_rows import highlight_row
-from tui.screens.protocol import ScreenUi
-from tui.text.span import Line, line
+from tui.screens.picker_rows import cursor_table
+from tui.screens.protocol import PageUi
+from tui.text.span import Line
 from tui.text.symbols import state, sym
+from tui.widgets.log import LogView
 
-if TYPE_CHECKING:
-    from tui.screens.pages.logs import LogsPage
+
+class ReplicaLog(Protocol):
+    """The page of a log that merges several replicas."""
+
+    view: LogView
+
+    @property
+    def display(self) -> bool: ...
+
+    @property
+    def replicas(self) -> Mapping[str, str]: ...
+
+    @property
+    def selected_replicas(self) -> frozenset[str]: ...
+
+    def select_replicas(self, names: frozenset[str]) -> None: ...
 
 
 class LogSourcesDialog(Dialog):
@@ -28,8 +42,8 @@ class LogSourcesDialog(Dialog):
 
     cursor = 1
 
-    def __init__(self, screen: ScreenUi, page: LogsPage) -> None:
-        self._screen, self._page = screen, page
+    def __init__(self, ui: PageUi, page: ReplicaLog) -> None:
+        self._ui, self._page = ui, page
         self._names = list(page.replicas)
         """Replica names in stable order; new ones are appended."""
 
@@ -51,21 +65,14 @@ class LogSourcesDialog(Dialog):
             style = self._page.view.look.sources.get(source, ("", ""))[1]
             label = label_of(snapshot, source)[0] if source else name
             rows.append((((shown, "accent"),), ((label, style),), _node_of(snapshot, source), status))
-        table = grid(("", "REPLICA", "NODE", "STATE"), rows, cells - 2)
-        out = [line("  ", *(((text, "faint"),) for text, _ in table[0]))]
-        for number, row in enumerate(table[1:], 1):
-            selected = number == self.cursor
-            out.append(
-                line((sym("cursor") if selected else " ", "accent"), " ", highlight_row(row, cells - 2, selected))
-            )
-        return out
+        return cursor_table(("", "REPLICA", "NODE", "STATE"), rows, self.cursor - 1, cells)
 
     def keys(self) -> Sequence[tuple[str, str]]:
         return (("space", "mark"), ("n", "mark by node"), ("a", "all"), ("esc", "close"))
 
     def intercept_key(self, key: str, character: str | None) -> bool:
         if key == "enter":
-            self._screen.dialog.close()
+            self._ui.close_dialog(self)
         return key == "enter"
 
     def press(self, key: str, character: str | None) -> bool:
@@ -82,7 +89,7 @@ class LogSourcesDialog(Dialog):
                 page.select_replicas(page.selected_replicas ^ {name})
                 self.cursor = min(self.cursor + 1, len(names))
             case "n":
-                snapshot, replicas = self._screen.ctx.snapshot, page.replicas
+                snapshot, replicas = self._ui.cluster.snapshot, page.replicas
                 node = _node_of(snapshot, replicas.get(name, ""))
                 same = frozenset(one for one in names if _node_of(snapshot, replicas.get(one, "")) == node)
                 page.select_replicas(
@@ -95,10 +102,10 @@ class LogSourcesDialog(Dialog):
         return True
 
     def on_button(self, act: str) -> None:
-        self._screen.dialog.close()
+        self._ui.close_dialog(self)
 
     def is_relevant(self, ctx: RenderContext) -> bool:
-        return self._screen.page is self._page
+        return self._page.display
 
 
 def _node_of(snapshot: Snapshot, source: str) -> str:

@@ -5,15 +5,25 @@ The bindings are declared in ``tui.actions``. This module calls the page's handl
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping
+from typing import Protocol
 
 from textual import events
 
 from tui.actions.keys.footer import mode_footer
 from tui.actions.keys.modes import is_typed
-from tui.actions.spec import ActionSpec
+from tui.actions.spec import ActionContext, ActionSpec
 from tui.screens.page import Page
+from tui.screens.protocol import PageUi
 from tui.text.span import Line
+
+
+class OwnKeysUi(PageUi, Protocol):
+    def context(self) -> ActionContext:
+        """Returns what an action needs in order to run: the cluster state, current view and selected objects."""
+
+    def run_action_spec(self, action: ActionSpec) -> None:
+        """Runs an action, or tells the user why it is not available."""
 
 
 class OwnKeysPage(Page):
@@ -23,10 +33,7 @@ class OwnKeysPage(Page):
     ``tui.actions.keys.modes``). Subclasses override ``modes``, ``action_handlers`` and ``type_key``.
     """
 
-    @property
-    def action_handlers(self) -> Mapping[str, Callable[[], object]]:
-        """Maps the ID of each action that this page handles to the function that runs it."""
-        return {}
+    ui: OwnKeysUi
 
     def accepts_action(self, action: ActionSpec) -> bool:
         """Returns whether ``action``, one of this page's own key bindings, can run right now.
@@ -50,28 +57,19 @@ class OwnKeysPage(Page):
 
         Runs the page's action for the key. If there is none, passes the key to ``type_key`` as text input.
         """
-        screen = self.ui
-        keymap = screen.keymap
+        keymap = self.ui.keymap
         if keymap.is_global(event.key):
             return False
         action = keymap.mode_keys.find(event.key, self.modes)
         if action is not None and self.accepts_action(action):
-            screen.run_action_spec(action)
+            self.ui.run_action_spec(action)
         elif self.typing and event.key == "escape" and not keymap.is_bound_to("escape", "back"):
-            screen.back()  # "back" may be bound to a printable key, so escape must still lead out
+            self.ui.back()  # "back" may be bound to a printable key, so escape must still lead out
         else:
             leaves = self.typing and not is_typed(event.key) and keymap.is_bound_to(event.key, "back")
             if leaves or not self.type_key(event.key, event.character):
                 return False
         self.after_key()
-        return True
-
-    def act(self, name: str, arguments: Sequence[str]) -> bool:
-        """Runs the action ``name``. Returns ``False`` if the page does not handle it."""
-        own = self.action_handlers.get(name)
-        if own is None:
-            return super().act(name, arguments)
-        own()
         return True
 
     def mode_footer(
@@ -83,11 +81,11 @@ class OwnKeysPage(Page):
         leave: str = "back",
     ) -> Line:
         """Returns the page's footer line, which lists the keys that the user can press now."""
-        screen = self.ui
-        unwanted = {action.id for action in screen.keymap.mode_keys.of(self.modes) if not self.accepts_action(action)}
+        ui = self.ui
+        unwanted = {action.id for action in ui.keymap.mode_keys.of(self.modes) if not self.accepts_action(action)}
         return mode_footer(
-            screen.keymap,
-            screen.context(),
+            ui.keymap,
+            ui.context(),
             width,
             self.modes,
             typed=self.typing,

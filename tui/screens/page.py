@@ -7,7 +7,7 @@ and register it in ``tui.screens.registry``.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from textual import events
@@ -21,7 +21,7 @@ from tui.frame.layout import Layout
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.panes import LayoutPlan, PlannedLayout
-from tui.screens.protocol import ScreenUi
+from tui.screens.protocol import PageUi
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line
 
@@ -44,16 +44,24 @@ class Page(Widget):
     pane_layout: Layout = Layout()
     """The current sizes of the screen's panes, set by :meth:`adapt`."""
 
-    ui: ScreenUi
+    ui: PageUi
     """The page's workspace, through which it reaches its cluster and the rest of the UI. Set before mounting."""
 
     ready = False
     """Whether the page is mounted, so that its methods may be called."""
+    filterable = False
+    """Whether the page can be filtered or searched with the ``/`` key."""
+    searches = False
+    """Whether the ``/`` key searches (jumps to matches) instead of filtering (hides other rows)."""
+    keeps_input = False
+    """Whether typed input is preserved after leaving the page."""
 
-    def __init__(self, page_id: str) -> None:
-        super().__init__(id=f"page-{page_id}")
-        self.page_id = page_id
-        self.location = Location(page_id)
+    def __init__(self, location: Location, page_id: str = "") -> None:
+        self.page_id = page_id or location.view
+        super().__init__(id=f"page-{self.page_id}")
+        self.location = location
+        self.when_mounted: Callable[[Page], None] = lambda _: None
+        self._acts: dict[str, Callable[[], object]] = {}
         self._planned: PlannedLayout | None = None
 
     @property
@@ -86,7 +94,7 @@ class Page(Widget):
         A subclass that defines ``on_mount`` need not call ``super()``: Textual calls both methods.
         """
         self.ready = True
-        self.ui.page_mounted(self)
+        self.when_mounted(self)
 
     # Called by the screen
 
@@ -167,23 +175,8 @@ class Page(Widget):
         return Interest()
 
     @property
-    def filterable(self) -> bool:
-        """Whether the page can be filtered or searched with the ``/`` key."""
-        return False
-
-    @property
-    def searches(self) -> bool:
-        """Whether the ``/`` key searches (jumps to matches) instead of filtering (hides other rows)."""
-        return False
-
-    @property
     def typing(self) -> bool:
         """Whether the page is taking text input. Global keyboard shortcuts are disabled while it is."""
-        return False
-
-    @property
-    def keeps_input(self) -> bool:
-        """Whether typed input is preserved after leaving the page."""
         return False
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
@@ -215,9 +208,14 @@ class Page(Widget):
         """
         return False
 
-    def act(self, name: str, arguments: Sequence[str]) -> bool:
-        """Runs the action ``name`` on this page. For example, ``clear-marks`` unmarks all rows of a list.
+    @property
+    def action_handlers(self) -> Mapping[str, Callable[[], object]]:
+        """The page's handlers by action name. For example, ``clear-marks`` unmarks all rows of a list."""
+        return self._acts
 
-        Returns ``False`` if the page cannot run that action.
-        """
-        return False
+    def act(self, name: str, arguments: Sequence[str]) -> bool:
+        """Runs the action ``name``. Returns ``False`` if the page cannot run it. Override this to take arguments."""
+        handler = self.action_handlers.get(name)
+        if handler is not None:
+            handler()
+        return handler is not None

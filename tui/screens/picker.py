@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from typing import Protocol
 
 from backends.api import ExecRequest
 from backends.model import Key, Kind, Snapshot
@@ -11,7 +12,7 @@ from tui.details.objects import name_of
 from tui.render import RenderContext
 from tui.screens.dialog import Button, Dialog
 from tui.screens.picker_rows import equivalent_command_rows, picker_rows
-from tui.screens.protocol import ScreenUi
+from tui.screens.protocol import PageUi
 from tui.text.ago import plural
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line
@@ -20,14 +21,18 @@ from tui.text.span import BLANK, Line
 _MAX_SKIPPED = 3
 
 
+class ShellUi(PageUi, Protocol):
+    def run_shell(self, key: Key, request: ExecRequest) -> None: ...
+
+
 class ReplicaPicker(Dialog):
     """Dialog for choosing the replica in which to open a shell. Lists each one's slot, state, node and address."""
 
     docked = False
     confirm_act, confirm_label = "open", "open"
 
-    def __init__(self, screen: ScreenUi, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
-        self._screen, self._key, self._choice, self._request = screen, key, tuple(choice), request
+    def __init__(self, ui: ShellUi, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
+        self._ui, self._key, self._choice, self._request = ui, key, tuple(choice), request
         self._row = 0
         """Index of the selected replica; -1 after that replica disappears, until the user selects another."""
         self._missing_message = ""
@@ -37,7 +42,7 @@ class ReplicaPicker(Dialog):
         """Why there is no replica to choose."""
 
     def title(self) -> str:
-        name = name_of(self._screen.ctx.snapshot, self._key)
+        name = name_of(self._ui.cluster.snapshot, self._key)
         return f"Shell into {name}" if self._request.tools is None else f"Debug shell in the network of {name}"
 
     def note(self) -> str:
@@ -96,8 +101,8 @@ class ReplicaPicker(Dialog):
         elif key in ("home", "g", "end", "G"):
             self._row = 0 if key in ("home", "g") else len(self._choice) - 1
         elif key == "X" and self._request.tools is None:
-            self._screen.dialog.close()
-            self._screen.edit_command(f"all {name_of(self._screen.ctx.snapshot, self._key)} -- ")
+            self._ui.close_dialog(self)
+            self._ui.edit_command(f"all {name_of(self._ui.cluster.snapshot, self._key)} -- ")
         elif character and character.isdigit():
             self._select(lambda one: str(one.slot) == character, f"There is no replica {character}; choose another.")
         else:
@@ -107,9 +112,9 @@ class ReplicaPicker(Dialog):
     def on_button(self, act: str) -> None:
         if act == "open" and (not self._choice or self._row < 0):
             return
-        self._screen.dialog.close()
+        self._ui.close_dialog(self)
         if act == "open":
-            self._screen.run_shell(self._choice[self._row].key, self._request)
+            self._ui.run_shell(self._choice[self._row].key, self._request)
 
     def is_relevant(self, ctx: RenderContext) -> bool:
         return self._key.kind is not Kind.SERVICE or self._key.id in ctx.snapshot.services

@@ -34,18 +34,20 @@ def picker_rows(choice: Sequence[ExecTarget], cursor: int, ctx: RenderContext, c
                 access_line(node, ctx) if node is not None else state("ready", "this engine"),
             ]
         )
-    table = grid(("SLOT", "STATE", "NODE", "ADDRESS", "ACCESS"), rows, cells - 2)
-    out = [line("  ", *(((text, "faint"),) for text, _ in table[0]))]
-    for number, row in enumerate(table[1:]):
-        selected = number == cursor
-        out.append(line((sym("cursor") if selected else " ", "accent"), " ", highlight_row(row, cells - 2, selected)))
-    return [*out, BLANK, (("healthy replicas first, then those on this engine", "muted"),)]
+    table = cursor_table(("SLOT", "STATE", "NODE", "ADDRESS", "ACCESS"), rows, cursor, cells)
+    return [*table, BLANK, (("healthy replicas first, then those on this engine", "muted"),)]
 
 
-def highlight_row(row: Line, cells: int, selected: bool) -> Line:
-    """Pads a row to the full width, highlighted if selected."""
-    padded = fit(row, cells)
-    return tuple((text, f"{style} on_sel".strip()) for text, style in padded) if selected else padded
+def cursor_table(titles: Sequence[str], rows: Sequence[Sequence[Line | str]], cursor: int, cells: int) -> list[Line]:
+    """Renders a table in which the row at the index ``cursor`` is highlighted over the full width."""
+    head, *body = grid(titles, rows, cells - 2)
+    out = [line("  ", *(((text, "faint"),) for text, _ in head))]
+    for number, row in enumerate(body):
+        padded = fit(row, cells - 2)
+        if number == cursor:
+            padded = tuple((text, f"{style} on_sel".strip()) for text, style in padded)
+        out.append(line((sym("cursor") if number == cursor else " ", "accent"), " ", padded))
+    return out
 
 
 def state_of(replica: ExecTarget, ctx: RenderContext) -> Line:

@@ -9,9 +9,8 @@ from collections.abc import Sequence
 
 from textual import events
 
-from tui.screens.dialog import Dialog, button_row, handle_key, titled
+from tui.screens.dialog import Dialog, OverlayUi, button_row, handle_key, titled
 from tui.screens.footer_popup import FooterPopup
-from tui.screens.protocol import ScreenUi
 from tui.text.bar import BarItem
 from tui.text.fit import cut_line, line_width
 from tui.text.hints import keys as key_line
@@ -31,15 +30,12 @@ class Prompt(Dialog):
     """Whether the prompt receives all keys. Otherwise it gets only ``esc``, and the rest go to the page."""
     escape_label = "cancel"
 
-    def on_dismiss(self) -> None:
-        """Called when the prompt is closed without an answer: by ``esc``, or because another prompt replaces it."""
-
 
 class PromptPane(FooterPopup):
     """Pane above the footer that shows one inline prompt at a time."""
 
-    def __init__(self, screen: ScreenUi) -> None:
-        super().__init__(screen)
+    def __init__(self, ui: OverlayUi) -> None:
+        super().__init__(ui)
         self.prompt: Prompt | None = None
 
     @property
@@ -49,12 +45,11 @@ class PromptPane(FooterPopup):
     def open(self, prompt: Prompt) -> None:
         """Shows a prompt, dismissing the current one."""
         if self.prompt is not None and self.prompt.takes_keys:
-            self.prompt.on_dismiss()
+            self.leave()
         self.prompt = prompt
         self.redraw()
 
     def close(self) -> None:
-        """Hides the prompt and returns keyboard input to the page."""
         if self.prompt is not None:
             self.prompt = None
             self.hide()
@@ -64,7 +59,7 @@ class PromptPane(FooterPopup):
         prompt = self.prompt
         self.close()
         if prompt is not None:
-            prompt.on_dismiss()
+            prompt.on_button("cancel")
 
     def key(self, event: events.Key) -> bool:
         """Handles a key. Returns whether it was consumed."""
@@ -77,7 +72,7 @@ class PromptPane(FooterPopup):
         if not prompt.takes_keys:
             return False
         if prompt.buttons():
-            handle_key(self._screen, prompt, event, is_open=lambda: self.prompt is prompt)
+            handle_key(self._ui, prompt, event, is_open=lambda: self.prompt is prompt)
         else:
             prompt.press(event.key, event.character)
         self.redraw()
@@ -92,25 +87,23 @@ class PromptPane(FooterPopup):
         return True
 
     def rows(self, cells: int) -> Sequence[tuple[Line, str]]:
-        """Returns the prompt's title bar and body lines, each with its background style."""
         prompt = self.prompt
         if prompt is None:
             return ()
         thick, note = sym("heavy"), prompt.note()
-        title = line((thick * 2, "accent"), titled(self._screen, prompt, cells - 2, (thick, "accent")))
+        title = line((thick * 2, "accent"), titled(self._ui, prompt, cells - 2, (thick, "accent")))
         fits = len(note) <= cells - line_width(title) - 6
         tail: Line = ((f" {note} ", "muted"), (thick * 2, "accent")) if note and fits else ()
         rule = line(title, (thick * max(0, cells - line_width(title) - line_width(tail)), "accent"), tail)
         buttons = [button_row(prompt, active=True)] if prompt.buttons() else []
-        body = list(prompt.body(self._screen.ctx, cells - 4))
+        body = list(prompt.body(self._ui.ctx, cells - 4))
         if note and not fits and buttons:
             body.append(cut_line(((note, "muted"),), cells - 4))
         # The buttons stay visible on a short terminal.
-        body = body[: max(1, self._screen.size.height - 5 - len(buttons))] + buttons
+        body = body[: max(1, self._ui.size.height - 5 - len(buttons))] + buttons
         return [(row, "on_raised") for row in (rule, *(line("  ", row) for row in body))]
 
     def show_keys(self, bar: Bar) -> None:
-        """Shows the prompt's key hints in the footer."""
         if self.prompt is not None:
             row = line(" ", key_line(*self.prompt.all_keys()))
             leave = key_line(("esc", f"{self.prompt.escape_label} "))

@@ -62,7 +62,7 @@ def make_page(location: Location, table_of: Callable[[Location], TableSpec[Any]]
     if location.view not in PAGES:
         from tui.screens.pages.list import ListPage
 
-        return ListPage(location, table_of(location))
+        return ListPage(location, table_of(location), table_of)
     module, _, name = PAGES[location.view].partition(":")
     factory: Callable[[Location], Page] = getattr(import_module(module), name)
     return factory(location)

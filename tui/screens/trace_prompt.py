@@ -18,9 +18,10 @@ from tui.actions.opening import scope_with
 from tui.details.objects import find, name_of
 from tui.locations import Location
 from tui.render import RenderContext
+from tui.screens.page import Page
 from tui.screens.pages.list import ListPage
 from tui.screens.prompt import Prompt
-from tui.screens.protocol import ScreenUi
+from tui.screens.protocol import PageUi
 from tui.text.fit import cut_line, width
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line, line
@@ -94,19 +95,19 @@ class TracePrompt(Prompt):
 
     fields = 1
 
-    def __init__(self, screen: ScreenUi, key: Key | None, port: str = "") -> None:
+    def __init__(self, ui: PageUi, key: Key | None, port: str = "") -> None:
         """Creates the prompt that starts a connectivity trace. Pass either ``key`` or ``port``.
 
         ``key`` is the object to connect from; the prompt then asks for the destination. ``port`` is a published port to
         connect to, such as ``:8080``; the prompt then asks for the source.
         """
-        self._screen, self._key, self._port = screen, key, port
-        self._location = screen.location
+        self._ui, self._key, self._port = ui, key, port
+        self._location = ui.nav.location
         self._edit, self._at = LineEdit(), 0
 
     @property
     def _snapshot(self) -> Snapshot:
-        return self._screen.cluster.snapshot
+        return self._ui.cluster.snapshot
 
     def title(self) -> str:
         return f"Trace from {name_of(self._snapshot, self._key)}" if self._key else f"Trace to port {self._port[1:]}"
@@ -183,15 +184,14 @@ class TracePrompt(Prompt):
         elif key == "enter":
             location = self._resolve() if self._chosen else ""
             if isinstance(location, Location):
-                self._screen.prompt_pane.close()
-                self._screen.go(location)
+                self._ui.close_dialog(self)
+                self._ui.go(location)
         elif (changed := self._edit.key(key, character)) is not None:
             self._edit, self._at = changed, 0
 
 
-def published_port(screen: ScreenUi) -> str:
+def published_port(page: Page) -> str:
     """Returns the published port under the cursor, such as ``:8080`` or ``:53/udp``, for a connectivity test."""
-    page = screen.page
     row = page.table.targets[:1] if isinstance(page, ListPage) else ()
     _, port, protocol, *_ = f"{''.join(key.id for key in row)}///".split("/")
     return f":{port}{'/udp' if protocol == 'udp' else ''}" if port else ""

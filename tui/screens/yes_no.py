@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from tui.render import RenderContext
 from tui.screens.dialog import Button
 from tui.screens.prompt import Prompt
-from tui.screens.protocol import ScreenUi
+from tui.screens.protocol import PageUi
 from tui.text.fit import wrap
 from tui.text.span import Line
 
@@ -18,19 +18,19 @@ class YesNo(Prompt):
     labels = ("Cancel", "Yes")
 
     def __init__(
-        self, screen: ScreenUi, title: str, messages: Sequence[str], confirm_label: str, answer: Callable[[bool], None]
+        self, ui: PageUi, title: str, messages: Sequence[str], confirm_label: str, answer: Callable[[bool], None]
     ) -> None:
         """Creates a yes/no prompt that calls ``answer`` with the user's choice.
 
         ``confirm_label`` is the text shown beside the ``y`` key in the footer, such as ``send``.
         """
-        self._screen, self._title, self._messages = screen, title, messages
+        self._ui, self._title, self._messages = ui, title, messages
         self.confirm_label, self._on_answer = confirm_label, answer
 
     @classmethod
-    async def ask(cls, screen: ScreenUi, title: str, messages: Sequence[str], confirm_label: str) -> bool:
+    async def ask(cls, ui: PageUi, title: str, messages: Sequence[str], confirm_label: str) -> bool:
         """Shows the prompt and waits for the answer."""
-        return await screen.prompts.confirmed(lambda answer: cls(screen, title, messages, confirm_label, answer))
+        return await ui.prompts.confirmed(lambda answer: cls(ui, title, messages, confirm_label, answer))
 
     def title(self) -> str:
         return self._title
@@ -44,9 +44,6 @@ class YesNo(Prompt):
     def keys(self) -> Sequence[tuple[str, str]]:
         return (("tab", "next"),)
 
-    def on_dismiss(self) -> None:
-        self._on_answer(False)
-
     def on_button(self, act: str) -> None:
-        self._screen.prompt_pane.close()
+        self._ui.close_dialog(self)
         self._on_answer(act == "go")

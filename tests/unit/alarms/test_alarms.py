@@ -28,6 +28,7 @@ from backends.model.load import NodeLoad
 from backends.state.alarms import REFIRE_DELAY, RULES, Alarm, Alarms, advance, mute
 from backends.state.findings import findings
 from tui.app.alarms import AlarmWatcher
+from tui.app.toast import ToastMessage
 
 NOW = 1_700_000_000.0
 SERVICE, TASK = "com.docker.swarm.service.id", "com.docker.swarm.task.id"
@@ -336,14 +337,13 @@ def test_data_of_removed_alarms_is_dropped() -> None:
 
 async def test_unread_alarms_are_counted_with_bounded_storage() -> None:
     workspace = MagicMock(labelled=str)
-    screen = workspace.screen
-    screen.toast.text = ""
-    screen.toast.show_message.side_effect = lambda text, _: setattr(screen.toast, "text", text)
+    toast = workspace.screen.toast
+    toast.show_alarms.side_effect = lambda of, text, _: setattr(toast, "messages", [ToastMessage(text, of)])
     watch = AlarmWatcher(workspace)
     watch.state = Alarms()
     alarm = Alarm(rule="leader", subject_id="", key=Key(Kind.NODE, ""), name="", severity="warn", reason="", since=NOW)
     for n in range(20):
         watch.notify([replace(alarm, name=f"n{n}", severity="err" if n == 10 else "warn")])
-    assert screen.toast.text.startswith("20 alarms: n0, n1, n2 and 17 more")
-    assert screen.toast.show_message.call_args.args[1] == "err"
+    assert toast.messages[0].text.startswith("20 alarms: n0, n1, n2 and 17 more")
+    assert toast.show_alarms.call_args.args[2] == "err"
     assert len(watch._unread) == 5

@@ -27,9 +27,8 @@ class Screen:
         self.hints: list[str] = []
         self.copied: list[str] = []
         self.changed: list[str] = []
-        self.dialog = self
 
-    def close(self) -> None: ...
+    def close_dialog(self, dialog: object) -> None: ...
 
     def hint(self, text: str) -> None:
         self.hints.append(text)

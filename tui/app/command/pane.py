@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from textual import events
 
@@ -27,7 +27,21 @@ if TYPE_CHECKING:
     from tui.actions.line.command import LineContext, ParsedCommand
     from tui.actions.line.complete import Suggestion
     from tui.actions.line.history import CommandHistory
-    from tui.app.workspace import Workspace
+    from tui.actions.spec import ActionContext, ActionSpec, Ui
+    from tui.frame.session import SessionFactory
+    from tui.screens.dialog import OverlayUi
+    from tui.screens.form.create_and_return import ReturnUi
+    from tui.screens.page import Page
+
+    class CommandUi(Ui, OverlayUi, ReturnUi, Protocol):
+        """What the command line uses of its workspace."""
+
+        settings: SessionFactory
+
+        @property
+        def page(self) -> Page: ...
+
+        def run_action_spec(self, action: ActionSpec, context: ActionContext) -> None: ...
 
 
 def line_after_accept(suggestion: Suggestion) -> LineEdit:
@@ -38,11 +52,12 @@ def line_after_accept(suggestion: Suggestion) -> LineEdit:
 class CommandPane(FooterPopup):
     """Handles input for the ``:`` command line, and shows its completions and preview above the footer."""
 
-    def __init__(self, workspace: Workspace) -> None:
-        super().__init__(workspace)
-        self._workspace = workspace
+    _ui: CommandUi
+
+    def __init__(self, ui: CommandUi) -> None:
+        super().__init__(ui)
         self._edit: LineEdit | None = None
-        self._candidates: tuple[Suggestion, ...] = ()
+        self.candidates: tuple[Suggestion, ...] = ()
         self._prefill = ""
         """The incomplete command with which the command line was opened, if any. It is not reported as an error while
         unchanged.
@@ -69,16 +84,12 @@ class CommandPane(FooterPopup):
         return self._edit.text if self._edit else ""
 
     @property
-    def candidates(self) -> Sequence[Suggestion]:
-        return self._candidates
-
-    @property
     def _command_history(self) -> CommandHistory:
-        return self._workspace.settings.history
+        return self._ui.settings.history
 
     def open(self, text: str, *, refused: str = "") -> None:
         """Opens the command line with ``text``. ``refused`` is the error to show if that text was rejected earlier."""
-        self._row = (self._workspace.page.targets, self._workspace.ctx.snapshot)
+        self._row = (self._ui.page.targets, self._ui.ctx.snapshot)
         self._command_history.reset()
         self._listed = CompletionCache()
         self._prefill = text if text.endswith((" ", "--")) and not refused else ""
@@ -89,7 +100,6 @@ class CommandPane(FooterPopup):
             self.redraw()
 
     def close(self) -> None:
-        """Closes the command line and restores the key hints in the footer."""
         self._edit = None
         self.hide()
 
@@ -149,16 +159,13 @@ class CommandPane(FooterPopup):
             self._set(LineEdit(text, len(text) - behind if text.endswith(edit.text[edit.cursor :]) else len(text)))
 
     def _move(self, by: int) -> None:
-        if not self._candidates:
-            self._history(by)
-            return
-        if self._command_history.browsing and by > 0:
+        if not self.candidates or (self._command_history.browsing and by > 0):
             self._history(by)
             return
         self._at = (
-            (self._at + by) % len(self._candidates)
+            (self._at + by) % len(self.candidates)
             if self._has_selection
-            else (0 if by > 0 else len(self._candidates) - 1)
+            else (0 if by > 0 else len(self.candidates) - 1)
         )
         self._has_selection = True
         self.redraw()
@@ -169,10 +176,10 @@ class CommandPane(FooterPopup):
             self._set(LineEdit.of(text))
 
     def _accept(self) -> None:
-        if self._candidates and self._candidates[self._at].creates:
-            self._create(self._candidates[self._at])
-        elif self._candidates:
-            self._set(line_after_accept(self._candidates[self._at]))
+        if self.candidates and self.candidates[self._at].creates:
+            self._create(self.candidates[self._at])
+        elif self.candidates:
+            self._set(line_after_accept(self.candidates[self._at]))
 
     def _create(self, suggestion: Suggestion) -> None:
         """Opens the form for creating a network, after the user picked a "create …" completion.
@@ -189,7 +196,7 @@ class CommandPane(FooterPopup):
             self._resume(LineEdit(f"{head}{name} {tail}", len(head) + len(name) + 1), row)
 
         self.close()
-        create_network(self._workspace, suggestion.creates, created, lambda: self._resume(before, row))
+        create_network(self._ui, suggestion.creates, created, lambda: self._resume(before, row))
 
     def _resume(self, edit: LineEdit, row: tuple[tuple[Key, ...], Snapshot | None]) -> None:
         self.open("")
@@ -198,8 +205,8 @@ class CommandPane(FooterPopup):
 
     def _enter(self) -> None:
         text = self.text
-        if self._has_selection and self._candidates:
-            chosen = self._candidates[self._at]
+        if self._has_selection and self.candidates:
+            chosen = self.candidates[self._at]
             if chosen.creates:
                 self._create(chosen)
                 return
@@ -209,7 +216,7 @@ class CommandPane(FooterPopup):
                 return
             text = chosen.insert
         elif self._is_abbreviated():
-            chosen = self._candidates[self._at]
+            chosen = self.candidates[self._at]
             if self._runnable(chosen) is None:
                 self._accept()
                 return
@@ -229,14 +236,14 @@ class CommandPane(FooterPopup):
         if is_safe_to_store(text):
             self._command_history.add(text)
         self.close()
-        self._workspace.run_action_spec(command.action, command.context)
+        self._ui.run_action_spec(command.action, command.context)
 
     def _is_abbreviated(self) -> bool:
         """Returns whether the typed text is an unfinished command name, such as ``ne`` for ``networks``."""
         from tui.actions.line.command import verbs
 
-        word, keymap = self.text, self._workspace.keymap
-        if self._preview[1] or not self._candidates or word.split() != [word]:
+        word, keymap = self.text, self._ui.keymap
+        if self._preview[1] or not self.candidates or word.split() != [word]:
             return False
         word = word.removeprefix(":").lower()
         return bool(word) and word not in verbs(keymap) and word not in keymap.aliases
@@ -251,18 +258,18 @@ class CommandPane(FooterPopup):
     def _line_context(self) -> LineContext:
         from tui.actions.line.command import LineContext
 
-        workspace = self._workspace
+        ui = self._ui
         return LineContext(
-            keymap=workspace.keymap,
-            ui=workspace,
-            snapshot=self._listed.merged_into(workspace.cluster.snapshot),
-            location=workspace.location,
+            keymap=ui.keymap,
+            ui=ui,
+            snapshot=self._listed.merged_into(ui.cluster.snapshot),
+            location=ui.location,
             targets=self._row[0],
             tables=TABLES,
-            contexts=[row.name for row in workspace.settings.contexts()],
+            contexts=[row.name for row in ui.settings.contexts()],
             environ=os.environ,
             paths=paths,
-            engine_is_local=is_local_engine(workspace.cluster.engine.endpoint, workspace.cluster.snapshot),
+            engine_is_local=is_local_engine(ui.cluster.engine.endpoint, ui.cluster.snapshot),
             opened=self._row[1],
         )
 
@@ -274,7 +281,7 @@ class CommandPane(FooterPopup):
         self._set(self._edit)
         # The rejection reason stays until the line is edited.
         self._refused = refused
-        self._at, self._has_selection = (at, chosen) if at < len(self._candidates) else (0, False)
+        self._at, self._has_selection = (at, chosen) if at < len(self.candidates) else (0, False)
         self.redraw()
 
     def _open_form(self) -> None:
@@ -287,7 +294,7 @@ class CommandPane(FooterPopup):
             self.redraw()
             return
         self.close()
-        self._workspace.go(target)
+        self._ui.go(target)
 
     # Drawing
 
@@ -299,18 +306,18 @@ class CommandPane(FooterPopup):
 
         self._edit = edit
         line_context = self._line_context()
-        self._candidates = complete(edit.text, edit.cursor, line_context)
+        self.candidates = complete(edit.text, edit.cursor, line_context)
         change = complete_change_line(edit.text, edit.cursor, line_context)
         if change is not None and change.missing_kind is not None:
-            self._listed.request(change.missing_kind, self._workspace, self._relisted)
+            self._listed.request(change.missing_kind, self._ui, self._relisted)
         self._has_form = change is not None and has_form(edit.text)
         self._at, self._has_selection, self._refused = 0, False, ""
         self._preview = explain(edit.text, line_context) if edit.text.strip() else ("", True)
         self._error_span = (-1, -1) if self._preview[1] else error_span(edit.text, line_context)
-        if edit.text == self._prefill and not self._preview[1] and not self._workspace.readonly:
+        if edit.text == self._prefill and not self._preview[1] and not self._ui.readonly:
             # Prefilled text is incomplete, not invalid.
             self._preview, self._error_span = ("Complete the command, then press enter.", False), (-1, -1)
-        if self._candidates and self._error_span[1] >= len(edit.text[: edit.cursor].rstrip()):
+        if self.candidates and self._error_span[1] >= len(edit.text[: edit.cursor].rstrip()):
             # A word being typed, or a flag awaiting its value, is not an error yet.
             self._error_span = (-1, -1)
         self.redraw()
@@ -320,9 +327,9 @@ class CommandPane(FooterPopup):
 
         Returns a (line, background style) pair for each row. ``cells`` is the width in terminal cells.
         """
-        width, height = self._workspace.size
+        width, height = self._ui.size
         shown = CommandLineState(
-            self.text, self._candidates, self._at, self._preview_rows(cells), self._error_span, self._has_form
+            self.text, self.candidates, self._at, self._preview_rows(cells), self._error_span, self._has_form
         )
         return pane_rows(shown, cells, max(4, width - 6))[-max(1, height - 2) :]
 
@@ -331,40 +338,39 @@ class CommandPane(FooterPopup):
         if self._refused:
             return [(row, "err") for row in wrap(self._refused, room, limit=3)]
         message, runs = self._preview
-        if self._has_selection and self._candidates:
+        if self._has_selection and self.candidates:
             from tui.actions.line.command import explain
 
-            suggestion = self._candidates[self._at]
+            suggestion = self.candidates[self._at]
             if not suggestion.is_word:
                 message, runs = explain(suggestion.insert.strip(), self._line_context())
         elif self._is_abbreviated():
-            suggestion = self._candidates[self._at]
+            suggestion = self.candidates[self._at]
             command = self._runnable(suggestion)
             message = command.description if command else f"Press enter or tab to complete :{suggestion.insert.strip()}"
             runs = command is not None
         return [(row, "" if runs else "muted") for row in wrap(message, room, limit=2)] or [("", "")]
 
     def show_line(self, bar: Bar) -> None:
-        """Draws the command line in the footer."""
         edit = self._edit
         if edit is None:
             return
-        width = self._workspace.size.width
+        width = self._ui.size.width
         _, at, after = edit.parts
         ghost = ""
-        if self._candidates and not after and not at:
-            insert = self._candidates[self._at].insert
+        if self.candidates and not after and not at:
+            insert = self.candidates[self._at].insert
             if insert.startswith(edit.text):
                 ghost = insert[len(edit.text) :].rstrip()
         row = typed_row(edit, ghost, max(4, width - 6), self._error_span)
-        note = "read-only " if self._workspace.readonly else ""
+        note = "read-only " if self._ui.readonly else ""
         bar.show([BarItem(row)], [BarItem(((note, "muted"),), drop_order=1)] if note else [], base="on_fieldf")
 
     def on_click(self, event: events.Click) -> None:
         """Accepts the clicked completion."""
         number = event.y - 1
-        first = first_shown(CommandLineState(self.text, self._candidates, self._at, ()))
-        if 0 <= number < MAX_COMPLETIONS and first + number < len(self._candidates):
+        first = first_shown(self._at)
+        if 0 <= number < MAX_COMPLETIONS and first + number < len(self.candidates):
             self._at = first + number
             self._accept()
 
@@ -390,15 +396,15 @@ class CompletionCache:
         }
         return replace(snapshot, **more) if more else snapshot
 
-    def request(self, kind: Kind, workspace: Workspace, on_loaded: Callable[[], None]) -> None:
+    def request(self, kind: Kind, ui: CommandUi, on_loaded: Callable[[], None]) -> None:
         """Fetches the objects of ``kind`` in the background, at most once, and then calls ``on_loaded``."""
         if kind not in self._requested:
             self._requested.add(kind)
-            workspace.start_task(self._load(kind, workspace, on_loaded), f"{kind.value}s")
+            ui.start_task(self._load(kind, ui, on_loaded), f"{kind.value}s")
 
-    async def _load(self, kind: Kind, workspace: Workspace, on_loaded: Callable[[], None]) -> None:
+    async def _load(self, kind: Kind, ui: CommandUi, on_loaded: Callable[[], None]) -> None:
         try:
-            objects: list[Any] = list(await workspace.cluster.engine.list(kind))
+            objects: list[Any] = list(await ui.cluster.engine.list(kind))
         except BackendError:
             return  # a name can still be typed
         self._objects[kind] = MappingProxyType({thing.key.id: thing for thing in objects})

@@ -35,13 +35,9 @@ class CommandLineState(Struct, frozen=True):
     """Whether the line can be opened in a form."""
 
 
-def first_shown(state: CommandLineState) -> int:
-    """Returns the index of the first completion to display, scrolled so that the selected one is visible."""
-    return (
-        max(0, min(state.at - MAX_COMPLETIONS + 1, len(state.candidates) - MAX_COMPLETIONS))
-        if state.at >= MAX_COMPLETIONS
-        else 0
-    )
+def first_shown(selected: int) -> int:
+    """Returns the index of the first completion to display, scrolled so that the ``selected`` one is visible."""
+    return max(0, selected - MAX_COMPLETIONS + 1)
 
 
 def pane_rows(state: CommandLineState, cells: int, room: int) -> list[tuple[Line, str]]:
@@ -49,7 +45,7 @@ def pane_rows(state: CommandLineState, cells: int, room: int) -> list[tuple[Line
 
     ``cells`` is the pane's width, and ``room`` is the input field's.
     """
-    first = first_shown(state)
+    first = first_shown(state.at)
     visible = state.candidates[first : first + MAX_COMPLETIONS]
     title = visible[0].title if visible else "Commands"
     rows: list[tuple[Line, str]] = [(_rule(title, cells, len(visible), len(state.candidates)), "on_raised")]

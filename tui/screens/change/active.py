@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from backends.change.run.watch import Goal
-    from tui.screens.change.waiting import WaitingForPlan
+    from tui.screens.prompt import Prompt
 
 
 @dataclass(slots=True, eq=False)
@@ -35,7 +35,8 @@ class ActiveChanges:
     """A cluster's unfinished docker commands, tracked in order to warn about them on quit."""
 
     sent: list[SentChange] = field(default_factory=list)
-    planned: list[WaitingForPlan] = field(default_factory=list)
+    planned: list[Prompt] = field(default_factory=list)
+    """The prompts of the commands that are still being planned. The note of each is its command."""
 
     def messages(self, joining: Sequence[str]) -> tuple[list[str], list[str]]:
         """Returns two lists of warnings to show before quitting. The first covers docker commands that were already
@@ -46,7 +47,7 @@ class ActiveChanges:
         from backends.change.run.shutdown import unfinished_titles
 
         half_done = unfinished_titles()
-        sent, dropped = [], [f"{one.line}: not sent; will be discarded." for one in self.planned]
+        sent, dropped = [], [f"{one.note()}: not sent; will be discarded." for one in self.planned]
         for change in self.sent:
             if change.awaiting_answer:
                 dropped.append(f"{change.title}: awaiting confirmation; nothing was sent.")

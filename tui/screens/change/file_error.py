@@ -8,8 +8,8 @@ from pathlib import Path
 from backends.change.cli.flag_error import FilePosition, FlagError
 from backends.redaction import redacted_text
 from tui.render import RenderContext
+from tui.screens.custom_command import TerminalUi
 from tui.screens.dialog import Button, Dialog
-from tui.screens.protocol import ScreenUi
 from tui.terminal.editor import EditorError, edit_file
 from tui.text.fit import cut_line, wrap
 from tui.text.span import BLANK, Line, line
@@ -25,18 +25,16 @@ class FileErrorDialog(Dialog):
     The dialog calls ``retry`` to reload the file and try again.
     """
 
+    status = "nothing has been sent"
     docked = False
     tone = "err"
     confirm_act, confirm_label = "again", "reload"
 
-    def __init__(self, screen: ScreenUi, error: FlagError, file: FilePosition, retry: Callable[[], None]) -> None:
-        self._screen, self._error, self._file, self._retry = screen, error, file, retry
+    def __init__(self, ui: TerminalUi, error: FlagError, file: FilePosition, retry: Callable[[], None]) -> None:
+        self._ui, self._error, self._file, self._retry = ui, error, file, retry
 
     def title(self) -> str:
         return f"Error in {self._file}"
-
-    def note(self) -> str:
-        return "nothing has been sent"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         at, rows = self._file.line, list[Line]()
@@ -75,16 +73,16 @@ class FileErrorDialog(Dialog):
         return True
 
     def on_button(self, act: str) -> None:
-        self._screen.dialog.close()
+        self._ui.close_dialog(self)
         if act == "again":
             self._retry()
         elif act == "edit":
-            self._screen.start_task(self._edit(), "editor")
+            self._ui.start_task(self._edit(), "editor")
 
     async def _edit(self) -> None:
         try:
-            await edit_file(self._screen, Path(self._file.path))
+            await edit_file(self._ui, Path(self._file.path))
         except EditorError as error:
-            self._screen.show_message(str(error), bad=True)
+            self._ui.show_message(str(error), bad=True)
         else:
             self._retry()

@@ -10,6 +10,7 @@ import asyncio
 import contextlib
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from typing import Protocol
 
 from backends.api import Interest, Json
 from backends.change.cli.flag_error import BadCommand, FlagError
@@ -35,13 +36,23 @@ from tui.screens.change.active import ActiveChanges, SentChange
 from tui.screens.change.file_error import FileErrorDialog
 from tui.screens.change.plan_dialog import DryRunDialog, PlanDialog
 from tui.screens.change.prompts import ConfirmPrompt
-from tui.screens.change.waiting import PlanningCancelled, WaitingForPlan, show_pending, status_row
+from tui.screens.change.waiting import PlanningCancelled, WaitingForPlan, WaitingUi, show_pending, status_row
+from tui.screens.custom_command import TerminalUi
 from tui.screens.dialog import Dialog
-from tui.screens.protocol import ScreenUi
+from tui.screens.page import Page
 from tui.screens.yes_no import YesNo
 
 #: Plan lines that fit in an inline prompt; longer plans get a dialog.
 _MAX_INLINE_LINES = 3
+
+
+class FlowUi(WaitingUi, TerminalUi, Protocol):
+    @property
+    def page(self) -> Page: ...
+
+    def show_toast(self, text: str, tone: str = "err", *, replace: bool = False) -> None: ...
+
+    def defer_until_confirmed(self, retry: Callable[[], object]) -> bool: ...
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -95,9 +106,9 @@ class _Change:
 class ChangeFlow:
     """Takes each cluster change that the user requests through planning, confirmation, sending and reporting."""
 
-    def __init__(self, screen: ScreenUi, underway: ActiveChanges) -> None:
-        self._screen, self._underway = screen, underway
-        session = screen.session
+    def __init__(self, ui: FlowUi, underway: ActiveChanges) -> None:
+        self._ui, self._underway = ui, underway
+        session = ui.session
         journal = Journal(session.journal, self._without_journal)
         self.changer = Changer(session.cluster, journal, session.id, session.readonly, session.clock)
         self._planning: list[_Change] = []
@@ -118,7 +129,7 @@ class ChangeFlow:
             first, *rest = commands if isinstance(commands, tuple) and commands else (line,)
             request = request_of(first, self.changer.engine.api_version)
             if not isinstance(request, Request):
-                self._screen.prompts.reopen(typed, format_error(request[0]))
+                self._ui.prompts.reopen(typed, format_error(request[0]))
                 return
             requests.append(request)
         combined = requests[0] if len(requests) == 1 else RequestSequence(parts=tuple(requests))
@@ -143,12 +154,12 @@ class ChangeFlow:
         self._start(_Change(request=request, targets=tuple(targets), title=title, read=read, on=on))
 
     def _start(self, change: _Change) -> None:
-        if not change.dry and self._screen.defer_until_confirmed(lambda: self._start(change)):
+        if not change.dry and self._ui.defer_until_confirmed(lambda: self._start(change)):
             return  # applying a dry run does not go through an action
         if change.targets:
-            change = replace(change, left_out=self._screen.page.skipped_note)
-        self._screen.hint("planning…")
-        self._screen.start_task(self._run(change), change.title or "change")
+            change = replace(change, left_out=self._ui.page.skipped_note)
+        self._ui.hint("planning…")
+        self._ui.start_task(self._run(change), change.title or "change")
 
     async def _run(self, change: _Change) -> None:
         if change in self._planning:
@@ -168,11 +179,11 @@ class ChangeFlow:
 
         If there is nothing to confirm, tells the user why and returns ``None``.
         """
-        screen = self._screen
+        ui = self._ui
         try:
             if not change.dry:
                 self.changer.require_writable()
-            batch = await WaitingForPlan(screen, change.request, self._underway).result(self._prepare(change))
+            batch = await WaitingForPlan(ui, change.request, self._underway).result(self._prepare(change))
         except PlanningCancelled:
             self._cancelled("cancelled, nothing was sent", change)
             return None
@@ -182,17 +193,17 @@ class ChangeFlow:
             return None
         if not isinstance(batch, Batch):
             if batch[0].file is not None and change.on.refused is None:
-                screen.hint("")
-                screen.prompts.offer(FileErrorDialog(screen, batch[0], batch[0].file, lambda: self._start(change)))
+                ui.hint("")
+                ui.prompts.offer(FileErrorDialog(ui, batch[0], batch[0].file, lambda: self._start(change)))
             else:
                 self._refused(format_error(batch[0]), change, batch[0].flag)
             return None
-        screen.hint("")
+        ui.hint("")
         plan = batch.whole.plan
         if change.dry:
             self._record(batch, ChangeStatus.DRY)
             apply = lambda: self.request(change.request, batch.whole.keys)  # noqa: E731
-            screen.prompts.offer(DryRunDialog(screen, batch.whole, apply))
+            ui.prompts.offer(DryRunDialog(ui, batch.whole, apply))
         elif (conflict := _changed_since(batch.whole, change.read)) is not None:
             self._conflict(conflict, change)
         elif plan.errors and not plan.fatal and change.merged is None:
@@ -202,9 +213,9 @@ class ChangeFlow:
         elif batch.whole.compiled.unchanged and is_watched(change.request):
             return batch  # nothing is sent, but its services may be failing
         elif verb_of(change.request).fetch_output is None:
-            screen.hint(plan.message.rstrip("."))
+            ui.hint(plan.message.rstrip("."))
             if batch.whole.compiled.ignored:
-                screen.show_toast(" ".join((f"{plan.title}:", *plan.all_warnings)), "warn")
+                ui.show_toast(" ".join((f"{plan.title}:", *plan.all_warnings)), "warn")
         else:
             self._refused(f"{plan.title}: to see the output, run dnet-tui do -- {plan.redacted_command}", change)
         return None
@@ -236,28 +247,28 @@ class ChangeFlow:
 
     async def _confirm(self, batch: Batch, change: _Change) -> bool:
         """Asks the user to confirm the docker commands in ``batch``, if needed. Returns whether to send them."""
-        screen, whole = self._screen, batch.whole
+        ui, whole = self._ui, batch.whole
 
         def question(answer: Callable[[bool], None]) -> Dialog:
-            production = screen.session.mark == "production"
+            production = ui.session.mark == "production"
             if whole.plan.verdict is ConfirmationLevel.ASK and not _is_long(whole.plan):
-                return ConfirmPrompt(screen, whole.plan, answer)
-            return PlanDialog(screen, whole, production, answer, change.title)
+                return ConfirmPrompt(ui, whole.plan, answer)
+            return PlanDialog(ui, whole, production, answer, change.title)
 
         needs_confirmation = (
             whole.plan.verdict is not ConfirmationLevel.DO
             or bool(whole.plan.services)
             or isinstance(batch, AtomicBatch)
         )
-        if whole.changes and needs_confirmation and not await screen.prompts.confirmed(question):
+        if whole.changes and needs_confirmation and not await ui.prompts.confirmed(question):
             self._record(batch, ChangeStatus.CANCELLED)
             self._cancelled(f"cancelled, nothing was sent{_skipped_commands(change.then, '; ')}", change)
             return False
-        screen.page.unmark(change.targets)
+        ui.page.unmark(change.targets)
         return True
 
     def _cancelled(self, hint: str, change: _Change) -> None:
-        self._screen.hint(hint)
+        self._ui.hint(hint)
         if change.on.cancelled is not None:
             change.on.cancelled()
 
@@ -265,7 +276,7 @@ class ChangeFlow:
         try:
             batch.record_unsent(ending)
         except OSError as error:
-            self._screen.show_message(str(error), bad=True)
+            self._ui.show_message(str(error), bad=True)
 
     # Sending
 
@@ -274,7 +285,7 @@ class ChangeFlow:
 
         Failed requests are not retried.
         """
-        screen, plan, several = self._screen, batch.whole.plan, len(batch.parts) > 1
+        ui, plan, several = self._ui, batch.whole.plan, len(batch.parts) > 1
         on_done = change.on.done
         # Without a confirmation, the user has not seen the plan's warnings yet.
         unseen = plan.all_warnings if plan.verdict is ConfirmationLevel.DO else ()
@@ -286,45 +297,45 @@ class ChangeFlow:
             if new := [text for text in dict.fromkeys((*unseen, *outcome.warnings)) if text not in seen]:
                 seen.update(new)
                 warned.extend(new)
-                screen.show_toast(" ".join((f"{plan.title}:", *new)), "warn")
+                ui.show_toast(" ".join((f"{plan.title}:", *new)), "warn")
 
         def on_accepted(outcome: Outcome, goals: Sequence[Goal]) -> None:
             nonlocal on_done
             sent.goals, sent.accepted = goals, True
             waiting.cancel()
             if plan.command.startswith("docker swarm "):
-                screen.cluster.refresh()  # no event reports a change in the engine's own swarm membership
-            screen.watch_soon()
+                ui.cluster.refresh()  # no event reports a change in the engine's own swarm membership
+            ui.watch_soon()
             warn(outcome)
             if on_done is not None:
                 on_done(outcome)
                 on_done = None  # with several changes, only the first calls back
             if change.then:
-                screen.change(change.then, targets=(), typed=change.then)
+                ui.change(change.then, targets=(), typed=change.then)
 
         def on_followed(outcome: Outcome, goals: Sequence[Goal]) -> None:
             sent.goals = (*sent.goals, *goals)
-            screen.watch_soon()
+            ui.watch_soon()
             if outcome.state is OutcomeState.DONE:
                 warn(outcome)
 
         def on_status(text: str) -> None:
             sent.status = text
             # On a rollout page, there is no need to point to that page.
-            rollout = plan.command.startswith("docker service ") and not screen.nav.location.view.startswith("rollout")
+            rollout = plan.command.startswith("docker service ") and not ui.nav.location.view.startswith("rollout")
             name = "" if several else listing(plan.request.subjects)
-            screen.hint(status_row(text, plan.title, name, screen.size.width, rollout=rollout and bool(sent.goals)))
+            ui.hint(status_row(text, plan.title, name, ui.size.width, rollout=rollout and bool(sent.goals)))
 
         with self.in_flight(plan.title) as sent:
             takes_time = any(step.timeout is not None for step in batch.whole.compiled.writes)
             sent.all_or_none = isinstance(batch, AtomicBatch)
-            waiting = screen.start_task(show_pending(screen, sent, takes_time=takes_time), "waiting")
+            waiting = ui.start_task(show_pending(ui, sent, takes_time=takes_time), "waiting")
             try:
                 if isinstance(batch, AtomicBatch):
                     end = await batch.execute(on_status, on_followed)
                     if end.outcome.state is OutcomeState.DONE:
                         on_accepted(end.outcome, ())
-                        (screen.show_message if end.ok else screen.show_toast)(end.text)
+                        (ui.show_message if end.ok else ui.show_toast)(end.text)
                     else:
                         self._refused(end.text, change)
                     return
@@ -334,7 +345,7 @@ class ChangeFlow:
                     if not sent.accepted and change.on.refused is not None:
                         change.on.refused(batch.summarize(ends), "", "")
                         return
-                    (screen.show_message if good else screen.show_toast)(batch.summarize(ends))
+                    (ui.show_message if good else ui.show_toast)(batch.summarize(ends))
                     if good and change.on.ended is not None:
                         change.on.ended()
                     return
@@ -385,7 +396,7 @@ class ChangeFlow:
         for change in waiting:
             change.awaiting_answer = True
         try:
-            sends = await YesNo.ask(self._screen, "Send without recording the change?", messages, "send")
+            sends = await YesNo.ask(self._ui, "Send without recording the change?", messages, "send")
         finally:
             for change in waiting:
                 change.awaiting_answer = False
@@ -399,16 +410,16 @@ class ChangeFlow:
 
         The message appears in the form or ``:`` command line where the user entered the command, or else as a toast.
         """
-        self._screen.hint("")
+        self._ui.hint("")
         if change.on.refused is not None:
             change.on.refused(text, flag, original)
         else:
-            self._screen.prompts.reopen(change.typed, text)
+            self._ui.prompts.reopen(change.typed, text)
 
     def _report(self, end: ChangeResult, change: _Change) -> None:
         outcome = end.outcome
         if outcome.state is not OutcomeState.DONE:
-            self._screen.hint("")  # clear the hint that the change was sent
+            self._ui.hint("")  # clear the hint that the change was sent
         if outcome.state is OutcomeState.CONFLICT:
             self._conflict(outcome, change)
         elif outcome.state is not OutcomeState.DONE and change.on.refused is not None:
@@ -416,9 +427,9 @@ class ChangeFlow:
             change.on.refused(outcome.message, outcome.finding.flag if outcome.finding else "", original)
         elif not end.ok:
             rest = _skipped_commands(change.then, " ") if outcome.state is not OutcomeState.DONE else ""
-            self._screen.show_toast(f"{end.text}{rest}")
+            self._ui.show_toast(f"{end.text}{rest}")
         else:
-            self._screen.show_message(end.message)
+            self._ui.show_message(end.message)
 
     def _report_recheck(self, plan: Plan, end: ChangeResult | None, warnings: Sequence[str]) -> None:
         """Tells the user whether a docker command took effect, after the engine's response to it was lost.
@@ -426,22 +437,22 @@ class ChangeFlow:
         ``end`` is the result of checking with the engine afterwards, or ``None`` if the result is still unknown.
         """
         if end is None:
-            self._screen.show_message(f"{plan.title}: its outcome is still unknown. It was not sent again.", bad=True)
+            self._ui.show_message(f"{plan.title}: its outcome is still unknown. It was not sent again.", bad=True)
         elif end.ok:
             # Replaces the "outcome unknown" message, which stays until a key is pressed, so it repeats the warnings.
             text = " ".join((f"{end.message}: the change was applied after all.", *warnings))
-            self._screen.show_toast(text, "warn" if warnings else "ok", replace=True)
+            self._ui.show_toast(text, "warn" if warnings else "ok", replace=True)
         else:
-            self._screen.show_message(end.text, bad=True)
+            self._ui.show_message(end.text, bad=True)
 
     def _conflict(self, outcome: Outcome, change: _Change) -> None:
         """Tells the user that someone else changed the object first, and offers to merge both changes."""
         if change.on.conflict is not None:
             change.on.conflict(outcome)
         elif outcome.retry is None:
-            self._screen.show_message(f"{outcome.message} {outcome.hint}".strip(), bad=True)
+            self._ui.show_message(f"{outcome.message} {outcome.hint}".strip(), bad=True)
         else:
-            self._screen.show_message(outcome.message, bad=True)
+            self._ui.show_message(outcome.message, bad=True)
             both, on = outcome.retry, ChangeCallbacks(done=change.on.done)
             self._start(_Change(request=both.request, merged=both, title="Merge both changes", on=on))
 

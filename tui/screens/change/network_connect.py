@@ -1,4 +1,4 @@
-"""Dialog that connects a container to a network (key ``a``), with fields on the left and a preview on the right."""
+"""Connects a container to a network (key ``a``) in a dialog, and disconnects it."""
 
 from __future__ import annotations
 
@@ -8,11 +8,14 @@ from types import MappingProxyType
 
 from msgspec.structs import replace as changed
 
-from backends.change.network.requests import NetworkConnect
-from backends.change.network.users import seen_from
+from backends.change.line import parse_line
+from backends.change.network.requests import NetworkConnect, NetworkDisconnect
+from backends.change.network.users import name_of, seen_from
+from backends.change.request import Request
 from backends.errors import BackendError
 from backends.model import Endpoint, Key, Kind, Snapshot
 from backends.network_survey import Survey, survey
+from backends.quoting import command_line
 from tui.details.command import command_lines
 from tui.forms.draw import field_rows
 from tui.forms.keys import modes, press
@@ -20,8 +23,8 @@ from tui.forms.model import Form, new_form
 from tui.forms.network.connect import container_of, container_text, network_of, spec_for
 from tui.render import RenderContext
 from tui.screens.change.flow import ChangeCallbacks
+from tui.screens.change.protocol import ChangeDialogUi
 from tui.screens.dialog import Button, Dialog
-from tui.screens.protocol import ScreenUi
 from tui.text.fit import fit, line_width, wrap
 from tui.text.span import BLANK, Line, line
 
@@ -44,14 +47,14 @@ class ConnectDialog(Dialog):
     fields = 1
 
     def __init__(
-        self, screen: ScreenUi, key: Key, form: Form | None = None, taken: Sequence[tuple[str, str]] = ()
+        self, ui: ChangeDialogUi, key: Key, form: Form | None = None, taken: Sequence[tuple[str, str]] = ()
     ) -> None:
         """Creates the dialog for the container or network ``key``.
 
         When it reopens after a failed attempt, ``form`` restores the user's input. ``taken`` lists the (network ID, IP
         address) pairs that Docker rejected as already in use.
         """
-        self._screen, self._key = screen, key
+        self._ui, self._key = ui, key
         self._taken = tuple(taken)
         self._survey: Survey | None = None
         self._surveyed_network = key.id if key.kind is Kind.NETWORK else ""
@@ -62,14 +65,14 @@ class ConnectDialog(Dialog):
             self._surveyed_network = network.id if network is not None else self._surveyed_network
         else:
             self._form = self._initial_form()
-        screen.start_task(self._load_endpoints(), "networks")
+        ui.start_task(self._load_endpoints(), "networks")
 
     def _initial_form(self) -> Form:
-        screen, key = self._screen, self._key
-        snapshot = screen.ctx.snapshot
+        ui, key = self._ui, self._key
+        snapshot = ui.ctx.snapshot
         container = key.kind is Kind.CONTAINER
         spec = spec_for(key.kind, f"to change it, press esc, select another {key.kind.value} and press 'a'")
-        form = new_form(spec, screen.ctx, screen.cluster.engine, screen.keymap.mode_keys)
+        form = new_form(spec, ui.ctx, ui.cluster.engine, ui.keymap.mode_keys)
         if container and key.id in snapshot.containers:
             form.fill({"CONTAINER": (container_text(snapshot.containers[key.id], snapshot),)}, undo=False)
         elif key.id in snapshot.networks:
@@ -82,15 +85,15 @@ class ConnectDialog(Dialog):
         """Queries every node for its network endpoints and updates the dialog, which shows cached data until then."""
         network = self._surveyed_network
         try:
-            result = await survey(self._screen.cluster, network)
+            result = await survey(self._ui.cluster, network)
         except BackendError:
             return
         if network != self._surveyed_network:
             return  # another network was selected in the meantime and is being queried
         self._survey = replace(result, snapshot=_with_taken(result.snapshot, self._taken))
-        if self._screen.dialog.content is self:
+        if self._ui.dialog.content is self:
             form = self._form
-            self._follow(self._screen.ctx)
+            self._follow(self._ui.ctx)
             suggest = (
                 self.at == 0 and form.field is not None and form.field.name in _AUTO_SUGGEST and not form.edit.text
             )
@@ -98,7 +101,7 @@ class ConnectDialog(Dialog):
                 form.refresh_suggestions()  # keeps the selection
             elif suggest:
                 form.list_all()
-            self._screen.dialog.redraw()
+            self._ui.dialog.redraw()
 
     def _follow(self, ctx: RenderContext) -> None:
         """Refreshes the containers and networks that the form offers, using the latest cluster state."""
@@ -115,7 +118,7 @@ class ConnectDialog(Dialog):
 
         This is the container's node or, until a container is chosen, the network's node.
         """
-        snapshot = self._survey.snapshot if self._survey is not None else self._screen.ctx.snapshot
+        snapshot = self._survey.snapshot if self._survey is not None else self._ui.ctx.snapshot
         if self._key.kind is Kind.CONTAINER:
             container = snapshot.containers.get(self._key.id)
             return container.node_id if container is not None else ""
@@ -129,14 +132,14 @@ class ConnectDialog(Dialog):
 
         Empty for the node that dnet-tui is directly connected to.
         """
-        snapshot = self._screen.ctx.snapshot
+        snapshot = self._ui.ctx.snapshot
         node_id = self._node_id
         return f"on {snapshot.node_name(node_id)}" if node_id not in ("", snapshot.node_id) else ""
 
     # Drawing
 
     def title(self) -> str:
-        snapshot = self._screen.ctx.snapshot
+        snapshot = self._ui.ctx.snapshot
         if self._key.kind is Kind.CONTAINER:
             container = snapshot.containers.get(self._key.id)
             return f"Connect {container.name if container is not None else self._key.id[:12]} to a network"
@@ -144,11 +147,11 @@ class ConnectDialog(Dialog):
         return f"Connect a container to {network.name if network is not None else self._key.id[:12]}"
 
     def note(self) -> str:
-        return self._screen.ctx.snapshot.node_name(self._node_id)
+        return self._ui.ctx.snapshot.node_name(self._node_id)
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         self._follow(ctx)
-        form, height = self._form, self._screen.size.height
+        form, height = self._form, self._ui.size.height
         spacious = height >= _SPACIOUS_HEIGHT
         beside = cells >= _SIDE_BY_SIDE_WIDTH
         room = cells - _PREVIEW_WIDTH - 4 if beside else cells
@@ -227,11 +230,11 @@ class ConnectDialog(Dialog):
                 self._send()
             case "form.offer":
                 if not form.accept_offer():
-                    self._screen.hint("no suggestion for this field")
+                    self._ui.hint("no suggestion for this field")
             case "form.error":
                 form.next_error()
             case "form.copy":
-                self._screen.copy(form.validation.line, "the docker command")
+                self._ui.copy(form.validation.line, "the docker command")
             case name:
                 before = form.field
                 press(form, key, character)
@@ -242,7 +245,7 @@ class ConnectDialog(Dialog):
                 suggest = current is not None and current is not before and current.name in _AUTO_SUGGEST
                 if suggest and not form.edit.text:
                     form.list_all()
-        self._follow(self._screen.ctx)
+        self._follow(self._ui.ctx)
         self._reload_if_network_changed()
         return True
 
@@ -251,7 +254,7 @@ class ConnectDialog(Dialog):
         network = network_of(self._form.view)
         if network is not None and network.id != self._surveyed_network:
             self._surveyed_network = network.id
-            self._screen.start_task(self._load_endpoints(), "networks")
+            self._ui.start_task(self._load_endpoints(), "networks")
 
     def paste(self, text: str) -> None:
         self._form.paste(text)
@@ -260,11 +263,11 @@ class ConnectDialog(Dialog):
         if act == "go":
             self._send()
         else:
-            self._screen.dialog.close()
-            self._screen.hint("cancelled, nothing was sent")
+            self._ui.close_dialog(self)
+            self._ui.hint("cancelled, nothing was sent")
 
     def _send(self) -> None:
-        form, screen = self._form, self._screen
+        form, ui = self._form, self._ui
         form.close_list()
         validation = form.validation
         if validation.missing:
@@ -275,24 +278,24 @@ class ConnectDialog(Dialog):
         if validation.errors or not isinstance(validation.request, NetworkConnect):
             self.at = 0
             if not form.next_error() and validation.errors:
-                screen.hint(validation.errors[0].message)
+                ui.hint(validation.errors[0].message)
             return
         network = network_of(form.view)
         key, node_id, taken = self._key, self._node_id, self._taken
         address = validation.request.options.text("ip")
         if network is not None and address:
             taken = (*taken, (network.id, address))
-        screen.dialog.close()
+        ui.close_dialog(self)
 
         def refused(message: str, flag: str, original: str) -> None:
             form.refuse(message, flag, f"engine error: {original}" if original and original not in message else "")
             in_use = "already in use" in f"{message} {original}".lower()
-            screen.prompts.offer(ConnectDialog(screen, key, form, taken if in_use else self._taken))
+            ui.prompts.offer(ConnectDialog(ui, key, form, taken if in_use else self._taken))
 
         name = network.name if network is not None else validation.request.network
         title = f"Connect {validation.request.container} to {name}"
         on = ChangeCallbacks(refused=refused)
-        screen.change_flow.request(validation.request, (key,), node=node_id, title=title, on=on)
+        ui.change_flow.request(validation.request, (key,), node=node_id, title=title, on=on)
 
 
 def _with_taken(snapshot: Snapshot, taken: Sequence[tuple[str, str]]) -> Snapshot:
@@ -307,3 +310,40 @@ def _with_taken(snapshot: Snapshot, taken: Sequence[tuple[str, str]]) -> Snapsho
             end = Endpoint(container_id="", name="an unknown endpoint", ipv4=address)
             networks[network_id] = changed(network, endpoints=(*network.endpoints, end))
     return replace(snapshot, networks=MappingProxyType(networks)) if taken else snapshot
+
+
+def disconnect(ui: ChangeDialogUi, network_key: Key, holder: Key) -> None:
+    """Disconnects a container from a network, after asking the user to confirm.
+
+    ``holder`` identifies the container, or an endpoint that a deleted container left behind. Such an endpoint is
+    removed with ``--force``.
+    """
+    snapshot, holder_id = ui.ctx.snapshot, holder.id
+    network = snapshot.networks.get(network_key.id)
+    if network is None:
+        ui.show_message("The network no longer exists.", bad=True)
+        return
+    network_name = name_of(network, snapshot)
+    container = snapshot.containers.get(holder_id)
+    if container is not None:
+        request: Request = NetworkDisconnect(network=network_name, container=container.name)
+        node_id = container.node_id
+    elif holder_id.startswith("endpoint/"):
+        name = holder_id.rpartition("/")[2]
+        end = next((e for e in network.endpoints if name in (e.endpoint_id, e.name, e.container_id)), None)
+        if end is None:
+            ui.show_message("The endpoint no longer exists.", bad=True)
+            return
+        # Its container no longer exists, so the engine removes the endpoint only with --force.
+        line = command_line("docker network disconnect --force", network_name, end.name or end.container_id)
+        parsed = parse_line(line)
+        if not isinstance(parsed, Request):
+            ui.show_message(parsed[0].message, bad=True)
+            return
+        request, node_id = parsed, end.node_id
+    else:
+        task = next((t for t in snapshot.tasks.values() if t.container_id == holder_id), None)
+        request = NetworkDisconnect(network=network_name, container=holder_id)
+        node_id = task.node_id if task is not None else ""
+    targets = (network.key, *((container.key,) if container is not None else ()))
+    ui.change_flow.request(request, targets, node=node_id, title=f"Disconnect from {network.name}")

@@ -26,25 +26,25 @@ from tui.details.network.blockers import blocker_rows
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.change.flow import ChangeCallbacks
+from tui.screens.change.protocol import ChangeDialogUi
 from tui.screens.dialog import Button, Dialog
-from tui.screens.protocol import ScreenUi
 from tui.text.span import Line
 
 
-async def remove(screen: ScreenUi, key: Key) -> None:
+async def remove(ui: ChangeDialogUi, key: Key) -> None:
     """Starts removing a network if it is unused; otherwise opens a dialog that lists the objects that use it."""
-    snapshot = screen.ctx.snapshot
+    snapshot = ui.ctx.snapshot
     network = snapshot.networks.get(key.id)
     if network is None:
-        screen.show_message("The network no longer exists.", bad=True)
+        ui.show_message("The network no longer exists.", bad=True)
         return
-    screen.hint("checking what uses it")
+    ui.hint("checking what uses it")
     try:
-        result = await survey(screen.cluster, network.id)
+        result = await survey(ui.cluster, network.id)
     except BackendError as error:
-        screen.show_message(f"{error} {error.hint}".strip(), bad=True)
+        ui.show_message(f"{error} {error.hint}".strip(), bad=True)
         return
-    screen.hint("")
+    ui.hint("")
     current = result.snapshot.networks.get(key.id, network)
     blockers = [
         h
@@ -52,31 +52,31 @@ async def remove(screen: ScreenUi, key: Key) -> None:
         if h.kind not in (UsageKind.TASK, UsageKind.BALANCER, UsageKind.STOPPED)
     ]
     if blockers:
-        screen.prompts.offer(NetworkInUseDialog(screen, current, result))
+        ui.prompts.offer(NetworkInUseDialog(ui, current, result))
         return
     request = NetworkRemove(names=(name_of(current, result.snapshot),))
 
     def refused(message: str, flag: str, original: str) -> None:
-        screen.start_task(recheck_users(screen, current, original or message), "networks")
+        ui.start_task(recheck_users(ui, current, original or message), "networks")
 
-    screen.change_flow.request(request, (key,), node=current.node_id, on=ChangeCallbacks(refused=refused))
+    ui.change_flow.request(request, (key,), node=current.node_id, on=ChangeCallbacks(refused=refused))
 
 
-async def recheck_users(screen: ScreenUi, network: Network, original: str) -> None:
+async def recheck_users(ui: ChangeDialogUi, network: Network, original: str) -> None:
     """After the engine refused to remove a network, reloads the objects that use it and lists them in a dialog.
 
     ``original`` is the engine's error message.
     """
     try:
-        result = await survey(screen.cluster, network.id)
+        result = await survey(ui.cluster, network.id)
     except BackendError as error:
-        screen.show_message(f"{original} {error}".strip(), bad=True)
+        ui.show_message(f"{original} {error}".strip(), bad=True)
         return
     current = result.snapshot.networks.get(network.id)
     if current is None:
-        screen.show_message(f"{network.name} has already been removed.")
+        ui.show_message(f"{network.name} has already been removed.")
         return
-    screen.prompts.offer(NetworkInUseDialog(screen, current, result, original))
+    ui.prompts.offer(NetworkInUseDialog(ui, current, result, original))
 
 
 class NetworkInUseDialog(Dialog):
@@ -90,8 +90,8 @@ class NetworkInUseDialog(Dialog):
     tone = "err"
     confirm_label = "disconnect"
 
-    def __init__(self, screen: ScreenUi, network: Network, result: Survey, original: str = "") -> None:
-        self._screen, self._network, self._survey, self._original = screen, network, result, original
+    def __init__(self, ui: ChangeDialogUi, network: Network, result: Survey, original: str = "") -> None:
+        self._ui, self._network, self._survey, self._original = ui, network, result, original
         self._holders = network_users(network, result.snapshot)
         self._detachable = [holder for holder in self._holders if holder.line][:8]
         self._row = 0
@@ -122,7 +122,7 @@ class NetworkInUseDialog(Dialog):
             lost=lost_connections(network, self._snapshot),
             tried=command_line("docker network rm", network.name),
             engine_error=self._original,
-            tasks=self._screen.size.height >= 34,
+            tasks=self._ui.size.height >= 34,
         )
 
     def buttons(self) -> Sequence[Button]:
@@ -146,8 +146,8 @@ class NetworkInUseDialog(Dialog):
         elif key == "o" and self._detachable:
             self._go(self._detachable[self._row])
         elif key == "N":
-            self._screen.dialog.close()
-            self._screen.go(Location("form", argument="network-create"))
+            self._ui.close_dialog(self)
+            self._ui.go(Location("form", argument="network-create"))
         else:
             return False
         return True
@@ -156,21 +156,21 @@ class NetworkInUseDialog(Dialog):
         if act == "go" and self._detachable:
             self._detach(self._detachable[self._row])
         else:
-            self._screen.dialog.close()
+            self._ui.close_dialog(self)
 
     def _go(self, holder: NetworkUser) -> None:
-        self._screen.dialog.close()
+        self._ui.close_dialog(self)
         if holder.key is not None:
-            self._screen.go(Location(f"{holder.key.kind.value}s", cursor=holder.key))
+            self._ui.go(Location(f"{holder.key.kind.value}s", cursor=holder.key))
         else:
-            self._screen.go(Location("endpoints", (self._network.key,)))
+            self._ui.go(Location("endpoints", (self._network.key,)))
 
     def _detach(self, holder: NetworkUser) -> None:
-        screen, network = self._screen, self._network
-        screen.dialog.close()
-        request = request_of(holder.line, screen.cluster.engine.api_version)
+        ui, network = self._ui, self._network
+        ui.close_dialog(self)
+        request = request_of(holder.line, ui.cluster.engine.api_version)
         if isinstance(request, tuple):
-            screen.show_message(request[0].message, bad=True)
+            ui.show_message(request[0].message, bad=True)
             return
         where = self._snapshot.node_name(holder.node_id) if holder.node_id else ""
         title = f"{_verb(holder)}{f' on {where}' if where else ''}"
@@ -185,10 +185,10 @@ class NetworkInUseDialog(Dialog):
                 if left > 0
                 else f"{network.name} can be removed"
             )
-            screen.hint(more)
+            ui.hint(more)
 
         targets = (network.key, *((holder.key,) if holder.key is not None else ()))
-        screen.change_flow.request(request, targets, node=holder.node_id, title=title, on=ChangeCallbacks(done=done))
+        ui.change_flow.request(request, targets, node=holder.node_id, title=title, on=ChangeCallbacks(done=done))
 
 
 def _verb(holder: NetworkUser) -> str:

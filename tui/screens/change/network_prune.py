@@ -7,7 +7,6 @@ network prune``.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
 
 from backends.change.cli.flag_error import BadCommand
 from backends.change.network.prune import UnusedNetwork, plan_pruning
@@ -21,9 +20,8 @@ from backends.network_survey import Survey, survey
 from backends.state.wording import listing, plural
 from tui.details.network.prune import prune_rows, summary_rows
 from tui.render import RenderContext
-from tui.screens.change.plan_dialog import TypedWord
-from tui.screens.dialog import Button, Dialog
-from tui.screens.protocol import ScreenUi
+from tui.screens.change.protocol import ChangeUi
+from tui.screens.confirm import ConfirmDialog
 from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, line
 
@@ -31,51 +29,43 @@ from tui.text.span import BLANK, Line, line
 AGES = (0.0, 3600.0, 86400.0, 7 * 86400.0, 30 * 86400.0)
 
 
-async def open_prune(screen: ScreenUi, label: str = "") -> None:
+async def open_prune(ui: ChangeUi, label: str = "") -> None:
     """Asks every connected node which networks are in use, then opens the dialog for pruning the unused ones."""
     try:
-        screen.change_flow.changer.require_writable()
+        ui.change_flow.changer.require_writable()
     except ReadOnly as error:
-        screen.show_message(str(error), bad=True)
+        ui.show_message(str(error), bad=True)
         return
-    screen.hint("checking which networks are in use")
+    ui.hint("checking which networks are in use")
     try:
-        result = await survey(screen.cluster)
-        dialog = PruneDialog(screen, result, label)
+        result = await survey(ui.cluster)
+        dialog = PruneDialog(ui, result, label)
     except BadCommand as refused:
-        screen.show_message(f"{refused.errors[0].message}.", bad=True)
+        ui.show_message(f"{refused.errors[0].message}.", bad=True)
         return
     except BackendError as error:
-        screen.show_message(f"{error} {error.hint}".strip(), bad=True)
+        ui.show_message(f"{error} {error.hint}".strip(), bad=True)
         return
-    screen.hint("")
-    screen.prompts.offer(dialog)
+    ui.hint("")
+    ui.prompts.offer(dialog)
 
 
-@dataclass(slots=True)
-class PruneProgress:
-    done: list[str] = field(default_factory=list)
-    failed: list[str] = field(default_factory=list)
-
-
-class PruneDialog(Dialog):
+class PruneDialog(ConfirmDialog):
     """Asks the user to confirm a network prune. Cancel is the default button.
 
     If the cluster is marked as production, the user must first type ``prune``.
     """
 
-    docked = False
     width = 122
-    tone = "warn"
+    _ui: ChangeUi
 
-    def __init__(self, screen: ScreenUi, result: Survey, label: str = "") -> None:
-        self._screen, self._survey = screen, result
+    def __init__(self, ui: ChangeUi, result: Survey, label: str = "") -> None:
+        super().__init__(ui, self._answered, "prune" if ui.session.mark == "production" else None)
+        self._survey = result
         self._age, self._label = 0.0, label
         self._allowed = default_matcher(result.snapshot)
         self._typing_label = False
         self._edit = LineEdit.of(label)
-        self._typed = TypedWord("prune", "PRODUCTION") if screen.session.mark == "production" else None
-        self.fields = 1 if self._typed is not None else 0
         self._row = 0
         self._update_candidates()
         self._marked = {candidate.network.id for candidate in self._pruning.unused if candidate.marked}
@@ -83,12 +73,12 @@ class PruneDialog(Dialog):
         self.at = self.fields
 
     def _update_candidates(self) -> None:
-        screen, result = self._screen, self._survey
+        ui, result = self._ui, self._survey
         self._pruning = plan_pruning(
             result.snapshot,
             result.responded,
             result.missing,
-            now=screen.session.clock(),
+            now=ui.session.clock(),
             older=self._age,
             label=self._label,
             allowed=self._allowed,
@@ -101,8 +91,8 @@ class PruneDialog(Dialog):
         return [candidate for candidate in self._pruning.unused if candidate.network.id in self._marked]
 
     @property
-    def _can_confirm(self) -> bool:
-        return bool(self.selected) and (self._typed is None or self._typed.is_typed)
+    def can_confirm(self) -> bool:
+        return bool(self.selected) and super().can_confirm
 
     @property
     def typing(self) -> bool:
@@ -110,9 +100,6 @@ class PruneDialog(Dialog):
 
     def title(self) -> str:
         return "Prune networks"
-
-    def note(self) -> str:
-        return "not applied yet"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         candidates = self._pruning.unused
@@ -131,16 +118,12 @@ class PruneDialog(Dialog):
             rows.append(
                 line(("t", "strong bold"), " older than   ", ("=", "strong bold"), " label   ", (coverage, "muted"))
             )
-        if self._typed is not None:
-            rows.append(self._typed.row(self.at == 0))
+        if self.fields:
+            rows.append(self.word_row())
         return rows
 
-    def buttons(self) -> Sequence[Button]:
-        label = f"Remove {plural(len(self.selected), 'network')}"
-        return (
-            Button("Cancel", "cancel"),
-            Button(label, "go") if self._can_confirm else Button(f"({label})", "closed"),
-        )
+    def button_label(self) -> str:
+        return f"Remove {plural(len(self.selected), 'network')}"
 
     def keys(self) -> Sequence[tuple[str, str]]:
         return (
@@ -167,11 +150,7 @@ class PruneDialog(Dialog):
 
     def press(self, key: str, character: str | None) -> bool:
         candidates = self._pruning.unused
-        if self._typed is not None and self.at == 0 and key not in ("up", "down", "pageup", "pagedown"):
-            if key == "enter":
-                self.on_button("go" if self._can_confirm else "closed")
-            else:
-                self._typed.press(key, character)
+        if super().press(key, character):
             return True
         if key in ("down", "up", "j", "k") and candidates:
             step = 1 if key in ("down", "j") else -1
@@ -180,8 +159,7 @@ class PruneDialog(Dialog):
             self._marked ^= {candidates[self._row].network.id}
             self._row = min(self._row + 1, len(candidates) - 1)
         elif key == "t":
-            at = AGES.index(self._age) if self._age in AGES else 0
-            self._age = AGES[(at + 1) % len(AGES)]
+            self._age = AGES[(AGES.index(self._age) + 1) % len(AGES)]
             self._update_candidates()
         elif key in ("equals_sign", "="):
             self._typing_label, self._edit = True, LineEdit.of(self._label)
@@ -195,19 +173,16 @@ class PruneDialog(Dialog):
             self._edit = self._edit.insert(text)
 
     def on_button(self, act: str) -> None:
-        screen = self._screen
-        if act == "closed":
-            if not self.selected:
-                screen.hint("press space to mark a network first")
-            else:
-                screen.hint('type "prune" to confirm')
-                self.at = 0
-            return
-        screen.dialog.close()
-        if act == "go":
-            screen.start_task(self._send(self.selected), "prune")
+        if act == "closed" and not self.selected:
+            self._ui.hint("press space to mark a network first")
         else:
-            screen.hint("cancelled, nothing was sent")
+            super().on_button(act)
+
+    def _answered(self, yes: bool) -> None:
+        if yes:
+            self._ui.start_task(self._send(self.selected), "prune")
+        else:
+            self._ui.hint("cancelled, nothing was sent")
 
     # Sending
 
@@ -216,45 +191,43 @@ class PruneDialog(Dialog):
 
         A failure is reported and does not stop the other removals.
         """
-        screen, progress = self._screen, PruneProgress()
-        screen.hint("checking again which networks are in use")
+        ui, done, failed = self._ui, list[str](), list[str]()
+        ui.hint("checking again which networks are in use")
         try:
-            fresh = await survey(screen.cluster)
+            fresh = await survey(ui.cluster)
         except BackendError as error:
-            screen.show_message(f"{error} {error.hint}".strip(), bad=True)
+            ui.show_message(f"{error} {error.hint}".strip(), bad=True)
             return
-        now = plan_pruning(fresh.snapshot, fresh.responded, fresh.missing, now=screen.session.clock())
+        now = plan_pruning(fresh.snapshot, fresh.responded, fresh.missing, now=ui.session.clock())
         idle = {candidate.network.id for candidate in now.unused}
         for candidate in selected:
+            name = candidate.network.name
             if candidate.network.id in idle:
-                screen.hint(f"removing {candidate.network.name} on {candidate.node}")
-                await self._remove(candidate, fresh.snapshot, progress)
+                ui.hint(f"removing {name} on {candidate.node}")
+                if (problem := await self._remove(candidate, fresh.snapshot)) is None:
+                    done.append(name)
+                else:
+                    failed.append(f"{name}: {problem.rstrip('.')}")
             elif candidate.network.id in fresh.snapshot.networks:
-                progress.failed.append(f"{candidate.network.name} is now in use and was kept")
-        screen.hint("")
-        summary = f"{plural(len(progress.done), 'network')} removed" if progress.done else "No network was removed"
-        if progress.failed:
-            screen.show_message(f"{summary}; {'; '.join(progress.failed)}.", bad=True)
+                failed.append(f"{name} is now in use and was kept")
+        ui.hint("")
+        summary = f"{plural(len(done), 'network')} removed" if done else "No network was removed"
+        if failed:
+            ui.show_message(f"{summary}; {'; '.join(failed)}.", bad=True)
         else:
-            screen.show_message(f"{summary}: {listing(progress.done, 3)}.")
+            ui.show_message(f"{summary}: {listing(done, 3)}.")
 
-    async def _remove(self, candidate: UnusedNetwork, snapshot: Snapshot, progress: PruneProgress) -> None:
-        from backends.change.run.changer import Prepared
-
-        name = candidate.network.name
-        request = NetworkRemove(names=(name_of(candidate.network, snapshot),), node=candidate.network.node_id)
+    async def _remove(self, candidate: UnusedNetwork, snapshot: Snapshot) -> str | None:
+        """Removes one network. Returns the error message if that fails."""
+        network, flow = candidate.network, self._ui.change_flow
+        request = NetworkRemove(names=(name_of(network, snapshot),), node=network.node_id)
         try:
-            changer = await self._screen.change_flow.changer.for_request(request, recent_snapshot=snapshot)
-            prepared = await changer.prepare(request, expected=(candidate.network.key,))
-            if not isinstance(prepared, Prepared):
-                progress.failed.append(f"{name}: {prepared[0].message}")
-                return
-            with self._screen.change_flow.in_flight(f"Remove {name} on {candidate.node}"):
+            changer = await flow.changer.for_request(request, recent_snapshot=snapshot)
+            prepared = await changer.prepare(request, expected=(network.key,))
+            if isinstance(prepared, tuple):
+                return prepared[0].message
+            with flow.in_flight(f"Remove {network.name} on {candidate.node}"):
                 outcome = await changer.submit(prepared)
         except (BackendError, OSError) as error:
-            progress.failed.append(f"{name}: {str(error).rstrip('.')}")
-            return
-        if outcome.state is OutcomeState.DONE:
-            progress.done.append(name)
-        else:
-            progress.failed.append(f"{name}: {outcome.message.rstrip('.')}")
+            return str(error)
+        return None if outcome.state is OutcomeState.DONE else outcome.message

@@ -8,20 +8,20 @@ from backends.model import Container, Image, Key, Kind, Service
 from backends.newer_images import compare
 from backends.state.wording import listing, plural
 from tui.details.objects import get
-from tui.screens.protocol import ScreenUi
+from tui.screens.protocol import PageUi
 
 
-async def report_newer_images(screen: ScreenUi, keys: Sequence[Key]) -> None:
+async def report_newer_images(ui: PageUi, keys: Sequence[Key]) -> None:
     """Checks the registries for newer images of the given services, containers or images, and shows the result."""
-    objects = [get(screen.cluster.snapshot, key) for key in keys]
+    objects = [get(ui.cluster.snapshot, key) for key in keys]
     candidates = [one for one in objects if isinstance(one, Service | Container | Image)]
-    screen.hint(f"checking the registry for {plural(len(candidates), 'image')}")
-    results = await compare(screen.cluster, candidates)
+    ui.hint(f"checking the registry for {plural(len(candidates), 'image')}")
+    results = await compare(ui.cluster, candidates)
     newer, unknown = (
         [one for one in results if one.newer],
         [f"{one.name}: {one.problem}" for one in results if one.problem],
     )
-    screen.hint("")
+    ui.hint("")
     if newer:
         images = sorted({one.image for one in newer})
         names = sorted({one.name for one in newer} - {*images})
@@ -29,10 +29,10 @@ async def report_newer_images(screen: ScreenUi, keys: Sequence[Key]) -> None:
             Kind.SERVICE: f"update with :image {newer[0].name} {newer[0].image}",
             Kind.IMAGE: "pull it again, or run :fetch to pull it on all nodes",
         }.get(keys[0].kind, "pull it and recreate the container")
-        screen.show_message(
+        ui.show_message(
             f"There is a newer {listing(images)}{f' for {listing(names)}' if names else ''}; {advice}.", bad=True
         )
     elif unknown:
-        screen.show_message(f"{listing(unknown)}.", bad=True)
+        ui.show_message(f"{listing(unknown)}.", bad=True)
     else:
-        screen.show_message(f"{listing([one.name for one in results])}: no newer image")
+        ui.show_message(f"{listing([one.name for one in results])}: no newer image")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
@@ -17,8 +16,9 @@ from tui.actions.changing import LinePreview, name_in_line, preview_line, remova
 from tui.details.objects import name_of
 from tui.render import RenderContext
 from tui.screens.change.flow import ChangeCallbacks
+from tui.screens.change.protocol import ChangeDialogUi
 from tui.screens.dialog import Button, Dialog
-from tui.screens.protocol import ScreenUi
+from tui.screens.tasks import wait_until
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line, line
 
@@ -42,22 +42,20 @@ class NodeChange:
 class NodeDialog(Dialog):
     """Dialog that offers changes to nodes, such as drain or promote. Selecting a change shows its effects."""
 
+    status = "not applied yet"
     docked = False
     confirm_act, confirm_label = "choose", "select"
 
-    def __init__(self, screen: ScreenUi, keys: Sequence[Key], title: str, options: Sequence[NodeChange]) -> None:
+    def __init__(self, ui: ChangeDialogUi, keys: Sequence[Key], title: str, options: Sequence[NodeChange]) -> None:
         """Creates a dialog that offers ``options``, such as drain or promote, for the nodes in ``keys``.
 
         The options are never refreshed, so that they cannot change just as the user presses Enter.
         """
-        self._screen, self._keys, self._title, self._options = screen, tuple(keys), title, options
+        self._ui, self._keys, self._title, self._options = ui, tuple(keys), title, options
         self._row = 0
 
     def title(self) -> str:
         return self._title
-
-    def note(self) -> str:
-        return "not applied yet"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         out: list[Line] = [BLANK]
@@ -94,24 +92,24 @@ class NodeDialog(Dialog):
         return False
 
     def on_button(self, act: str) -> None:
-        self._screen.dialog.close()
+        self._ui.close_dialog(self)
         if act == "choose" and self._options:
             option = self._options[self._row]
             if option.run is not None:
                 option.run()
             else:
-                self._screen.change(*option.lines, targets=self._keys)
+                self._ui.change(*option.lines, targets=self._keys)
 
     def is_relevant(self, ctx: RenderContext) -> bool:
         return all(key.id in ctx.snapshot.nodes for key in self._keys)
 
 
-def availability_dialog(screen: ScreenUi, keys: Sequence[Key]) -> NodeDialog:
+def availability_dialog(ui: ChangeDialogUi, keys: Sequence[Key]) -> NodeDialog:
     """Builds the dialog that offers to drain, pause, activate, promote or demote the given nodes.
 
     Options that would change no node are omitted.
     """
-    snapshot = screen.ctx.snapshot
+    snapshot = ui.ctx.snapshot
     nodes = [snapshot.nodes[key.id] for key in keys if key.id in snapshot.nodes]
     names = {node.id: name_in_line(snapshot, node.key) for node in nodes}
     options = []
@@ -127,25 +125,25 @@ def availability_dialog(screen: ScreenUi, keys: Sequence[Key]) -> NodeDialog:
     if workers:
         options.append(NodeChange("Promote to manager", (quoting.join(["docker", "node", "promote", *workers]),)))
     return NodeDialog(
-        screen, keys, f"Availability and role of {listing([name_of(snapshot, key) for key in keys])}", options
+        ui, keys, f"Availability and role of {listing([name_of(snapshot, key) for key in keys])}", options
     )
 
 
-def removal_dialog(screen: ScreenUi, node: Node) -> NodeDialog:
+def removal_dialog(ui: ChangeDialogUi, node: Node) -> NodeDialog:
     """Builds the dialog for removing a node that is still up: make it leave the swarm first, or force-remove it."""
-    name, options = name_in_line(screen.ctx.snapshot, node.key), []
+    name, options = name_in_line(ui.ctx.snapshot, node.key), []
     if is_manager(node):
         description = "A manager has to be demoted to a worker before it can be removed."
         options.append(NodeChange("Demote it first", (command_line("docker node demote", name),), description))
     else:
-        if screen.cluster.nodes is not None and node.id != screen.ctx.snapshot.node_id:
+        if ui.cluster.nodes is not None and node.id != ui.ctx.snapshot.node_id:
             description = (
                 f"Runs docker swarm leave on {node.name} over SSH, "
                 "then removes the node once the managers report it down."
             )
             lines = (f"docker swarm leave (on {node.name})", command_line("docker node rm", name))
             options.append(
-                NodeChange("Make it leave, then remove the node", lines, description, lambda: _leave(screen, node))
+                NodeChange("Make it leave, then remove the node", lines, description, lambda: _leave(ui, node))
             )
         if node.availability != "drain":
             options.append(
@@ -156,38 +154,33 @@ def removal_dialog(screen: ScreenUi, node: Node) -> NodeDialog:
             "its engine leaves the swarm. Use this for machines that are no longer reachable."
         )
         options.append(NodeChange("Force-remove it", (command_line("docker node rm --force", name),), description))
-    return NodeDialog(screen, (node.key,), f"{node.name} is still up: how should it be removed?", options)
+    return NodeDialog(ui, (node.key,), f"{node.name} is still up: how should it be removed?", options)
 
 
-def _leave(screen: ScreenUi, node: Node) -> None:
+def _leave(ui: ChangeDialogUi, node: Node) -> None:
     def left(_: Outcome) -> None:
-        screen.start_task(_remove_when_down(screen, node), f"remove {node.name}")
+        ui.start_task(_remove_when_down(ui, node), f"remove {node.name}")
 
     title, on = f"Make {node.name} leave the swarm", ChangeCallbacks(done=left)
-    screen.change_flow.request(SwarmLeave(), (node.key,), title=title, node=node.id, on=on)
+    ui.change_flow.request(SwarmLeave(), (node.key,), title=title, node=node.id, on=on)
 
 
-async def _remove_when_down(screen: ScreenUi, node: Node) -> None:
+async def _remove_when_down(ui: ChangeDialogUi, node: Node) -> None:
     """Waits until the managers report ``node`` as down, then starts removing it.
 
     The node must already have left the swarm.
     """
-    screen.hint(f"{node.name} has left; waiting for the managers to report it down")
-    updated, cluster = asyncio.Event(), screen.cluster
-    unsubscribe = cluster.subscribe(lambda _: updated.set())
-    try:
-        async with asyncio.timeout(LEAVE_TIMEOUT):
-            while (now := cluster.snapshot.nodes.get(node.id)) is not None and now.state != "down":
-                updated.clear()
-                await updated.wait()
-    except TimeoutError:
-        screen.show_message(
+    ui.hint(f"{node.name} has left; waiting for the managers to report it down")
+    cluster = ui.cluster
+
+    def is_down() -> bool:
+        return (now := cluster.snapshot.nodes.get(node.id)) is None or now.state == "down"
+
+    if not await wait_until(cluster, is_down, LEAVE_TIMEOUT):
+        ui.show_message(
             f"{node.name} has left, but the managers still report it up; remove it later with ^d.", bad=True
         )
-        return
-    finally:
-        unsubscribe()
-    if now is None:
-        screen.show_message(f"{node.name} has left the swarm")
+    elif node.id not in cluster.snapshot.nodes:
+        ui.show_message(f"{node.name} has left the swarm")
     else:
-        screen.change(*removal_lines([node.key], cluster.snapshot), targets=(node.key,))
+        ui.change(*removal_lines([node.key], cluster.snapshot), targets=(node.key,))

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from types import MappingProxyType
+from typing import Protocol
 
 from backends import quoting
 from backends.change.plan import Plan
@@ -13,13 +14,14 @@ from backends.errors import BackendError
 from backends.model import Image, Key, Kind, Service, Task
 from backends.state.wording import listing, short_image
 from tui.actions.changing import LinePreview, name_in_line, preview_line
+from tui.actions.spec import Ui
 from tui.details.objects import name_of, vanished
 from tui.details.prompts import Tag, effect, failure_policy_text, labelled, rollout_estimate, scale_rows, tags
 from tui.details.sheet import hanging_rows
 from tui.frame.input_guard import IDLE_TIME
 from tui.render import RenderContext
-from tui.screens.prompt import Prompt
-from tui.screens.protocol import ScreenUi
+from tui.screens.prompt import Prompt, PromptPane
+from tui.screens.protocol import PageUi
 from tui.screens.yes_no import YesNo
 from tui.text.fit import cut_line, width, wrap
 from tui.text.line_edit import LineEdit
@@ -30,6 +32,11 @@ from tui.text.symbols import sym
 MAX_CANDIDATES = 3
 #: Maximum rows of a confirmation, above its buttons.
 _MAX_ROWS = 9
+
+
+class ServicePromptUi(PageUi, Ui, Protocol):
+    ctx: RenderContext
+    prompt_pane: PromptPane
 
 
 def _field(label: str, before: Line, edit: LineEdit) -> Line:
@@ -50,9 +57,9 @@ class _ServicePrompt(Prompt):
 
     fields = 1
 
-    def __init__(self, screen: ScreenUi, keys: Sequence[Key], edit: LineEdit) -> None:
-        self.screen, self.service_keys, self.edit = screen, tuple(keys), edit
-        snapshot = screen.cluster.snapshot
+    def __init__(self, ui: ServicePromptUi, keys: Sequence[Key], edit: LineEdit) -> None:
+        self._ui, self.service_keys, self.edit = ui, tuple(keys), edit
+        snapshot = ui.cluster.snapshot
         self.names = [name_in_line(snapshot, key) for key in keys]
         """Service names when the prompt opened. The prompt stays bound to the original services even if the names are
         reused.
@@ -63,7 +70,7 @@ class _ServicePrompt(Prompt):
     @property
     def services(self) -> Sequence[Service]:
         """The services that this prompt changes, in their current state. Removed services are omitted."""
-        by_id = self.screen.cluster.snapshot.services
+        by_id = self._ui.cluster.snapshot.services
         return [by_id[key.id] for key in self.service_keys if key.id in by_id]
 
     @property
@@ -77,7 +84,7 @@ class _ServicePrompt(Prompt):
 
     def preview(self) -> LinePreview:
         """Returns a description of what the prompt's docker commands would do, or their first error."""
-        snapshot = self.screen.cluster.snapshot
+        snapshot = self._ui.cluster.snapshot
         gone = vanished(self.service_keys, snapshot, self._opened)
         if gone:
             return LinePreview(f"{gone} has been removed.", True)
@@ -95,17 +102,17 @@ class _ServicePrompt(Prompt):
         from tui.actions.line.command import LineContext
         from tui.forms.line_form import form_location_of
 
-        screen = self.screen
+        ui = self._ui
         if len(self.service_keys) > 1:
-            screen.hint("select a single service to open the form")
+            ui.hint("select a single service to open the form")
             return
-        line_context = LineContext(screen.keymap, screen, screen.cluster.snapshot, screen.location)
+        line_context = LineContext(ui.keymap, ui, ui.cluster.snapshot, ui.location)
         target = self.preview().text if not self.services else form_location_of(self.update_line(), line_context)
-        screen.prompt_pane.close()
+        ui.close_dialog(self)
         if isinstance(target, str):
-            screen.show_message(target, bad=True)
+            ui.show_message(target, bad=True)
         else:
-            screen.go(target)
+            ui.go(target)
 
     def update_line(self) -> str:
         """Returns the ``docker service update`` command for what the user has typed.
@@ -119,15 +126,15 @@ class _ServicePrompt(Prompt):
         if self.preview().invalid:
             return
         lines = self.lines()
-        self.screen.prompt_pane.close()
-        self.screen.change(*lines, targets=self.service_keys, typed=lines[0] if len(lines) == 1 else "")
+        self._ui.close_dialog(self)
+        self._ui.change(*lines, targets=self.service_keys, typed=lines[0] if len(lines) == 1 else "")
 
 
 class ScalePrompt(_ServicePrompt):
     """Prompt for the replica count of services (key ``s``). The first digit typed replaces the current value."""
 
-    def __init__(self, screen: ScreenUi, keys: Sequence[Key]) -> None:
-        super().__init__(screen, keys, LineEdit())
+    def __init__(self, ui: ServicePromptUi, keys: Sequence[Key]) -> None:
+        super().__init__(ui, keys, LineEdit())
         self._shown = self._counts
         self._changed = float("-inf")
         """Monotonic time at which the prompt first showed that someone else had changed the replica counts."""
@@ -140,8 +147,8 @@ class ScalePrompt(_ServicePrompt):
         """
         service = self.service
         reserves = service is not None and (service.resources.reserve_memory or service.resources.reserve_cpu)
-        if reserves and Kind.TASK not in screen.cluster.snapshot.listed:
-            screen.start_task(self._load_tasks(), "tasks")
+        if reserves and Kind.TASK not in ui.cluster.snapshot.listed:
+            ui.start_task(self._load_tasks(), "tasks")
 
     @property
     def _counts(self) -> frozenset[int]:
@@ -154,15 +161,15 @@ class ScalePrompt(_ServicePrompt):
 
     async def _load_tasks(self) -> None:
         try:
-            tasks = await self.screen.cluster.engine.list(Kind.TASK)
+            tasks = await self._ui.cluster.engine.list(Kind.TASK)
         except BackendError:
             return  # free capacity stays unknown
         self._tasks = MappingProxyType({task.id: task for task in tasks if isinstance(task, Task)})
-        self.screen.prompt_pane.redraw()
+        self._ui.prompt_pane.redraw()
 
     def _render_context(self) -> RenderContext:
         """Returns the current cluster state, including any tasks that this prompt fetched for its preview."""
-        ctx, snapshot = self.screen.ctx, self.screen.cluster.snapshot
+        ctx, snapshot = self._ui.ctx, self._ui.cluster.snapshot
         if self._tasks is not None and Kind.TASK not in snapshot.listed:
             listed = MappingProxyType({**snapshot.listed, Kind.TASK: ctx.now})
             snapshot = replace(snapshot, tasks=self._tasks, listed=listed)
@@ -205,7 +212,7 @@ class ScalePrompt(_ServicePrompt):
     def press(self, key: str, character: str | None) -> None:
         if key == "enter":
             if self._counts != self._shown or time.monotonic() - self._changed < IDLE_TIME:
-                self.screen.hint("someone else just scaled it; check, then press enter again")
+                self._ui.hint("someone else just scaled it; check, then press enter again")
             elif self.edit.text:
                 self.enter()
             return
@@ -233,14 +240,14 @@ class ImagePrompt(_ServicePrompt):
     It suggests the tags of images that are already on the connected engine.
     """
 
-    def __init__(self, screen: ScreenUi, keys: Sequence[Key]) -> None:
-        services = screen.cluster.snapshot.services
+    def __init__(self, ui: ServicePromptUi, keys: Sequence[Key]) -> None:
+        services = ui.cluster.snapshot.services
         images = {short_image(services[key.id].image) for key in keys if key.id in services}
         self._current = images.pop() if len(images) == 1 else ""
-        super().__init__(screen, keys, LineEdit.of(self._current))
-        self._images: Sequence[Image] = tuple(screen.cluster.snapshot.images.values())
+        super().__init__(ui, keys, LineEdit.of(self._current))
+        self._images: Sequence[Image] = tuple(ui.cluster.snapshot.images.values())
         self._at = -1
-        screen.start_task(self._load_images(), "images")
+        ui.start_task(self._load_images(), "images")
 
     async def _load_images(self) -> None:
         """Fetches the engine's images, in order to suggest tags.
@@ -248,11 +255,11 @@ class ImagePrompt(_ServicePrompt):
         The cached cluster state cannot be used, because it includes images only while certain views are open.
         """
         try:
-            images = await self.screen.cluster.engine.list(Kind.IMAGE)
+            images = await self._ui.cluster.engine.list(Kind.IMAGE)
         except BackendError:
             return  # a reference can still be typed
         self._images = [image for image in images if isinstance(image, Image)]
-        self.screen.prompt_pane.redraw()
+        self._ui.prompt_pane.redraw()
 
     def title(self) -> str:
         return f"Image of {self.name}"
@@ -265,9 +272,9 @@ class ImagePrompt(_ServicePrompt):
         # Several services share tags only where they share the image.
         if not self.services or (len(self.service_keys) > 1 and not self._current):
             return []
-        snapshot = self.screen.cluster.snapshot
+        snapshot = self._ui.cluster.snapshot
         images = snapshot.images.values() if Kind.IMAGE in snapshot.listed else self._images
-        return tags(self.services[0], self.edit.text, images, self.screen.ctx)
+        return tags(self.services[0], self.edit.text, images, self._ui.ctx)
 
     def note(self) -> str:
         """Returns the note at the right of the prompt's title, such as ``3 tasks restart, 1 at a time``.
@@ -300,7 +307,7 @@ class ImagePrompt(_ServicePrompt):
             out.append(cut_line(labelled("was", (self._current, "muted")), cells))
         out.append(cut_line(labelled("command", (" && ".join(self.lines()), "muted")), cells))
         if self.service is not None:
-            back = self.screen.keymap.key("service.rollback")
+            back = self._ui.keymap.key("service.rollback")
             out.append(cut_line(labelled("failure", (failure_policy_text(self.service, back), "")), cells))
         return out
 
@@ -333,12 +340,10 @@ class ConfirmPrompt(YesNo):
     Changes that need a longer description use ``PlanDialog`` instead.
     """
 
-    def __init__(self, screen: ScreenUi, plan: Plan, answer: Callable[[bool], None]) -> None:
-        super().__init__(screen, f"{plan.title}?", (), "confirm", answer)
+    def __init__(self, ui: PageUi, plan: Plan, answer: Callable[[bool], None]) -> None:
+        super().__init__(ui, f"{plan.title}?", (), "confirm", answer)
         self._plan, self.labels = plan, ("Cancel", plan.title)
-
-    def note(self) -> str:
-        return self._plan.redacted_command
+        self.status = plan.redacted_command
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         out: list[Line] = [((text, ""),) for text in wrap(self._plan.message, cells, limit=5)]

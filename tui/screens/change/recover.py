@@ -14,8 +14,8 @@ from backends.change.run.unfinished import InUse
 from backends.model import LinkState
 from backends.state.wording import duration
 from tui.render import RenderContext
+from tui.screens.change.protocol import ChangeDialogUi
 from tui.screens.prompt import Prompt
-from tui.screens.protocol import ScreenUi
 from tui.screens.yes_no import YesNo
 from tui.text.fit import wrap
 from tui.text.span import Line
@@ -24,32 +24,28 @@ from tui.text.span import Line
 _POLL_INTERVAL = 0.5
 
 
-async def offer_recovery(screen: ScreenUi, *, explicit: bool) -> None:
+async def offer_recovery(ui: ChangeDialogUi, *, explicit: bool) -> None:
     """Asks the user whether to finish, undo or discard each interrupted sequence of docker commands.
 
     Only sequences for the current cluster are offered, newest first. ``explicit`` means that the user asked for this,
     so a message is shown even if there is nothing to recover.
     """
-    session, flow = screen.session, screen.change_flow
+    session, flow = ui.session, ui.change_flow
     while (snapshot := session.cluster.snapshot).link.state is not LinkState.LIVE or snapshot.engine is None:
-        if explicit or screen.session is not session:
-            screen.hint("the engine does not respond" if explicit else "")
+        if explicit:
+            ui.hint("the engine does not respond")
             return
         await asyncio.sleep(_POLL_INTERVAL)
     changes, unreadable = await find_unfinished(flow.changer)
-    if screen.session is not session:
-        return
     if unreadable:
         path = folders.abbreviate(str(unreadable[0]))
-        screen.show_message(f"{path} is corrupt, or was written by another user or a newer dnet-tui.", bad=True)
+        ui.show_message(f"{path} is corrupt, or was written by another user or a newer dnet-tui.", bad=True)
     elif explicit and not changes:
-        screen.hint("no unfinished changes")
+        ui.hint("no unfinished changes")
     if changes and session.readonly:
-        screen.show_toast(
-            f"{changes[-1].record.title} is partly applied; recover it from a session that is not read-only."
-        )
+        ui.show_toast(f"{changes[-1].record.title} is partly applied; recover it from a session that is not read-only.")
     elif changes:
-        screen.prompts.offer(RecoveryPrompt(screen, changes))
+        ui.prompts.offer(RecoveryPrompt(ui, changes))
 
 
 class RecoveryPrompt(Prompt):
@@ -60,9 +56,9 @@ class RecoveryPrompt(Prompt):
 
     escape_label = "later"
 
-    def __init__(self, screen: ScreenUi, changes: Sequence[Unfinished]) -> None:
-        self._screen, self._changes, self._at = screen, changes, len(changes) - 1
-        self._flow = screen.change_flow
+    def __init__(self, ui: ChangeDialogUi, changes: Sequence[Unfinished]) -> None:
+        self._ui, self._changes, self._at = ui, changes, len(changes) - 1
+        self._flow = ui.change_flow
 
     @property
     def _change(self) -> Unfinished:
@@ -75,7 +71,7 @@ class RecoveryPrompt(Prompt):
         return f"{len(self._changes) - self._at} of {len(self._changes)}" if len(self._changes) > 1 else ""
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        age = duration(max(1.0, self._screen.session.clock() - self._change.record.time))
+        age = duration(max(1.0, self._ui.session.clock() - self._change.record.time))
         text = f"Started {age} ago and interrupted: {self._change.summary}"
         return [
             *(((row, ""),) for row in wrap(text, cells, limit=4)),
@@ -87,31 +83,31 @@ class RecoveryPrompt(Prompt):
         return (("f", "finish"), ("u", "undo"), ("d", "discard"), *others)
 
     def press(self, key: str, character: str | None) -> None:
-        screen = self._screen
+        ui = self._ui
         if key == "tab":
             self._at = (self._at - 1) % len(self._changes)
         elif key == "n":
-            screen.prompt_pane.close()
+            ui.close_dialog(self)
         elif key in ("f", "u"):
             request = self._change.request(undo=key == "u")
             if isinstance(request, str):
-                screen.show_message(request, bad=True)
+                ui.show_message(request, bad=True)
             else:
-                screen.prompt_pane.close()
+                ui.close_dialog(self)
                 self._flow.request(request, ())
         elif key == "d":
             message = "The cluster stays partly changed, and recovery will not be offered again."
             title = f"Discard the record of {self._change.record.title}?"
-            screen.prompt_pane.open(YesNo(screen, title, (message,), "discard", self._discard))
+            ui.open_dialog(YesNo(ui, title, (message,), "discard", self._discard))
         else:
             # Any other key was meant for something else, and an "f" or "d" may follow.
-            screen.input_guard.interrupt()
-            screen.hint("f: finish; u: undo; esc: decide later")
+            ui.input_guard.interrupt()
+            ui.hint("f: finish; u: undo; esc: decide later")
 
     def _discard(self, yes: bool) -> None:
         try:
             if yes:
                 discard(self._flow.changer, self._change)
-                self._screen.show_message("Record discarded; applied steps were not undone")
+                self._ui.show_message("Record discarded; applied steps were not undone")
         except InUse as error:
-            self._screen.show_message(str(error), bad=True)
+            self._ui.show_message(str(error), bad=True)

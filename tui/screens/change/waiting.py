@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Sequence
-from typing import Any, TypeVar
+from typing import Any, Protocol, TypeVar
 
 from backends.change.line import redacted_line
 from backends.change.request import Request
@@ -12,8 +12,9 @@ from backends.change.verbs import verb_of
 from backends.state.wording import listing
 from tui.render import RenderContext
 from tui.screens.change.active import ActiveChanges, SentChange
-from tui.screens.prompt import Prompt
-from tui.screens.protocol import ScreenUi
+from tui.screens.dialog import OverlayUi
+from tui.screens.prompt import Prompt, PromptPane
+from tui.screens.protocol import PageUi
 from tui.text.fit import cut_line, cut_text, width
 from tui.text.span import Line, line
 
@@ -23,6 +24,10 @@ T = TypeVar("T")
 SHOWN_AFTER = 0.1
 #: Seconds between reminders that the engine has not responded.
 _REMINDER_INTERVAL = 3
+
+
+class WaitingUi(PageUi, OverlayUi, Protocol):
+    prompt_pane: PromptPane
 
 
 class PlanningCancelled(Exception):
@@ -37,12 +42,12 @@ class WaitingForPlan(Prompt):
 
     takes_keys = False
 
-    def __init__(self, screen: ScreenUi, request: Request, underway: ActiveChanges) -> None:
-        self._screen, self._underway = screen, underway
+    def __init__(self, ui: WaitingUi, request: Request, underway: ActiveChanges) -> None:
+        self._ui, self._underway = ui, underway
         words = verb_of(request).words
         self._title = " ".join(words).capitalize()
         self._names = listing(request.subjects) or words[0]
-        self.line = redacted_line(request)
+        self.status = redacted_line(request)
         self._started = asyncio.get_running_loop().time()
         self._work: asyncio.Future[Any] | None = None
         self._cancelled = False
@@ -54,7 +59,7 @@ class WaitingForPlan(Prompt):
         """
         self._work = future = asyncio.ensure_future(work)
         self._underway.planned.append(self)
-        showing = self._screen.start_task(self._show(), "waiting")
+        showing = self._ui.start_task(self._show(), "waiting")
         try:
             value: T = await future
             return value
@@ -66,18 +71,17 @@ class WaitingForPlan(Prompt):
         finally:
             showing.cancel()
             self._underway.planned.remove(self)
-            if self._screen.prompt_pane.prompt is self:
-                self._screen.prompt_pane.close()
+            self._ui.close_dialog(self)
 
     async def _show(self) -> None:
         await asyncio.sleep(SHOWN_AFTER)
-        screen, pane = self._screen, self._screen.prompt_pane
+        ui, pane = self._ui, self._ui.prompt_pane
         while True:
             if pane.prompt is self:
                 pane.redraw()
-            elif pane.is_open or screen.dialog.has_keys:
+            elif pane.is_open or ui.dialog.has_keys:
                 # Do not displace an open prompt or command line.
-                screen.hint(f"querying the engine for {cut_text(self._names, 30, 'm')} … {self._seconds} s")
+                ui.hint(f"querying the engine for {cut_text(self._names, 30, 'm')} … {self._seconds} s")
             else:
                 pane.open(self)
             await asyncio.sleep(1.0)
@@ -89,22 +93,19 @@ class WaitingForPlan(Prompt):
     def title(self) -> str:
         return self._title
 
-    def note(self) -> str:
-        return self.line
-
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         room = max(10, cells - len("querying the engine for  … 9999 s"))
         names = cut_text(self._names, room, "m")
         row = line(("querying the engine for ", "muted"), (names, "strong"), (f" … {self._seconds} s", ""))
         return (row, cut_line(line(("Nothing has been sent.", "muted")), cells))
 
-    def on_dismiss(self) -> None:
+    def on_button(self, act: str) -> None:
         self._cancelled = True
         if self._work is not None:
             self._work.cancel()
 
 
-async def show_pending(screen: ScreenUi, change: SentChange, *, takes_time: bool) -> None:
+async def show_pending(ui: WaitingUi, change: SentChange, *, takes_time: bool) -> None:
     """Keeps the user informed while a docker command is pending, such as with ``sent, no response for 5 s``.
 
     Runs until cancelled.
@@ -113,9 +114,9 @@ async def show_pending(screen: ScreenUi, change: SentChange, *, takes_time: bool
     seconds = 0
     while True:
         if not change.awaiting_answer and not change.status:
-            screen.hint(f"{change.title}: sent" + (f", {state} for {seconds} s" if seconds else ""))
+            ui.hint(f"{change.title}: sent" + (f", {state} for {seconds} s" if seconds else ""))
         elif change.all_or_none and not change.awaiting_answer:
-            screen.hint(f"{seconds} s, {change.status}")
+            ui.hint(f"{seconds} s, {change.status}")
         await asyncio.sleep(_REMINDER_INTERVAL)
         seconds += _REMINDER_INTERVAL
 

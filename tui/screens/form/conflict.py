@@ -15,7 +15,7 @@ from tui.forms.merging import EditMerge, MergeRow, Side, merge
 from tui.forms.model import Form
 from tui.render import RenderContext
 from tui.screens.dialog import Button, Dialog
-from tui.screens.protocol import ScreenUi
+from tui.screens.own_keys import OwnKeysUi
 from tui.text.fit import cut_line, fit
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
@@ -24,7 +24,7 @@ from tui.text.symbols import sym
 _MAX_REBASES = 3
 
 
-def resolve(screen: ScreenUi, form: Form, outcome: Outcome, is_open: bool, send: Callable[[], None]) -> None:
+def resolve(ui: OwnKeysUi, form: Form, outcome: Outcome, is_open: bool, send: Callable[[], None]) -> None:
     """Handles a form submission that failed because someone else changed the same object in the meantime.
 
     The other person's change is merged into the form, and the form is submitted again. If both people changed the same
@@ -32,7 +32,7 @@ def resolve(screen: ScreenUi, form: Form, outcome: Outcome, is_open: bool, send:
     """
     merged = merge(form, outcome)
     if merged is None:
-        screen.show_message(f"{outcome.message} {outcome.hint}".strip(), bad=True)
+        ui.show_message(f"{outcome.message} {outcome.hint}".strip(), bad=True)
         return
 
     def send_merged(choices: Mapping[int, Side]) -> None:
@@ -40,13 +40,13 @@ def resolve(screen: ScreenUi, form: Form, outcome: Outcome, is_open: bool, send:
         send()
 
     if not is_open:
-        screen.show_message(f"{outcome.message} The form is kept as a draft; nothing was sent.", bad=True)
+        ui.show_message(f"{outcome.message} The form is kept as a draft; nothing was sent.", bad=True)
     elif all(row.default is Side.YOURS for row in merged.rows) and form.rebased < _MAX_REBASES:
         form.rebased += 1
         send_merged({})
     else:
         error = outcome.error.original if outcome.error is not None else ""
-        screen.prompts.offer(ConflictDialog(screen, merged, error, send_merged))
+        ui.prompts.offer(ConflictDialog(ui, merged, error, send_merged))
 
 
 class ConflictDialog(Dialog):
@@ -56,13 +56,14 @@ class ConflictDialog(Dialog):
     and keeps the form as a draft.
     """
 
+    status = "nothing has been sent"
     docked = False
     tone = "warn"
 
     def __init__(
-        self, screen: ScreenUi, merge: EditMerge, engine_error: str, send: Callable[[Mapping[int, Side]], None]
+        self, ui: OwnKeysUi, merge: EditMerge, engine_error: str, send: Callable[[Mapping[int, Side]], None]
     ) -> None:
-        self._screen, self._merge, self._engine_error, self._send = screen, merge, engine_error, send
+        self._ui, self._merge, self._engine_error, self._send = ui, merge, engine_error, send
         self._name, self._rows = merge.now.name, merge.rows
         self._choices: dict[int, Side] = {}
         self._row = 0
@@ -83,9 +84,6 @@ class ConflictDialog(Dialog):
 
     def title(self) -> str:
         return f"{self._name} was changed while you were editing"
-
-    def note(self) -> str:
-        return "nothing has been sent"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         read = self._merge.form.gathered.original
@@ -153,21 +151,21 @@ class ConflictDialog(Dialog):
         )
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        pairs = [pair for pair in self._screen.keymap.mode_keys.pairs(("conflict",)) if pair[0] != self._key("send")]
-        return (*pairs, (self._screen.keymap.key("back") or "esc", "back"))
+        pairs = [pair for pair in self._ui.keymap.mode_keys.pairs(("conflict",)) if pair[0] != self._key("send")]
+        return (*pairs, (self._ui.keymap.key("back") or "esc", "back"))
 
     def press(self, key: str, character: str | None) -> bool:
-        action = self._screen.keymap.mode_keys.find(key, ("conflict",))
+        action = self._ui.keymap.mode_keys.find(key, ("conflict",))
         steps = action is not None and action.id in ("conflict.down", "conflict.up")
         # The form's send key opened this dialog; a double press must not send a merge that nobody has reviewed.
         unseen = action is not None and action.id == "conflict.send" and not self._conflicts
         if action is None or unseen or (steps and not (self._conflicts and self.at == 0)):
             return False
-        self._screen.run_action_spec(action)
+        self._ui.run_action_spec(action)
         return True
 
     def _key(self, name: str) -> str:
-        return self._screen.keymap.mode_keys.shown(f"conflict.{name}")
+        return self._ui.keymap.mode_keys.shown(f"conflict.{name}")
 
     def act(self, name: str) -> bool:
         own = self.action_handlers.get(name)
@@ -177,7 +175,6 @@ class ConflictDialog(Dialog):
 
     @property
     def action_handlers(self) -> Mapping[str, Callable[[], object]]:
-        """The dialog's handlers by action ID."""
         return {
             "conflict.down": lambda: self._step(1),
             "conflict.up": lambda: self._step(-1),
@@ -204,14 +201,14 @@ class ConflictDialog(Dialog):
     def on_button(self, act: str) -> None:
         if act == "go" and self._unresolved:
             keys = f"{self._key('theirs')} keeps theirs, {self._key('yours')} keeps yours"
-            self._screen.hint(f"{plural(self._unresolved, 'choice')} left: {keys}")
+            self._ui.hint(f"{plural(self._unresolved, 'choice')} left: {keys}")
             self.at = 0
             return
-        self._screen.dialog.close()
+        self._ui.close_dialog(self)
         if act == "go":
             self._send(dict(self._choices))
         else:
-            self._screen.hint("kept as a draft, nothing was sent")
+            self._ui.hint("kept as a draft, nothing was sent")
 
 
 _HEADERS = ("VALUE", "ORIGINAL", "THEIRS", "YOURS", "KEEP")

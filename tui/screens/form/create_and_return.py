@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from typing import Protocol
 
 from backends import quoting
 from backends.change.run.outcome import Outcome
@@ -12,14 +13,19 @@ from tui.forms.model import Form
 from tui.forms.registry import form_location
 from tui.forms.spec import Values
 from tui.locations import Location
-from tui.screens.protocol import ScreenUi
+from tui.screens.protocol import PageUi
+
+
+class ReturnUi(PageUi, Protocol):
+    create_and_return: CreateAndReturn | None
+    """Set while the network form is open on behalf of a field or command line that needs the network's name."""
 
 
 @dataclass(slots=True)
 class CreateAndReturn:
     """Lets the user leave a form or command to create a missing network, then takes them back to it."""
 
-    screen: ScreenUi
+    ui: ReturnUi
     location: Location
     """Location of the new-network form, including the Docker command that prefills it."""
     created: Callable[[str], None]
@@ -36,38 +42,38 @@ class CreateAndReturn:
         """Notes that the new-network form has opened. Opening a different form later cancels the automatic return."""
         if self.form is None and location == self.location:
             self.form, self.draft = form, form.values_before_fill
-            send = self.screen.keymap.key("form.send")
-            self.screen.hint(f"{send}: create the network and go back; esc: just go back")
+            send = self.ui.keymap.key("form.send")
+            self.ui.hint(f"{send}: create the network and go back; esc: just go back")
         elif form is not self.form:
             self.closed()
 
     def closed(self) -> None:
         """Handles the user leaving the "create network" form without creating a network."""
-        if self.form is None or self.screen.nav.location.view == "help":
+        if self.form is None or self.ui.nav.location.view == "help":
             return
-        self.screen.create_and_return = None
-        if self.screen.nav.location == self.origin:
+        self.ui.create_and_return = None
+        if self.ui.nav.location == self.origin:
             asyncio.get_running_loop().call_soon(self.cancelled)
 
     def finished(self, outcome: Outcome) -> bool:
         """Takes the user back to where they were before creating the network. Returns whether it did."""
-        if self.screen.nav.parent() != self.origin:
+        if self.ui.nav.parent() != self.origin:
             return False
-        self.screen.create_and_return = None
-        self.screen.back()
+        self.ui.create_and_return = None
+        self.ui.back()
         self.created(outcome.request.arguments[0])
         return True
 
 
 def create_network(
-    screen: ScreenUi, name: str, created: Callable[[str], None], cancelled: Callable[[], None] = lambda: None
+    ui: ReturnUi, name: str, created: Callable[[str], None], cancelled: Callable[[], None] = lambda: None
 ) -> None:
     """Opens the form for creating an overlay network called ``name``, and returns to the current page afterwards.
 
     Then calls ``created`` with the network's name, or ``cancelled`` if the user left the form.
     """
     line = quoting.join(["docker", "network", "create", "--driver", "overlay", name])
-    flow = CreateAndReturn(screen, form_location("network-create", line=line), created, cancelled)
-    screen.create_and_return = flow
-    screen.go(flow.location)
-    flow.origin = screen.nav.parent()
+    flow = CreateAndReturn(ui, form_location("network-create", line=line), created, cancelled)
+    ui.create_and_return = flow
+    ui.go(flow.location)
+    flow.origin = ui.nav.parent()

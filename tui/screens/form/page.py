@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from textual.app import ComposeResult
 from textual.geometry import Region
@@ -47,18 +47,17 @@ from tui.forms.values import pasted_line
 from tui.frame.layout import Layout
 from tui.locations import Location
 from tui.render import RenderContext
-from tui.screens.form.create_and_return import create_network
-from tui.screens.own_keys import OwnKeysPage
+from tui.screens.change.protocol import ChangeUi
+from tui.screens.form.create_and_return import ReturnUi, create_network
+from tui.screens.own_keys import OwnKeysPage, OwnKeysUi
 from tui.tables.interest import ALWAYS
 from tui.tables.registry import TABLES
+from tui.terminal.editor import EditorError, Suspendable, edit_text
 from tui.text import hints
 from tui.text.ago import clock
 from tui.text.span import BLANK, Line, line
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule, VLine
-
-if TYPE_CHECKING:
-    from tui.screens.change.flow import ChangeFlow
 
 #: Kinds whose changes trigger revalidation. Task changes wait for the next key press.
 _VALIDATED_KINDS = frozenset({Kind.SERVICE, Kind.NETWORK, Kind.NODE, Kind.SECRET, Kind.CONFIG, Kind.VOLUME, Kind.IMAGE})
@@ -73,6 +72,9 @@ _SECTIONS, _SIDE = 25, 46
 _RPC = re.compile(r"(?:rpc error: code = \w+ desc = )+")
 
 
+class FormUi(OwnKeysUi, ChangeUi, ReturnUi, Suspendable, Protocol): ...
+
+
 class FormPage(OwnKeysPage):
     """Page that shows a form.
 
@@ -82,9 +84,11 @@ class FormPage(OwnKeysPage):
     The input is saved as a draft while the user types, so that it survives a dropped SSH session.
     """
 
+    ui: FormUi
+    keeps_input = True
+
     def __init__(self, location: Location) -> None:
-        super().__init__("form")
-        self.location = location
+        super().__init__(location)
         self.form: Form | None = None
         self.drafts: dict[DraftKey, Form] = {}
         """Drafts of the forms that the user closed without submitting during this run."""
@@ -125,7 +129,7 @@ class FormPage(OwnKeysPage):
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         """Opens the form named in ``location.argument``, and restores any input that the user left unsubmitted."""
-        screen, session = self.ui, self.ui.session
+        ui, session = self.ui, self.ui.session
         name, filled = split_argument(location)
         key = (session.endpoint or session.context, name, location.scope)
         self._ctx, self.location = ctx, replace(location, argument=name)
@@ -136,22 +140,21 @@ class FormPage(OwnKeysPage):
             self._load_form(name, ctx)
             if filled:
                 self.fill_line(filled)
-        if screen.create_and_return is not None and self.form is not None:
-            screen.create_and_return.opened(location, self.form)
+        if ui.create_and_return is not None and self.form is not None:
+            ui.create_and_return.opened(location, self.form)
         self._show()
 
     def _load_form(self, name: str, ctx: RenderContext) -> None:
-        screen = self.ui
         self._restoring = self._waiting = None
         self._side_only = False
         self.form = draft = self.drafts.pop(self._key, None)
         if draft is not None:
-            draft.ctx, draft.keys = ctx, screen.keymap.mode_keys
+            draft.ctx, draft.keys = ctx, self.ui.keymap.mode_keys
             draft.refresh_suggestions()
             return
         spec = form(name)
         spec = spec.for_cluster(spec, ctx.snapshot)
-        self.form = new_form(spec, ctx, screen.cluster.engine, screen.keymap.mode_keys)
+        self.form = new_form(spec, ctx, self.ui.cluster.engine, self.ui.keymap.mode_keys)
         if self.location.scope:
             self.form.object_name = name_of(ctx.snapshot, self.location.scope[-1])
         self._restoring = self.stored.read(self._key)
@@ -206,7 +209,6 @@ class FormPage(OwnKeysPage):
             self._show()
 
     def close(self) -> None:
-        """Stores the unsubmitted form as a draft."""
         self.stash_draft()
         if self.ui.create_and_return is not None:
             self.ui.create_and_return.closed()
@@ -275,13 +277,7 @@ class FormPage(OwnKeysPage):
 
     @property
     def typing(self) -> bool:
-        """Whether letter keys are text input rather than shortcuts; true while a form is open."""
         return self.form is not None
-
-    @property
-    def keeps_input(self) -> bool:
-        """Whether leaving the page preserves the user's input; always true, since a draft is saved."""
-        return True
 
     @property
     def targets(self) -> tuple[Key, ...]:
@@ -289,7 +285,6 @@ class FormPage(OwnKeysPage):
 
     @property
     def interest(self) -> Interest:
-        """The kinds of Docker object to keep loaded while the form is open, for validation and completion."""
         own = self.form.spec.verb.needs if self.form is not None else frozenset()
         return Interest(_VALIDATED_KINDS | {Kind.TASK} | ALWAYS | own)
 
@@ -298,7 +293,6 @@ class FormPage(OwnKeysPage):
 
     @property
     def action_handlers(self) -> Mapping[str, Callable[[], object]]:
-        """The page's handlers by action ID."""
         current = self.form
         if current is None:
             return {}
@@ -350,7 +344,6 @@ class FormPage(OwnKeysPage):
         create_network(self.ui, suggestion.creates, created)
 
     def footer(self, width: int) -> Line | None:
-        """Returns the footer line that lists the form's keyboard shortcuts."""
         current = self.form
         if current is None:
             return None
@@ -370,8 +363,6 @@ class FormPage(OwnKeysPage):
         (self.side if self.wide or self._side_only else self.fields).move(step)
 
     async def _open_editor(self, current: Form) -> None:
-        from tui.terminal.editor import EditorError, edit_text  # seldom needed
-
         field = current.text_field
         if field is None:
             self.ui.hint("this form has no multi-line text field")
@@ -415,7 +406,7 @@ class FormPage(OwnKeysPage):
 
         If the command belongs to a different form, that form is opened instead.
         """
-        current, screen = self.form, self.ui
+        current, ui = self.form, self.ui
         pasted = pasted_line(text, current.environment if current is not None else None)
         if current is None or pasted is None:
             return False
@@ -423,25 +414,25 @@ class FormPage(OwnKeysPage):
         commands = separate_commands(text)
         if isinstance(commands, tuple) and len(commands) > 1:
             refused = f"A form takes one command, not {len(commands)}; use the command line to run several."
-            screen.edit_command(text, refused=refused)
+            ui.edit_command(text, refused=refused)
         elif request is None:
-            screen.show_message(format_diagnostic(pasted.errors[0]), bad=True)
+            ui.show_message(format_diagnostic(pasted.errors[0]), bad=True)
         elif self._fill_edit(current, request):
             pass
         elif pasted.words == current.spec.verb.words and not current.spec.edits:
             current.fill_request(request)
             self._hint_undo("filled in from the command")
         elif (name := BY_SUBCOMMAND.get(pasted.words)) is None:
-            screen.show_message(
+            ui.show_message(
                 f"docker {' '.join(pasted.words)} has no form: press ':' and paste it on the command line.", bad=True
             )
         else:
             key_of = form(name).key_of
-            key = key_of(request, screen.cluster.snapshot) if key_of is not None else None
+            key = key_of(request, ui.cluster.snapshot) if key_of is not None else None
             if key is None and key_of is not None:
-                screen.show_message(f"{request.arguments[0]} does not exist.", bad=True)
+                ui.show_message(f"{request.arguments[0]} does not exist.", bad=True)
             else:
-                screen.go(form_location(name, key, render(request)))
+                ui.go(form_location(name, key, render(request)))
         return True
 
     def _fill_edit(self, current: Form, request: Request) -> bool:
@@ -496,25 +487,25 @@ class FormPage(OwnKeysPage):
 
     def send(self) -> None:
         """Submits the form or, if it is invalid, focuses the first field with an error."""
-        current, screen = self.form, self.ui
+        current, ui = self.form, self.ui
         if current is None or current.sending:
             return
         validation, spec = current.validation, current.spec
         current.refused = None
         if validation.missing:
             current.go(validation.missing[0])
-            screen.hint(f"{all_fields(spec)[validation.missing[0]].label} is required")
+            ui.hint(f"{all_fields(spec)[validation.missing[0]].label} is required")
         elif validation.errors:
             if not current.next_error():
-                screen.show_message(validation.errors[0].message, bad=True)
+                ui.show_message(validation.errors[0].message, bad=True)
         elif validation.request is None or (spec.edits and not current.touched):
-            screen.hint("there are no changes")
+            ui.hint("there are no changes")
         else:
             from tui.screens.change.flow import ChangeCallbacks  # with all of sending, which opening does not need
 
             current.sending = True
             original = current.gathered.original
-            screen.change_flow.request(
+            ui.change_flow.request(
                 validation.request,
                 self.location.scope if spec.edits else (),
                 node=spec.engine.node(validation.view),
@@ -524,19 +515,18 @@ class FormPage(OwnKeysPage):
                     done=partial(self._done, current),
                     conflict=partial(self._conflict, current),
                     cancelled=partial(self._cancelled, current),
-                    ended=partial(self._ended, screen.change_flow, validation.view, self.location.scope),
+                    ended=partial(self._ended, validation.view, self.location.scope),
                 ),
             )
 
-    def _ended(self, flow: ChangeFlow, view: FormView, scope: tuple[Key, ...]) -> None:
+    def _ended(self, view: FormView, scope: tuple[Key, ...]) -> None:
         """Starts the form's follow-up docker command, if it has one, after the form's main command has completed.
 
-        An example is removing the old secret after it was replaced (see ``FormSpec.follow_up``). Does nothing if the
-        user has switched to another Docker context.
+        An example is removing the old secret after it was replaced (see ``FormSpec.follow_up``).
         """
         following = view.spec.follow_up(view)
-        if following is not None and self.ui.change_flow is flow:
-            flow.request(following, scope)
+        if following is not None:
+            self.ui.change_flow.request(following, scope)
 
     def _cancelled(self, current: Form) -> None:
         current.sending = False
@@ -581,7 +571,7 @@ class FormPage(OwnKeysPage):
             self.stored.drop(key)
         if self.form is not current:
             return
-        spec, screen, flow = current.spec, self.ui, self.ui.create_and_return
+        spec, ui, flow = current.spec, self.ui, self.ui.create_and_return
         location = spec.done(current.view, outcome) if spec.done else _list_with(spec, self.location, outcome)
         self.form = None
         self.stored.drop(self._key)
@@ -590,8 +580,8 @@ class FormPage(OwnKeysPage):
         if flow is not None and flow.draft:
             current.fill(flow.draft, undo=False)
             self.drafts[self._key] = current
-        if screen.page is self and (flow is None or not flow.finished(outcome)):
-            screen.go(location, replace=True)
+        if self.display and (flow is None or not flow.finished(outcome)):
+            ui.go(location, replace=True)
 
     # Drawing
 

@@ -8,27 +8,24 @@ from backends.joining.checks import CheckState
 from backends.joining.join_queue import JoinCandidate
 from tui.details.sheet import hanging_rows
 from tui.render import RenderContext
-from tui.screens.dialog import Button, Dialog
-from tui.screens.protocol import ScreenUi
+from tui.screens.confirm import ConfirmDialog
+from tui.screens.protocol import PageUi
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line
 from tui.text.symbols import sym
 
 
-class JoinAnyway(Dialog):
+class JoinAnyway(ConfirmDialog):
     """Dialog that asks whether a machine should join the swarm despite its failed checks. Cancel has the focus."""
 
-    docked = False
-    tone = "warn"
+    status = "nothing has been changed yet"
 
-    def __init__(self, screen: ScreenUi, row: JoinCandidate, on_confirm: Callable[[], None]) -> None:
-        self._screen, self._row, self._on_confirm = screen, row, on_confirm
+    def __init__(self, ui: PageUi, row: JoinCandidate, on_confirm: Callable[[], None]) -> None:
+        super().__init__(ui, lambda yes: on_confirm() if yes else None)
+        self._row = row
 
     def title(self) -> str:
         return f"Join {self._row.name} anyway?"
-
-    def note(self) -> str:
-        return "nothing has been changed yet"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         out: list[Line] = [BLANK]
@@ -38,13 +35,8 @@ class JoinAnyway(Dialog):
         risk = "It would become a node, but its tasks may not reach those on other nodes, or it may appear as down."
         return [*out, BLANK, *(((text, "muted"),) for text in wrap(risk, cells))]
 
-    def buttons(self) -> Sequence[Button]:
-        return (Button("Cancel", "cancel"), Button("Join anyway", "go"))
+    def button_label(self) -> str:
+        return "Join anyway"
 
     def keys(self) -> Sequence[tuple[str, str]]:
         return (("esc", "cancel"), ("tab", "move"))
-
-    def on_button(self, act: str) -> None:
-        self._screen.dialog.close()
-        if act == "go":
-            self._on_confirm()

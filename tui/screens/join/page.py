@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from backends.errors import BackendError, ReadOnly, Unreachable
 from backends.joining.join_queue import JoinCandidate, JoinQueue
@@ -18,8 +18,9 @@ from tui.details.machines.join import Candidates, fixes, join_rows
 from tui.frame import states
 from tui.locations import Location
 from tui.render import RenderContext
+from tui.screens.change.protocol import ChangeUi
 from tui.screens.join.force_dialog import JoinAnyway
-from tui.screens.own_keys import OwnKeysPage
+from tui.screens.own_keys import OwnKeysPage, OwnKeysUi
 from tui.screens.pages.facts import FactsPage
 from tui.text.ago import plural
 from tui.text.line_edit import LineEdit
@@ -28,7 +29,11 @@ from tui.widgets.lines import LinesView
 
 if TYPE_CHECKING:
     from backends.access.questions import Question
-    from tui.frame.session import Session
+
+
+class JoinUi(OwnKeysUi, ChangeUi, Protocol):
+    joining: Callable[[], tuple[str, ...]]
+    """Returns the names of the hosts that are still joining the swarm, for the header. Set by this page."""
 
 
 class JoinPage(OwnKeysPage, FactsPage):
@@ -38,6 +43,8 @@ class JoinPage(OwnKeysPage, FactsPage):
     while it is open, and otherwise to the list. The list is kept when the user leaves the page.
     """
 
+    ui: JoinUi
+    filterable = False
     MARGIN = 0
     NEEDS = frozenset({Kind.NODE, Kind.ENGINE})
     """The page needs the nodes and their engines, because a new machine's ports are tested against the reachable nodes.
@@ -45,7 +52,6 @@ class JoinPage(OwnKeysPage, FactsPage):
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)
-        self._session: Session | None = None
         self.queue: JoinQueue | None = None
         """The machines queued to join; ``None`` if joining is unavailable in this session."""
         self._unavailable = ""
@@ -76,10 +82,6 @@ class JoinPage(OwnKeysPage, FactsPage):
         If ``location.argument`` is set, that machine is added to the list.
         """
         self.location, self._ctx = location, ctx
-        session = self.ui.session
-        if session is not self._session:
-            self._session, self.queue = session, None
-            self._at, self._edit, self._announced = 0, LineEdit(), {}
         if self.queue is None:
             self._create_queue()
         if location.argument:
@@ -88,23 +90,18 @@ class JoinPage(OwnKeysPage, FactsPage):
         self._show()
 
     def _create_queue(self) -> None:
-        screen = self.ui
+        ui = self.ui
         try:
-            if screen.session.host_connector is None:
+            if ui.session.host_connector is None:
                 raise Unreachable("This session has no SSH access to other machines.")
-            changer = screen.change_flow.changer
+            changer = ui.change_flow.changer
             sender = RemoteChangeSender(changer.journal, changer.context, changer.readonly)
-            self.queue = JoinQueue(screen.cluster, screen.session.host_connector(), sender)
-            self.queue.on_change = self._changed
-            screen.joining = self._pending
+            self.queue = queue = JoinQueue(ui.cluster, ui.session.host_connector(), sender)
+            queue.on_change = self._changed
+            ui.joining = lambda: tuple(row.name for row in queue.pending)
             self._unavailable = ""
         except BackendError as error:
             self._unavailable = f"{error} {error.hint}".strip()
-
-    def _pending(self) -> tuple[str, ...]:
-        """Returns the names of the machines that are still joining, for the header."""
-        same = self._session is self.ui.session
-        return tuple(row.name for row in self.queue.pending) if same and self.queue is not None else ()
 
     def _changed(self) -> None:
         """Redraws the page when the list of machines that are joining the swarm changes.
@@ -119,26 +116,22 @@ class JoinPage(OwnKeysPage, FactsPage):
             self._show()
 
     def _announce(self, row: JoinCandidate, message: str, hint: str) -> None:
-        screen = self.ui
+        ui = self.ui
         if row.status == "joined":
-            screen.show_message(message)
-            screen.cluster.refresh()
-        elif screen.page is self:
+            ui.show_message(message)
+            ui.cluster.refresh()
+        elif self.display:
             return  # already visible on this page
         elif row.status == "failed":
-            screen.show_message(f"{row.name} did not join: {message} {hint}".strip(), bad=True)
+            ui.show_message(f"{row.name} did not join: {message} {hint}".strip(), bad=True)
         elif row.status in ("pending", "gave up"):
-            screen.show_message(f"{row.name}: {message} Open :join to see the options.", bad=True)
+            ui.show_message(f"{row.name}: {message} Open :join to see the options.", bad=True)
 
     # Queried by the screen
 
     @property
     def pane(self) -> str:
         return "form" if self._edit is not None else "text"
-
-    @property
-    def filterable(self) -> bool:
-        return False
 
     def expects_question(self, question: Question) -> bool:
         """Returns whether an SSH prompt, such as a password request, was caused by this page's machine checks."""
@@ -182,7 +175,6 @@ class JoinPage(OwnKeysPage, FactsPage):
         return self._edit is not None and self.queue is not None
 
     def accepts_action(self, action: ActionSpec) -> bool:
-        """Returns whether a key binding applies to the selected machine."""
         row = self._row
         if action.mode == "join.mend":
             return row is not None and int(action.id.rpartition("-")[2]) <= len(fixes(row))
@@ -321,11 +313,11 @@ class JoinPage(OwnKeysPage, FactsPage):
 
         If the selected machine failed its checks, offers to join it anyway.
         """
-        queue, row, screen = self.queue, self._row, self.ui
+        queue, row, ui = self.queue, self._row, self.ui
         if queue is None or row is None:
             return
-        if screen.readonly:
-            screen.show_message(str(ReadOnly(screen.readonly)), bad=True)
+        if ui.session.readonly:
+            ui.show_message(str(ReadOnly(ui.session.readonly)), bad=True)
             return
         ready = [one for one in self._rows if one.status == "ready"]
         if row.status == "checking":
@@ -333,12 +325,12 @@ class JoinPage(OwnKeysPage, FactsPage):
         elif row.status in ("ended", "failed"):
             queue.check(row.id)
         elif row.status == "failed checks":
-            screen.dialog.open(JoinAnyway(screen, row, lambda: queue.join(row.id)))
+            ui.open_dialog(JoinAnyway(ui, row, lambda: queue.join(row.id)))
         elif ready:
             for candidate in ready:
                 queue.join(candidate.id)
         else:
-            screen.hint("no machine is ready to join")
+            ui.hint("no machine is ready to join")
 
     # Drawing
 

@@ -38,6 +38,7 @@ _ROTATES = {
 class TokensPage(OwnKeysPage, FactsPage):
     """Page for the join tokens and the unlock key. Each is fetched when revealed and discarded when hidden."""
 
+    filterable = False
     TITLE = "Swarm tokens"
     NEEDS = frozenset({Kind.NODE})
 
@@ -47,10 +48,6 @@ class TokensPage(OwnKeysPage, FactsPage):
 
     def rows(self, ctx: RenderContext, width: int) -> list[Line]:
         return tokens_rows(self.secrets, ctx, width)
-
-    @property
-    def filterable(self) -> bool:
-        return False
 
     def tick(self, now: float) -> bool:
         if self.secrets.which and now >= self.secrets.until:
@@ -74,7 +71,6 @@ class TokensPage(OwnKeysPage, FactsPage):
 
     @property
     def modes(self) -> tuple[str, ...]:
-        """Names of the groups of key bindings that are currently active on this page."""
         snapshot = self._ctx.snapshot if self._ctx is not None else None
         if snapshot is None or not snapshot.is_manager:
             return ()
@@ -84,13 +80,13 @@ class TokensPage(OwnKeysPage, FactsPage):
 
     @property
     def action_handlers(self) -> Mapping[str, Callable[[], object]]:
-        screen = self.ui
+        ui = self.ui
         handlers: dict[str, Callable[[], object]] = {
-            "tokens.settings": lambda: screen.go(Location("form", argument="swarm-update")),
-            "tokens.authority": lambda: screen.go(Location("form", argument="swarm-ca")),
-            "tokens.join": lambda: screen.go(Location("join")),
+            "tokens.settings": lambda: ui.go(Location("form", argument="swarm-update")),
+            "tokens.authority": lambda: ui.go(Location("form", argument="swarm-ca")),
+            "tokens.join": lambda: ui.go(Location("join")),
             "tokens.autolock": self._toggle_autolock,
-            "tokens.leave": lambda: screen.change(leave_line(screen.context()), targets=()),
+            "tokens.leave": lambda: ui.change(leave_line(ui.context()), targets=()),
             "tokens.hide": self._hide,
         }
         for name, which in (("worker", WORKER), ("manager", MANAGER), ("unlock", UNLOCK)):
@@ -119,10 +115,10 @@ class TokensPage(OwnKeysPage, FactsPage):
 
     async def _fetch(self, which: str, *, copy: bool) -> None:
         """Fetches a join token or the unlock key from the engine, and shows it or, with ``copy``, copies it."""
-        screen, ctx = self.ui, self._ctx
+        ui, ctx = self.ui, self._ctx
         path = "/swarm/unlockkey" if which == UNLOCK else "/swarm"
         try:
-            secret = secret_of(await screen.cluster.engine.call("GET", path), which)
+            secret = secret_of(await ui.cluster.engine.call("GET", path), which)
         except BackendError as error:
             self.secrets = RevealedToken(problem=f"{error} {error.hint}".strip())
             self._show()
@@ -131,7 +127,7 @@ class TokensPage(OwnKeysPage, FactsPage):
             self.secrets = RevealedToken(problem="The engine returned no token or key.")
         elif copy:
             description = "the unlock key" if which == UNLOCK else f"the {which} join command"
-            screen.copy(clipboard_text(which, secret, ctx), description)
+            ui.copy(clipboard_text(which, secret, ctx), description)
         elif self.display:
-            self.secrets = RevealedToken(which, secret, screen.session.clock() + SHOWN_FOR)
+            self.secrets = RevealedToken(which, secret, ui.session.clock() + SHOWN_FOR)
         self._show()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from typing import Protocol
 
 from backends.change.run.outcome import OutcomeState
 from backends.change.swarm.requests import SwarmUnlock
@@ -11,7 +12,8 @@ from backends.joining.sender import RemoteChangeSender
 from tui.frame import states
 from tui.locations import Location
 from tui.render import RenderContext
-from tui.screens.own_keys import OwnKeysPage
+from tui.screens.change.protocol import ChangeUi
+from tui.screens.own_keys import OwnKeysPage, OwnKeysUi
 from tui.screens.pages.facts import FactsPage
 from tui.text.fit import wrap
 from tui.text.line_edit import LineEdit
@@ -19,8 +21,14 @@ from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
 
 
+class UnlockUi(OwnKeysUi, ChangeUi, Protocol): ...
+
+
 class UnlockPage(OwnKeysPage, FactsPage):
     """Page that asks for the key to unlock a locked swarm manager. The key is discarded once it is sent."""
+
+    ui: UnlockUi
+    filterable = False
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)
@@ -32,10 +40,6 @@ class UnlockPage(OwnKeysPage, FactsPage):
     @property
     def pane(self) -> str:
         return "form"
-
-    @property
-    def filterable(self) -> bool:
-        return False
 
     def close(self) -> None:
         self._line, self._problem, self._revealed = LineEdit(), "", False
@@ -109,33 +113,31 @@ class UnlockPage(OwnKeysPage, FactsPage):
         return True
 
     def _send(self) -> None:
-        key, screen = self._line.text.strip(), self.ui
+        key, ui = self._line.text.strip(), self.ui
         if not key:
             self._problem = "Enter the key."
-        elif screen.readonly:
-            self._problem = str(ReadOnly(screen.readonly))
+        elif ui.session.readonly:
+            self._problem = str(ReadOnly(ui.session.readonly))
         elif not self._sending:
             self._line, self._sending = LineEdit(), True
-            screen.start_task(self._unlock(key), "unlock")
+            ui.start_task(self._unlock(key), "unlock")
 
     async def _unlock(self, key: str) -> None:
-        screen = self.ui
-        sender = RemoteChangeSender(
-            screen.change_flow.changer.journal, screen.change_flow.changer.context, screen.session.readonly
-        )
+        ui, changer = self.ui, self.ui.change_flow.changer
+        sender = RemoteChangeSender(changer.journal, changer.context, ui.session.readonly)
         try:
-            outcome = await sender.send(SwarmUnlock(), screen.cluster.engine, secret=key)
+            outcome = await sender.send(SwarmUnlock(), ui.cluster.engine, secret=key)
             self._problem = "" if outcome.state is OutcomeState.DONE else f"{outcome.message} {outcome.hint}".strip()
         except (BackendError, OSError) as error:
             self._problem = str(error)
         finally:
             self._sending = False
         if not self._problem:
-            screen.show_message("unlocked: this manager is back in the swarm")
-            screen.cluster.retry()
-            screen.cluster.refresh()
+            ui.show_message("unlocked: this manager is back in the swarm")
+            ui.cluster.retry()
+            ui.cluster.refresh()
             if self.display:
-                screen.back()
+                ui.back()
         self._show()
 
 

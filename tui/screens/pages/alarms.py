@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from textual.app import ComposeResult
 from textual.geometry import Region
 
 from backends import folders
-from backends.state.alarms import mute
+from backends.state.alarms import Alarm, Alarms, mute
 from backends.state.wording import plural
 from tui.bridge import Frame
 from tui.config_nodes import ConfigWriteError
@@ -17,13 +17,11 @@ from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.pages.list import ListPage
 from tui.screens.prompt import Prompt
+from tui.screens.protocol import PageUi
 from tui.tables.alarms import alarms_table, rules_lines
 from tui.text.span import Line, line
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule
-
-if TYPE_CHECKING:
-    from backends.state.alarms import Alarm
 
 #: Minimum height of the list.
 _MIN_LIST_ROWS = 5
@@ -31,11 +29,27 @@ HOUR = 3600.0
 _MUTE_DURATIONS = ("until resolved", "for 1 hour")
 
 
+class AlarmControls(Protocol):
+    state: Alarms
+
+    def send_test(self) -> None: ...
+
+    def silence(self, alarm: Alarm) -> None:
+        """Mutes an alarm for its object permanently. Raises ``ConfigWriteError``."""
+
+
+class AlarmsUi(PageUi, Protocol):
+    @property
+    def alarms(self) -> AlarmControls: ...
+
+
 class AlarmsPage(ListPage):
     """Live list of the alarms raised since dnet-tui connected to this cluster, with the alarm rules below."""
 
+    ui: AlarmsUi
+
     def __init__(self, location: Location) -> None:
-        super().__init__(location, alarms_table(lambda: self.ui.alarms.state), "alarms")
+        super().__init__(location, alarms_table(lambda: self.ui.alarms.state))
         self.rules_rule = TitleRule(id="rules-rule")
         self.rules = LinesView(id="rules", margin=2)
         self._seen: object = None
@@ -83,8 +97,7 @@ class AlarmsPage(ListPage):
         if self.ctx is None or state is self._seen:
             return False
         self._seen = state
-        self.table.update(self.ctx)
-        self.show_all()
+        self.reload_rows()
         return True
 
     def show_all(self) -> None:
@@ -122,7 +135,7 @@ class AlarmsPage(ListPage):
         elif alarms.is_muted(alarm, self.ctx.now):
             self.silence([alarm], 0.0, f"{alarm.name} is unmuted")
         else:
-            self.ui.prompt_pane.open(MutePrompt(self, alarm))
+            self.ui.open_dialog(MutePrompt(self, alarm))
 
     def _mute_all(self) -> None:
         alarms = [alarm for alarm in self.ui.alarms.state.listed if alarm.resolved_at is None]
@@ -168,7 +181,7 @@ class MutePrompt(Prompt):
         if character == "1" and alarm.resolved_at is not None:
             page.ui.hint("already resolved; press 2 or 3 to mute future alarms")
             return
-        page.ui.prompt_pane.close()
+        page.ui.close_dialog(self)
         until = {"1": None, "2": page.ui.session.clock() + HOUR, "3": 0.0}[character]
         how = (*_MUTE_DURATIONS, "permanently")[int(character) - 1]
         try:

@@ -12,7 +12,7 @@ from backends.api import ExecRequest
 from backends.cluster_api import Cluster, Nodes
 from backends.errors import BackendError
 from backends.exec_results import AT_ONCE, MAX_OUTPUT, ExecResult, grouped, run_one
-from backends.model import Key, Kind, Node
+from backends.model import Kind, Node
 from backends.quoting import command_line
 from tui.actions.exec_targets import ExecTarget, exec_targets, skipped_replicas
 from tui.details.objects import name_of
@@ -20,6 +20,7 @@ from tui.details.outputs import executed_results, output_rows
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.pages.facts import FactsPage
+from tui.screens.tasks import wait_until
 from tui.text.span import BLANK, Line, line
 
 #: Characters that need a shell.
@@ -31,7 +32,10 @@ LIST_TIMEOUT = 5.0
 
 
 class AllPage(FactsPage):
-    """Page that runs one command in all containers of a service, or on all nodes, and shows the results."""
+    """Page that runs one command in all containers of a service, or on all nodes, and shows the results.
+
+    A running command continues when the user leaves the page.
+    """
 
     TITLE = "run on all"
 
@@ -43,6 +47,7 @@ class AllPage(FactsPage):
         self._missing: tuple[str, ...] = ()
         self._run_task: asyncio.Task[None] | None = None
         self._differing = False
+        self._acts |= {"all-again": self._run, "all-edit": self._edit_command, "all-differing": self._toggle_differing}
 
     # Called by the screen
 
@@ -55,21 +60,12 @@ class AllPage(FactsPage):
         if self._ran is None or (self._ran.scope, self._ran.argument) != (location.scope, location.argument):
             self._run()
 
-    def close(self) -> None:
-        """Called when the user leaves the page. Deliberately does nothing, so that a running command continues."""
+    def _edit_command(self) -> None:
+        self.ui.edit_command(f"all {quoting.quote(self._target_name())} -- {self.location.argument}")
 
-    def act(self, name: str, arguments: Sequence[str]) -> bool:
-        match name:
-            case "all-again":
-                self._run()
-            case "all-edit":
-                self.ui.edit_command(f"all {quoting.quote(self._target_name())} -- {self.location.argument}")
-            case "all-differing":
-                self._differing = not self._differing
-                self._show()
-            case _:
-                return super().act(name, arguments)
-        return True
+    def _toggle_differing(self) -> None:
+        self._differing = not self._differing
+        self._show()
 
     # Content
 
@@ -125,15 +121,13 @@ class AllPage(FactsPage):
         if self._run_task is not None:
             self._run_task.cancel()
         self._ran, self._results, self._missing = self.location, [], ()
-        self._run_task = asyncio.create_task(self._run_everywhere(self.location), name="run on all")
+        self._run_task = self.ui.start_task(self._run_everywhere(self.location), "run on all")
         self._run_task.add_done_callback(self._on_done)
         self._show()
 
     def _on_done(self, task: asyncio.Task[None]) -> None:
         if self._run_task is task:
             self._run_task = None
-        if not task.cancelled() and (error := task.exception()) is not None and self.is_mounted:
-            self.ui.report_error("run on all", error)
         if self.is_mounted:
             self._show()
 
@@ -142,7 +136,12 @@ class AllPage(FactsPage):
         snapshot, nodes = cluster.snapshot, cluster.nodes
         if location.scope:
             key = location.scope[-1]
-            await wait_for_tasks(cluster, key)
+            # The tasks locate the replicas. Without them, the command still runs in the containers that are known.
+            await wait_until(
+                cluster,
+                lambda: Kind.TASK in cluster.snapshot.listed or key.id in cluster.snapshot.tasks_of,
+                LIST_TIMEOUT,
+            )
             snapshot = cluster.snapshot
             targets = exec_targets(snapshot, key, can_connect=nodes is not None)
             reachable = () if isinstance(targets, str) else targets
@@ -194,21 +193,6 @@ class AllPage(FactsPage):
         if self.is_mounted:
             self._show()
         return result
-
-
-async def wait_for_tasks(cluster: Cluster, key: Key) -> None:
-    """Waits, with a timeout, until a service's tasks are loaded. They are needed to locate its replicas."""
-    updated = asyncio.Event()
-    unsubscribe = cluster.subscribe(lambda _: updated.set())
-    try:
-        async with asyncio.timeout(LIST_TIMEOUT):
-            while Kind.TASK not in cluster.snapshot.listed and key.id not in cluster.snapshot.tasks_of:
-                updated.clear()
-                await updated.wait()
-    except TimeoutError:
-        pass  # still run on the replicas whose containers are known
-    finally:
-        unsubscribe()
 
 
 def split_command(command: str) -> list[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from backends.api import Interest, Json
+from backends.api import Interest
 from backends.model import ContainerDetail, Key, Kind, LinkState
 from backends.state.load import history_key
 from backends.wire.decode import config_content, container_detail
@@ -33,30 +33,22 @@ class DescribePage(InspectPage):
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)
-        self._container: ContainerDetail | None = None
-        self._content: bytes | None = None
         self._command = CommandReader(self, self._show)
+        self._acts["copy-with-secrets"] = lambda: copy_command(self.ui, self.location.scope[-1], secrets=True)
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        if location.scope != self.location.scope:
-            self._container = self._content = None
         self._command.invalidate()
         super().open(location, ctx)
 
-    def act(self, name: str, arguments: Sequence[str]) -> bool:
-        if name != "copy-with-secrets":
-            return super().act(name, arguments)
-        copy_command(self.ui, self.location.scope[-1], secrets=True)
-        return True
+    def forget(self) -> None:
+        self._container: ContainerDetail | None = None
+        self._content: bytes | None = None
 
-    def inspects(self, key: Key) -> bool:
-        return key.kind in (Kind.CONTAINER, Kind.CONFIG)
-
-    def apply_response(self, document: Json) -> None:
-        if self.location.scope[-1].kind is Kind.CONFIG:
-            self._content = config_content(document)
-        else:
-            self._container = container_detail(document)
+    async def fetch(self, key: Key) -> None:
+        if key.kind is Kind.CONFIG:
+            self._content = config_content(await self.ui.cluster.inspect(key))
+        elif key.kind is Kind.CONTAINER:
+            self._container = container_detail(await self.ui.cluster.inspect(key))
 
     def text(self) -> str:
         return super().text() if self._content is None else self._content.decode("utf-8", "replace")

@@ -2,22 +2,18 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from backends.disk_usage import DiskUse, query_all
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.pages.list import ListPage
 from tui.tables.disk import disk_table
-
-if TYPE_CHECKING:
-    from backends.disk_usage import DiskUse
 
 
 class DiskPage(ListPage):
     """Disk usage list. It is not polled, because each request makes the engines measure every volume."""
 
     def __init__(self, location: Location) -> None:
-        super().__init__(location, disk_table(lambda: self._uses), "disk")
+        super().__init__(location, disk_table(lambda: self._uses))
         self._uses: tuple[DiskUse, ...] | None = None
         self._acts["disk-again"] = self._start_measuring
 
@@ -33,8 +29,6 @@ class DiskPage(ListPage):
         self.ui.start_task(self._measure(), "disk")
 
     async def _measure(self) -> None:
-        from backends.disk_usage import query_all
-
         self._uses = await query_all(self.ui.cluster)
         self.ui.hint("")
         if self.ctx is not None and self.is_mounted:

@@ -5,7 +5,6 @@ The object is inspected first, because the list API omits most settings.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable
 from dataclasses import replace
 from typing import TYPE_CHECKING
@@ -15,11 +14,12 @@ from backends.model import Container, Key, Network, Service, Snapshot, Volume
 from backends.state.wording import listing
 from tui.details.objects import get
 from tui.render import RenderContext
+from tui.screens.tasks import TaskSlot
 
 if TYPE_CHECKING:
     from textual.widget import Widget
 
-    from tui.screens.protocol import ScreenUi
+    from tui.screens.protocol import PageUi
 
 
 def _has_equivalent_command(snapshot: Snapshot, key: Key) -> bool:
@@ -42,9 +42,9 @@ class CommandReader:
         self._page, self._redraw = page, redraw
         self._cache_key: tuple[Key, object] | None = None
         self._commands: dict[Key, tuple[str, str]] = {}
-        self._task: asyncio.Task[None] | None = None
+        self._task = TaskSlot()
 
-    def supply(self, ui: ScreenUi, ctx: RenderContext, key: Key) -> RenderContext:
+    def supply(self, ui: PageUi, ctx: RenderContext, key: Key) -> RenderContext:
         """Returns ``ctx`` plus the docker command that would recreate the object ``key``.
 
         The command is built in the background, so it may be missing or outdated at first.
@@ -54,17 +54,16 @@ class CommandReader:
         target = get(ctx.snapshot, key)
         cache_key = (key, target.version if isinstance(target, Service) else target)
         if cache_key != self._cache_key:
-            self.invalidate()
-            self._cache_key, self._task = cache_key, ui.start_task(self._read(ui, key), "building the command")
+            self._cache_key = cache_key
+            self._task.replace(ui.start_task(self._read(ui, key), "building the command"))
         return replace(ctx, commands=self._commands)
 
     def invalidate(self) -> None:
         """Marks the cached docker command as outdated, and cancels any rebuild in progress."""
-        if self._task is not None:
-            self._task.cancel()
-        self._cache_key = self._task = None
+        self._task.cancel()
+        self._cache_key = None
 
-    async def _read(self, ui: ScreenUi, key: Key) -> None:
+    async def _read(self, ui: PageUi, key: Key) -> None:
         try:
             self._commands = {key: await _command(ui, key, secrets=False)}
         except BackendError as error:
@@ -73,12 +72,12 @@ class CommandReader:
             self._redraw()
 
 
-def copy_command(ui: ScreenUi, key: Key, *, secrets: bool) -> None:
+def copy_command(ui: PageUi, key: Key, *, secrets: bool) -> None:
     """Copies the command that recreates a service, container, network or volume."""
     ui.start_task(_copy(ui, key, secrets), "copying the command")
 
 
-async def _copy(ui: ScreenUi, key: Key, secrets: bool) -> None:
+async def _copy(ui: PageUi, key: Key, secrets: bool) -> None:
     if not _has_equivalent_command(ui.cluster.snapshot, key):
         ui.show_message(
             "Only services, volumes, standalone containers and user-defined networks have an equivalent command.",
@@ -89,7 +88,7 @@ async def _copy(ui: ScreenUi, key: Key, secrets: bool) -> None:
     ui.copy(command, f"the {'incomplete ' if note else ''}docker command{' with its secrets' if secrets else ''}")
 
 
-async def _command(ui: ScreenUi, key: Key, *, secrets: bool) -> tuple[str, str]:
+async def _command(ui: PageUi, key: Key, *, secrets: bool) -> tuple[str, str]:
     """Returns the Docker command that recreates an object, and a note listing any settings that the command omits."""
     from backends.change.equivalent import read_equivalent
     from backends.change.line import redacted_line, render

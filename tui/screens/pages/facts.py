@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
 
-from backends.api import Interest, Json
+from backends.api import Interest
 from backends.errors import BackendError
 from backends.model import Key, Kind
 from tui.bridge import Frame
@@ -15,8 +14,10 @@ from tui.frame.states import ScreenState
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.pages.text import TextPage
+from tui.screens.tasks import TaskSlot
 from tui.tables.interest import ALWAYS
-from tui.text.span import BLANK, Line, joined
+from tui.text.span import BLANK, Line, Span, joined
+from tui.text.symbols import sym
 from tui.widgets.lines import LinesView
 
 #: Shown in place of an object that no longer exists.
@@ -94,27 +95,32 @@ class FactsPage(TextPage):
 
 
 class InspectPage(FactsPage):
-    """Text page that fetches its object's inspect JSON when opened and whenever the object changes."""
+    """Text page that fetches more data about its object when opened and whenever the object changes."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)
-        self._inspect_task: asyncio.Task[None] | None = None
+        self._inspect_task = TaskSlot()
+        self._problem = ""
+        """Why the last fetch failed."""
+        self.forget()
 
-    def inspects(self, key: Key) -> bool:
-        """Returns whether the page must fetch the object's ``docker inspect`` data. By default it always does.
-
-        A subclass can return ``False`` if its page needs no ``docker inspect`` data.
-        """
-        return True
-
-    def apply_response(self, document: Json) -> None:
-        """Stores the result of the inspect request."""
+    def forget(self) -> None:
+        """Sets the fetched data to its initial value. Called whenever the page turns to another object."""
         raise NotImplementedError
 
-    def apply_error(self, error: BackendError) -> None:
-        """Handles a failed inspect request."""
+    async def fetch(self, key: Key) -> None:
+        """Fetches and stores the data. Raises ``BackendError``."""
+        raise NotImplementedError
+
+    @property
+    def waiting(self) -> Span:
+        """The text to show in place of data that is missing."""
+        return (self._problem, "err") if self._problem else (f"{sym('changing')} querying the engine", "chg")
 
     def open(self, location: Location, ctx: RenderContext) -> None:
+        if (location.scope, location.argument) != (self.location.scope, self.location.argument):
+            self._problem = ""
+            self.forget()
         super().open(location, ctx)
         self._start_inspect()
 
@@ -124,20 +130,17 @@ class InspectPage(FactsPage):
             self._start_inspect()
 
     def close(self) -> None:
-        if self._inspect_task is not None:
-            self._inspect_task.cancel()
-            self._inspect_task = None
+        self._inspect_task.cancel()
 
     def _start_inspect(self) -> None:
-        self.close()
         for key in self.location.scope[-1:]:
-            if self.inspects(key):
-                self._inspect_task = asyncio.create_task(self._read(key), name=f"inspect {key.id[:12]}")
+            self._inspect_task.replace(self.ui.start_task(self._read(key), "inspect"))
 
     async def _read(self, key: Key) -> None:
         try:
-            self.apply_response(await self.ui.cluster.inspect(key))
+            await self.fetch(key)
+            self._problem = ""
         except BackendError as error:
-            self.apply_error(error)
+            self._problem = f"{error} {error.hint}".strip()
         if self.is_mounted:
             self._show()

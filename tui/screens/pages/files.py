@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 import tempfile
 from collections.abc import Sequence
@@ -10,6 +9,7 @@ from dataclasses import replace
 from difflib import unified_diff
 from pathlib import Path
 from stat import S_IFDIR
+from typing import Protocol
 
 from backends.api import Interest
 from backends.errors import BackendError
@@ -23,11 +23,14 @@ from tui.actions.copy_line import CopyLine
 from tui.details.objects import short_name
 from tui.locations import Location
 from tui.render import RenderContext
+from tui.screens.change.protocol import ChangeUi
+from tui.screens.copies import Copies
 from tui.screens.overwrite import confirm_on
 from tui.screens.pages.list import ListPage
+from tui.screens.tasks import TaskSlot
 from tui.screens.yes_no import YesNo
 from tui.tables.files import entry_path, file_key, files_table
-from tui.terminal.editor import EditorError, edit_text
+from tui.terminal.editor import EditorError, Suspendable, edit_text
 from tui.text.fit import cut_line, wrap
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
@@ -39,19 +42,26 @@ _MAX_DIFF_LINES = 8
 _UP = Entry("..", S_IFDIR | 0o755)
 
 
+class FilesUi(ChangeUi, Suspendable, Protocol):
+    @property
+    def copies(self) -> Copies: ...
+
+
 class FilesPage(ListPage):
     """Page that lists a directory in a container.
 
     The directory is read when the page opens, and again whenever the user modifies files from this page.
     """
 
+    ui: FilesUi
+
     def __init__(self, location: Location) -> None:
-        super().__init__(location, files_table(self._entries, self._content_of, self._below), "files")
+        super().__init__(location, files_table(self._entries, self._content_of, self._below))
         self._folder: Folder | None = None
         self._problem = ""
         self._content: tuple[str, FileContent | str] | None = None
-        self._list_task: asyncio.Task[None] | None = None
-        self._preview_task: asyncio.Task[None] | None = None
+        self._list_task = TaskSlot()
+        self._preview_task = TaskSlot()
         self._acts |= {
             "files-open": self._open_row,
             "files-up": lambda: self._go(".."),
@@ -126,9 +136,7 @@ class FilesPage(ListPage):
     # Reading
 
     def _read(self, location: Location, cursor: Key | None = None) -> None:
-        if self._list_task is not None:
-            self._list_task.cancel()
-        self._list_task = self.ui.start_task(self._list(location, cursor), "files")
+        self._list_task.replace(self.ui.start_task(self._list(location, cursor), "files"))
 
     async def _list(self, location: Location, cursor: Key | None) -> None:
         try:
@@ -165,9 +173,7 @@ class FilesPage(ListPage):
         enough = isinstance(cached, FileContent) and (cached.is_complete or len(cached.data) >= max_bytes)
         if entry is None or not entry.is_file or enough:
             return
-        if self._preview_task is not None:
-            self._preview_task.cancel()
-        self._preview_task = self.ui.start_task(self._read_preview(entry, max_bytes), "file")
+        self._preview_task.replace(self.ui.start_task(self._read_preview(entry, max_bytes), "file"))
 
     async def _read_preview(self, entry: Entry, max_bytes: int) -> None:
         content: FileContent | str
@@ -259,33 +265,33 @@ class FilesPage(ListPage):
             self.ui.hint("cannot edit a directory")
 
     async def _edit_file(self, path: str) -> None:
-        screen = self.ui
+        ui = self.ui
         container = await self._container(self.location)
         try:
-            old = await read_for_editing(screen.cluster, container, path)
+            old = await read_for_editing(ui.cluster, container, path)
         except BackendError as error:
-            screen.show_message(f"{error} {error.hint}".strip(), bad=True)
+            ui.show_message(f"{error} {error.hint}".strip(), bad=True)
             return
         if not old.is_text or not old.is_complete:
             why = "is not a text file" if old.is_complete else "is too large to edit"
-            screen.show_message(f"{path} {why}; press 'o' to copy it to this machine.", bad=True)
+            ui.show_message(f"{path} {why}; press 'o' to copy it to this machine.", bad=True)
             return
         try:
-            text = await edit_text(screen, old.data, Path(path).name)
+            text = await edit_text(ui, old.data, Path(path).name)
         except EditorError as error:
-            screen.show_message(f"{path}: {error}", bad=True)
+            ui.show_message(f"{path}: {error}", bad=True)
             return
         if text == old.data:
-            screen.hint("nothing was changed")
+            ui.hint("nothing was changed")
             return
         try:
             warning = await self._write(container, old, text)
         except Declined:
-            screen.show_message(f"{path} was not saved. Your text is in {_save_to_temp(path, text)}.", bad=True)
+            ui.show_message(f"{path} was not saved. Your text is in {_save_to_temp(path, text)}.", bad=True)
         except (BackendError, OSError) as error:
-            screen.show_message(f"{path} was not saved: {error} Your text is in {_save_to_temp(path, text)}.", bad=True)
+            ui.show_message(f"{path} was not saved: {error} Your text is in {_save_to_temp(path, text)}.", bad=True)
         else:
-            screen.show_message(
+            ui.show_message(
                 f"{path} written, owner and mode preserved" + (f". {warning}" if warning else ""), bad=bool(warning)
             )
         self._reload()
@@ -295,21 +301,21 @@ class FilesPage(ListPage):
 
         Returns a warning about how the file was saved; usually empty. Raises ``Declined`` if the user cancels.
         """
-        screen = self.ui
-        changer = screen.change_flow.changer
+        ui = self.ui
+        changer = ui.change_flow.changer
         command = copy_line(changer, container, "-", old.path)
-        confirm = confirm_on(screen, short_name(screen.cluster.snapshot, container.key))
+        confirm = confirm_on(ui, short_name(ui.cluster.snapshot, container.key))
         while True:
             try:
                 return await journaled(
-                    changer, container, command, write_content(screen.cluster, container, old, text, confirm)
+                    changer, container, command, write_content(ui.cluster, container, old, text, confirm)
                 )
             except FileChanged as changed:
                 rows = (
                     f"Someone else changed {old.path} while you were editing:",
                     *_difference(old.data, changed.current.data),
                 )
-                if not await YesNo.ask(screen, "Overwrite their changes?", rows, "overwrite"):
+                if not await YesNo.ask(ui, "Overwrite their changes?", rows, "overwrite"):
                     raise Declined("Their changes were kept.") from None
                 old = changed.current
 

@@ -3,20 +3,29 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Protocol
 
 from backends.model import Key
 from tui.actions.keys.footer import only_kind
 from tui.actions.keys.help import help_page
-from tui.actions.spec import ActionContext
+from tui.actions.spec import ActionContext, Ui
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.pages.facts import FactsPage
+from tui.screens.protocol import PageUi
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line
 
 
+class HelpUi(PageUi, Ui, Protocol):
+    """Help asks each action whether it is available, so it needs all that actions see."""
+
+
 class HelpPage(FactsPage):
     """Shows the key bindings of the view from which help was opened (``location.argument``)."""
+
+    ui: HelpUi
+    searches = False
 
     @property
     def targets(self) -> tuple[Key, ...]:
@@ -28,20 +37,16 @@ class HelpPage(FactsPage):
     def title_counts(self, ctx: RenderContext) -> Line:
         return (("/ search   ", "muted"), (f"keymap {self.ui.keymap.preset}", ""))
 
-    @property
-    def searches(self) -> bool:
-        return False
-
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
         """Shows only the key bindings that match ``text``, with their full descriptions."""
         super().set_filter(text, edit)
         self._show(keep=False)
 
     def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
-        screen, location = self.ui, self.location
+        ui, location = self.ui, self.location
         cursor = location.cursor
         origin = Location(location.argument or "overview", location.scope, cursor=cursor)
         targets = (cursor,) if cursor is not None else ()
-        context = ActionContext(ui=screen, snapshot=ctx.snapshot, location=origin, targets=targets)
+        context = ActionContext(ui=ui, snapshot=ctx.snapshot, location=origin, targets=targets)
         kind = cursor.kind if cursor is not None else only_kind(origin.view, ctx.snapshot)
-        return help_page(screen.keymap, context, width, kind=kind, search=location.filter, ascii=ctx.ascii)
+        return help_page(ui.keymap, context, width, kind=kind, search=location.filter, ascii=ctx.ascii)

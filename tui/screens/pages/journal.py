@@ -6,23 +6,26 @@ The user can copy, repeat or undo each command.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from backends import folders
 from backends.change.cli.secrets import has_no_redactions
 from backends.change.request import Request
-from backends.change.run.journal import cluster_ids
+from backends.change.run.journal import Journal, JournalEntry, cluster_ids
 from backends.model import Key, Snapshot
 from tui.actions.changing import request_of
 from tui.actions.copy_line import cp_arguments
+from tui.frame.session import SessionFactory
 from tui.locations import Location
 from tui.render import RenderContext
+from tui.screens.change.protocol import ChangeUi
 from tui.screens.pages.list import ListPage
 from tui.screens.yes_no import YesNo
 from tui.tables.journal import journal_table
 
-if TYPE_CHECKING:
-    from backends.change.run.journal import Journal, JournalEntry
+
+class JournalUi(ChangeUi, Protocol):
+    settings: SessionFactory
 
 
 class JournalPage(ListPage):
@@ -31,11 +34,13 @@ class JournalPage(ListPage):
     Reloads when the journal file changes, since other dnet-tui processes write to it too.
     """
 
+    ui: JournalUi
+
     def __init__(self, location: Location) -> None:
-        super().__init__(location, journal_table(self._all, "memory"), "journal")
+        super().__init__(location, journal_table(self._all, "memory"))
         self._stamp: Any = None
         self._entries: Sequence[JournalEntry] = ()
-        self._acts |= {"journal-again": self._repeat, "journal-undo": self._undo}
+        self._acts |= {"activate": self._repeat, "journal-again": self._repeat, "journal-undo": self._undo}
 
     @property
     def _journal(self) -> Journal:
@@ -50,17 +55,13 @@ class JournalPage(ListPage):
         self.spec = journal_table(self._all, where)
         self._read()
         super().open(location, ctx)
-        self.table.update(ctx)
-        self.show_all()
+        self.reload_rows()
 
     def tick(self, now: float) -> bool:
-        """Reloads the log of changes and redraws if it has new entries. Returns whether anything was redrawn."""
         moved = super().tick(now)
         if self.ctx is None or not self._read():
             return moved
-        self.table.update(self.ctx)
-        self.show_detail()
-        self.show_rules()
+        self.reload_rows()
         return True
 
     def _read(self) -> bool:
@@ -80,9 +81,6 @@ class JournalPage(ListPage):
         self._stamp, self._entries = stamp, entries
         return changed
 
-    def _activate(self) -> None:
-        self._repeat()
-
     def _repeat(self) -> None:
         """Previews the docker command of the selected history entry, so that the user can run it again.
 
@@ -91,17 +89,17 @@ class JournalPage(ListPage):
         entry: JournalEntry | None = self.one_row()
         if entry is None:
             return
-        line, screen = entry.line, self.ui
+        line, ui = entry.line, self.ui
         if copied := cp_arguments(line):
-            screen.edit_command(f"cp {copied}")
+            ui.edit_command(f"cp {copied}")
             return
         if has_no_redactions(line):
             self._run_if_same_cluster(entry, line, "repeat it", lambda: self._plan(entry, line, entry.keys))
             return
 
         def edit() -> None:
-            screen.edit_command(line)
-            screen.hint("secrets are not stored: replace *** with their values")
+            ui.edit_command(line)
+            ui.hint("secrets are not stored: replace *** with their values")
 
         self._run_if_same_cluster(entry, line, "repeat it", edit)
 
@@ -123,8 +121,8 @@ class JournalPage(ListPage):
 
         If ``entry`` does not name its cluster, asks the user first.
         """
-        screen = self.ui
-        snapshot, context = screen.cluster.snapshot, screen.change_flow.changer.context
+        ui = self.ui
+        snapshot, context = ui.cluster.snapshot, ui.change_flow.changer.context
         same_cluster = entry.belongs_to(snapshot)
         if same_cluster:
             go()
@@ -136,34 +134,34 @@ class JournalPage(ListPage):
             )
 
             async def ask() -> None:
-                if await YesNo.ask(screen, f"{what.capitalize()} here?", messages, "show plan"):
+                if await YesNo.ask(ui, f"{what.capitalize()} here?", messages, "show plan"):
                     go()
 
-            screen.start_task(ask(), "journal")
+            ui.start_task(ask(), "journal")
         elif entry.context == context:
-            screen.show_message(
+            ui.show_message(
                 f"Context {context} pointed to another swarm when this change was made: "
                 f"connect to that swarm to {what}.",
                 bad=True,
             )
-        elif entry.context in [one.name for one in screen.settings.contexts()]:
-            screen.show_message(
+        elif entry.context in [one.name for one in ui.settings.contexts()]:
+            ui.show_message(
                 f"This change was made in another swarm: switch with :context {entry.context} to {what}.", bad=True
             )
         else:
-            screen.show_message(f"This change was made in {entry.context}: connect there to {what}.", bad=True)
+            ui.show_message(f"This change was made in {entry.context}: connect there to {what}.", bad=True)
 
     def _plan(self, entry: JournalEntry, line: str, targets: Sequence[Key]) -> None:
         """Asks the user to confirm the docker command ``line``, which repeats or undoes a logged change.
 
         The command runs on the same node as that change did.
         """
-        screen = self.ui
-        request = request_of(line, screen.cluster.engine.api_version)
-        if entry.node not in ("", screen.cluster.snapshot.node_id) and isinstance(request, Request):
-            screen.change_flow.request(request, targets, node=entry.node)
+        ui = self.ui
+        request = request_of(line, ui.cluster.engine.api_version)
+        if entry.node not in ("", ui.cluster.snapshot.node_id) and isinstance(request, Request):
+            ui.change_flow.request(request, targets, node=entry.node)
         else:
-            screen.change(line, targets=targets, typed=line)
+            ui.change(line, targets=targets, typed=line)
 
 
 def _describe_cluster(snapshot: Snapshot) -> str:

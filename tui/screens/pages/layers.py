@@ -7,15 +7,12 @@ from typing import Any
 
 from backends.change.spec import as_object
 from backends.change.steps import segment
-from backends.errors import BackendError
 from backends.model import Key
 from tui.details.sheet import Sheet
-from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.pages.facts import GONE, InspectPage
 from tui.text.ago import ago, plural, size
 from tui.text.span import Line
-from tui.text.symbols import sym
 
 
 class LayersPage(InspectPage):
@@ -23,22 +20,15 @@ class LayersPage(InspectPage):
 
     TITLE = "layers"
 
-    def __init__(self, location: Location) -> None:
-        super().__init__(location)
+    def forget(self) -> None:
         self._layers: Sequence[Any] | None = None
-        self._problem = ""
 
-    async def _read(self, key: Key) -> None:
+    async def fetch(self, key: Key) -> None:
         image = self.ui.cluster.snapshot.images.get(key.id)
         if image is not None:
-            try:
-                engine = await self.ui.cluster.engine_at(image.node_id)
-                history = await engine.call("GET", f"/images/{segment(image.image_id)}/history")
-                self._layers, self._problem = history if isinstance(history, list) else (), ""
-            except BackendError as error:
-                self._problem = f"{error} {error.hint}".strip()
-        if self.is_mounted:
-            self._show()
+            engine = await self.ui.cluster.engine_at(image.node_id)
+            history = await engine.call("GET", f"/images/{segment(image.image_id)}/history")
+            self._layers = history if isinstance(history, list) else ()
 
     def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
         image = ctx.snapshot.images.get(self.location.scope[-1].id)
@@ -46,7 +36,7 @@ class LayersPage(InspectPage):
             return GONE
         sheet = Sheet(ctx, width, full=True)
         if self._layers is None:
-            sheet.text((self._problem, "err") if self._problem else (f"{sym('changing')} querying the engine", "chg"))
+            sheet.text(self.waiting)
             return sheet.lines
         layers = [as_object(layer) for layer in self._layers]
         filled = [layer for layer in layers if layer.get("Size")]

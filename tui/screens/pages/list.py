@@ -37,16 +37,20 @@ from tui.widgets.table import ResourceTable
 #: Seconds before the detail follows the cursor, so that a held arrow key does not render every row it passes.
 FOLLOW_DELAY = 0.03
 #: Lists without an events strip: the events list itself, and lists that events do not concern.
-_WITHOUT_EVENTS = frozenset({"capture", "events", "drivers", "files", "forwards", "journal"})
+_WITHOUT_EVENTS = frozenset({"capture", "doctor", "events", "drivers", "files", "forwards", "journal", "names"})
 
 
 class ListPage(Page):
     """Page that shows a table. A single instance is reused for all list views."""
 
-    def __init__(self, location: Location, spec: TableSpec[Any], page_id: str = "list") -> None:
-        super().__init__(page_id)
-        self.location = location
-        self.spec = spec
+    filterable = True
+
+    def __init__(
+        self, location: Location, spec: TableSpec[Any], table_of: Callable[[Location], TableSpec[Any]] | None = None
+    ) -> None:
+        """``table_of`` is given to the shared instance. A subclass shows only its own table, ``spec``."""
+        super().__init__(location, "list" if table_of else "")
+        self.spec, self._table_of = spec, table_of
         self.table = ResourceTable(spec, location, id="list")
         self.detail = LinesView(id="detail")
         self.strip = EventStrip(id="events")
@@ -67,7 +71,7 @@ class ListPage(Page):
         self._command = CommandReader(self, self.show_detail)
         self._following = False
         self._unread: frozenset[str] = frozenset()
-        self._acts: dict[str, Callable[[], object]] = {
+        self._acts |= {
             "mark": self.table.mark,
             "mark-range": self.table.mark_range,
             "clear-marks": self.table.clear_marks,
@@ -100,7 +104,6 @@ class ListPage(Page):
         return self.spec.detail is not None and bool(shape.detail_width or shape.detail_height or shape.only_detail)
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        """Returns the pane positions for a page of the given size."""
         events = self.pane_layout.events if self.has_events else 0
         areas = list_areas(width, height, self.pane_layout, events, self.spec.detail is not None)
         if "line" in areas:
@@ -172,18 +175,16 @@ class ListPage(Page):
     # The detail
 
     def _detail_keys(self) -> Line:
-        screen = self.ui
-        key = screen.keymap.key
+        key = self.ui.keymap.key
         describe = [(key("describe"), "describe")] if self.targets else []
         if self.pane_layout.detail_width:
             return hints.keys(*describe, *([(key("yaml"), "yaml")] if describe else []))
-        size = {"normal": "expand", "bigger": "hide", "off": "show"}[screen.detail_size]
+        size = {"normal": "expand", "bigger": "hide", "off": "show"}[self.ui.detail_size]
         if self.pane_layout.only_detail:
             size = "list"
         return hints.keys((key("pane.detail"), size), *describe)
 
     def show_detail(self) -> None:
-        """Draws the detail of the row under the cursor."""
         ctx, row = self.ctx, self.table.cursor_row
         if row is None:
             # Otherwise the detail of a removed row would reappear when the screen grows.
@@ -222,12 +223,11 @@ class ListPage(Page):
         ctx = self.ctx
         if ctx is None or not self.has_events:
             return
-        screen = self.ui
         rows = self.strip.size.height or self.pane_layout.events
         width = max(10, self.strip.text_width)
-        latest = newest(screen.cluster.events, rows)
+        latest = newest(self.ui.cluster.events, rows)
         self.strip.show([event_line(event, ctx, width) for event in latest], stale=self.disconnected)
-        key = screen.keymap.key("view.events")
+        key = self.ui.keymap.key("view.events")
         right = hints.keys((key and f"{key}:", "all events"))
         if self.disconnected:
             right = titles.stream_ended(ctx)
@@ -236,6 +236,12 @@ class ListPage(Page):
             live = f"live, {note.removeprefix('on ')}" if note else "live"
             right = ((live, "muted"), ("   ", "line"), *right)
         self.events_rule.show(titles.events(rows), right, active=False)
+
+    def reload_rows(self) -> None:
+        """Rebuilds a table whose rows do not come from the snapshot, after they have changed."""
+        if self.ctx is not None:
+            self.table.update(self.ctx)
+            self.show_all()
 
     def show_all(self) -> None:
         self.show_state()
@@ -319,13 +325,12 @@ class ListPage(Page):
 
     def table_for(self, location: Location) -> TableSpec[Any]:
         """Returns the definition of the table to show at ``location``, such as the table of services."""
-        return self.ui.table_of(location) if self.page_id == "list" else self.spec
+        return self._table_of(location) if self._table_of else self.spec
 
     # Queried by the screen
 
     @property
     def on_detail(self) -> bool:
-        """Whether the detail pane has the focus."""
         return self.screen.focused is self.detail
 
     @property
@@ -390,10 +395,6 @@ class ListPage(Page):
         at = next((index for index, key in enumerate(keys) if key == cursor), 0)
         return keys[max(0, at - height) : at + height]
 
-    @property
-    def filterable(self) -> bool:
-        return True
-
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
         self.location = replace(self.location, filter=text)
         self.edit = edit
@@ -427,10 +428,8 @@ class ListPage(Page):
             self.table.move(MOVES[name])
         elif name == "save":
             self._save(arguments)
-        elif name in self._acts:
-            self._acts[name]()
         else:
-            return False
+            return super().act(name, arguments)
         return True
 
     def _wide(self, on: bool) -> None:
@@ -492,11 +491,6 @@ class ListPage(Page):
             self.show_rules()
         self.ui.cursor_moved()
 
-    def on_resource_table_row_selected(self, message: ResourceTable.RowSelected) -> None:
-        """Handles a double click on a row as if Enter had been pressed."""
-        message.stop()
-        self.ui.press("enter")
-
     def on_resource_table_sorted(self, message: ResourceTable.Sorted) -> None:
         message.stop()
         self.location = replace(self.location, sort=message.column, reverse=message.reverse)
@@ -525,7 +519,6 @@ class ListPage(Page):
         self.show_events()
 
     def on_event_strip_clicked(self, message: EventStrip.Clicked) -> None:
-        """Opens the events page."""
         message.stop()
         self.ui.go(Location("events"))
 

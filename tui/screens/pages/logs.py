@@ -80,7 +80,6 @@ class LogsPage(TextPage):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Shows the logs of the services or containers in ``location``."""
         previous = self.location
         changed = (location.scope, location.others, location.since) != (
             previous.scope,
@@ -311,7 +310,7 @@ class LogsPage(TextPage):
     def _choose_sources(self) -> None:
         from tui.screens.log_sources import LogSourcesDialog
 
-        self.ui.dialog.open(LogSourcesDialog(self.ui, self))
+        self.ui.open_dialog(LogSourcesDialog(self.ui, self))
 
     def text(self) -> str:
         return "".join(format_for_file(line, self.view.look) + "\n" for line in self.buffer.lines())

@@ -31,7 +31,7 @@ class OverviewPage(ListPage):
     """Page with the problems found in the swarm, and a summary of the whole swarm below them."""
 
     def __init__(self, location: Location) -> None:
-        super().__init__(location, FINDINGS, "overview")
+        super().__init__(location, FINDINGS)
         self.body = LinesView(id="body", margin=0)
         self._rows = 1
         self._summary_rows = 0

@@ -15,7 +15,6 @@ from backends.redaction import redacted_text
 from backends.state.wording import plural
 from tui.details.load import load_block, percent
 from tui.details.sheet import Sheet
-from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.pages.facts import GONE, InspectPage
 from tui.text.ago import size
@@ -39,45 +38,28 @@ class ContainerProcessesPage(InspectPage):
 
     TITLE = "inside"
     NEEDS = frozenset({Kind.CONTAINER})
+    _last_poll = 0.0
 
-    def __init__(self, location: Location) -> None:
-        super().__init__(location)
+    def forget(self) -> None:
         self._processes: dict[str, Any] = {}
         self._files: Sequence[Any] | None = None
-        self._problem = ""
-        self._last_poll = 0.0
-
-    def open(self, location: Location, ctx: RenderContext) -> None:
-        if location.scope != self.location.scope:
-            self._processes, self._files, self._problem = {}, None, ""
-        super().open(location, ctx)
 
     @property
     def interest(self) -> Interest:
         return replace(super().interest, load=True, processes=self.location.scope[-1].id)
 
     def tick(self, now: float) -> bool:
-        if now - self._last_poll >= _POLL_INTERVAL and (self._inspect_task is None or self._inspect_task.done()):
+        if now - self._last_poll >= _POLL_INTERVAL and not self._inspect_task.running:
             self._start_inspect()
         return super().tick(now)
 
-    async def _read(self, key: Key) -> None:
+    async def fetch(self, key: Key) -> None:
         self._last_poll = self.ui.session.clock()
         container = self.ui.cluster.snapshot.containers.get(key.id)
         if container is not None:
-            try:
-                engine = await self.ui.cluster.engine_at(container.node_id)
-                path = f"/containers/{key.id}"
-                top, files = await asyncio.gather(self._top(container, path), engine.call("GET", f"{path}/changes"))
-                self._processes, self._files, self._problem = (
-                    as_object(top),
-                    files if isinstance(files, list) else (),
-                    "",
-                )
-            except BackendError as error:
-                self._problem = f"{error} {error.hint}".strip()
-        if self.is_mounted:
-            self._show()
+            engine, path = await self.ui.cluster.engine_at(container.node_id), f"/containers/{key.id}"
+            top, files = await asyncio.gather(self._top(container, path), engine.call("GET", f"{path}/changes"))
+            self._processes, self._files = as_object(top), files if isinstance(files, list) else ()
 
     async def _top(self, container: Container, path: str) -> Json:
         if container.state != "running" or self.ui.cluster.processes(container.id):
@@ -98,7 +80,7 @@ class ContainerProcessesPage(InspectPage):
         if self._problem:
             sheet.verbatim(self._problem, "err")
         elif self._files is None:
-            sheet.text((f"{sym('changing')} querying the engine", "chg"))
+            sheet.text(self.waiting)
         titles, processes = self._processes.get("Titles") or (), self._processes.get("Processes") or ()
         live = self.ui.cluster.processes(container.id) if container.state == "running" else ()
         if live:

@@ -8,6 +8,7 @@ from textual.app import ComposeResult
 from textual.geometry import Region
 
 from backends.api import Interest
+from backends.errors import BackendError
 from backends.model import Key, Snapshot
 from backends.rollouts.recent import rollback_start
 from backends.rollouts.rollout import ReplicaStep, Rollout, rollout
@@ -20,7 +21,6 @@ from tui.frame.layout import list_areas
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.pages.list import ListPage
-from tui.screens.pages.rollout_diff import RolloutDiffLoader
 from tui.screens.panes import regions_of
 from tui.tables.rollout import AttemptRow, rollout_table
 from tui.text import hints
@@ -43,8 +43,7 @@ class RolloutPage(ListPage):
     """Page for a service's rolling update: a summary, the list of replicas, then a timeline."""
 
     def __init__(self, location: Location) -> None:
-        self.spec_diff = RolloutDiffLoader(lambda: self.ui.cluster)
-        super().__init__(location, rollout_table(self._run_of), "rollout")
+        super().__init__(location, rollout_table(self._run_of))
         self.head = LinesView(id="head", margin=2)
         self.list_rule = TitleRule(id="list-rule")
         self.time_rule = TitleRule(id="time-rule")
@@ -52,6 +51,8 @@ class RolloutPage(ListPage):
         self._run: Rollout | None = None
         self._cache_key: tuple[Snapshot | None, int, str] = (None, 0, "")
         """The inputs from which the cached rollout was computed."""
+        self._changed_settings: dict[tuple[str, float], tuple[str, ...]] = {}
+        """The settings that each update changed, by service ID and start time."""
         self._cursor_placed = False
         self._replica: tuple[int, str] | None = None
         """The replica under the cursor, identified by its slot or, for a global service, by its node."""
@@ -197,15 +198,10 @@ class RolloutPage(ListPage):
         run = self.run
         return () if run is None else (run.phase, *(replica.step for replica in run.replicas))
 
-    def close(self) -> None:
-        self.spec_diff.stop()
-        super().close()
-
     # Queried by the screen
 
     @property
     def interest(self) -> Interest:
-        """The data to keep up to date while this page is open, including the service's tasks."""
         base = super().interest
         key = self._key
         return replace(base, services=frozenset({key.id})) if key is not None else base
@@ -217,7 +213,6 @@ class RolloutPage(ListPage):
         self._show_summary_and_timeline()
 
     def show_rules(self) -> None:
-        """Draws the page's title bar with key hints, and the replica list's title bar with the replica count."""
         super().show_rules()
         ctx = self.ctx
         if ctx is None:
@@ -254,12 +249,8 @@ class RolloutPage(ListPage):
             self.time.show(())
             return
         self._place_cursor()
-        changed_settings = self.spec_diff.changed_settings(run, self._on_diff_loaded)
-        lines = (
-            compact_lines(run, ctx, width, changed_settings)
-            if self._small
-            else head_lines(run, ctx, width, changed_settings)
-        )
+        changed_settings = self._settings_changed_by(run)
+        lines = (compact_lines if self._small else head_lines)(run, ctx, width, changed_settings)
         self.head.show(lines, stale=self.stale)
         self._stay_on_replica()
         height = self.time.size.height
@@ -289,8 +280,30 @@ class RolloutPage(ListPage):
         super().on_resource_table_row_highlighted(message)
         self._show_summary_and_timeline()
 
-    def _on_diff_loaded(self) -> None:
-        """Redraws the page once it is known which service settings the rollout changed."""
-        if self.is_mounted:
-            super().show_detail()
-            self._show_summary_and_timeline()
+    def _settings_changed_by(self, run: Rollout) -> tuple[str, ...]:
+        """Returns the names of the service settings that an update changed, excluding the image.
+
+        Empty until they are loaded, which the first call starts, or if the swarm no longer has the previous spec.
+        """
+        if run.service.update is None or not run.service.previous_image:
+            return ()
+        update = (run.service.id, run.started or 0.0)
+        if update not in self._changed_settings:
+            self._changed_settings[update] = ()
+            self.ui.start_task(self._compare_specs(run.service.key, update), "rollout")
+        return self._changed_settings[update]
+
+    async def _compare_specs(self, key: Key, update: tuple[str, float]) -> None:
+        from backends.change.service.changes import IMAGE, PLATFORMS, changes
+
+        try:
+            document = await self.ui.cluster.inspect(key)
+        except BackendError:
+            return  # the image change is still shown
+        before, after = map(document.get, ("PreviousSpec", "Spec")) if isinstance(document, dict) else (None, None)
+        if isinstance(before, dict) and isinstance(after, dict):
+            named = (one.label() for one in changes(before, after) if one.path[:3] not in (IMAGE, PLATFORMS))
+            self._changed_settings[update] = tuple(dict.fromkeys(named))
+            if self.is_mounted and self.display:
+                self.show_detail()
+                self._show_summary_and_timeline()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
@@ -12,7 +11,7 @@ from textual.geometry import Region
 from backends.access.status import NodeAccessStatus
 from backends.access.target import NodeMapping
 from backends.api import Interest
-from backends.errors import BackendError
+from backends.cluster_api import Nodes
 from backends.folders import abbreviate as short_path
 from backends.model import Key, Kind, Node
 from tui.bridge import Frame
@@ -28,6 +27,7 @@ from tui.frame.layout import Layout
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.own_keys import OwnKeysPage
+from tui.screens.tasks import TaskSlot
 from tui.tables.interest import ALWAYS
 from tui.text import hints
 from tui.text.span import Line, line
@@ -47,8 +47,7 @@ class SshSettingsPage(OwnKeysPage):
     """Form for the SSH settings of the selected node. Unsaved edits are kept until dnet-tui exits."""
 
     def __init__(self, location: Location) -> None:
-        super().__init__("reach")
-        self.location = location
+        super().__init__(location)
         self.rule = TitleRule(id="report-rule")
         self.report = LinesView(id="report")
         self.line = VLine(id="reach-line")
@@ -60,7 +59,7 @@ class SshSettingsPage(OwnKeysPage):
         self._forms: dict[str, Form] = {}
         """The form of each node that has been shown, by node ID."""
         self._on_form = True
-        self._testing: asyncio.Task[None] | None = None
+        self._testing = TaskSlot()
         self._tested: NodeAccessStatus | None = None
 
     def compose(self) -> ComposeResult:
@@ -100,7 +99,6 @@ class SshSettingsPage(OwnKeysPage):
 
     @property
     def access_status(self) -> NodeAccessStatus | None:
-        """The node's current SSH state."""
         node = self.node
         return self._ctx.access_status.get(node.id) if node is not None and self._ctx is not None else None
 
@@ -135,28 +133,21 @@ class SshSettingsPage(OwnKeysPage):
         return not errors
 
     def _start_test(self) -> None:
-        node = self.node
-        if node is None or self.ui.cluster.nodes is None or not self._is_valid():
+        node, nodes = self.node, self.ui.cluster.nodes
+        if node is None or nodes is None or not self._is_valid():
             return
-        self.close()
         self.ui.prompts.expect_login(node.id)
         self._tested = None
         candidate = NodeMapping(**ssh.entry(self.form.view))
-        self._testing = asyncio.create_task(self._test(node, candidate), name="test a mapping")
-        self._testing.add_done_callback(lambda task: None if task.cancelled() else task.exception())
+        self._testing.replace(self.ui.start_task(self._test(nodes, node, candidate), "test"))
 
-    async def _test(self, node: Node, candidate: NodeMapping) -> None:
-        nodes = self.ui.cluster.nodes
+    async def _test(self, nodes: Nodes, node: Node, candidate: NodeMapping) -> None:
         try:
-            if nodes is not None:
-                self._tested = await nodes.test(node.id, candidate)
-        except BackendError as error:
-            self.ui.report_error("test", error)
+            self._tested = await nodes.test(node.id, candidate)
         finally:
-            self._testing = None
             self.ui.prompts.done(node.id)
-        if self.is_mounted:
-            self._show()
+            if self.is_mounted:
+                self._show()
 
     def _apply_suggestion(self) -> None:
         tested = (self._tested or self.access_status) if self.node is not None else None
@@ -166,29 +157,29 @@ class SshSettingsPage(OwnKeysPage):
             self.ui.hint("no suggestion")
 
     def _save(self) -> None:
-        node, screen, store = self.node, self.ui, self.ui.session.mappings
+        node, ui, store = self.node, self.ui, self.ui.session.mappings
         if node is None or store is None:
-            screen.show_message("This session has no configuration file to save to.", bad=True)
+            ui.show_message("This session has no configuration file to save to.", bad=True)
             return
         if not self._is_valid():
             return
         if not self.form.touched:
-            screen.hint("no changes")
+            ui.hint("no changes")
             return
         name, values = ssh.entry_name(self.form.view), ssh.entry(self.form.view)
         try:
             mappings = store.save(name, NodeMapping(**values), values)
         except ConfigWriteError as error:
-            screen.show_message(str(error), bad=True)
+            ui.show_message(str(error), bad=True)
             return
         self._load(node, keep_edits=False)
-        if screen.cluster.nodes is not None:
-            screen.cluster.nodes.map(mappings)
-            screen.call("node-try", node.id)
+        if ui.cluster.nodes is not None:
+            ui.cluster.nodes.map(mappings)
+            ui.call("node-try", node.id)
         status = self.access_status
         live = status is not None and status.problem is None and bool(status.access_method)
         later = "; applies to the next connection" if live else ""
-        screen.show_message(f"saved {name} to {short_path(str(store.path))}{later}")
+        ui.show_message(f"saved {name} to {short_path(str(store.path))}{later}")
 
     # Called by the screen
 
@@ -218,9 +209,7 @@ class SshSettingsPage(OwnKeysPage):
         self.call_after_refresh(self._show)
 
     def close(self) -> None:
-        if self._testing is not None:
-            self._testing.cancel()
-            self._testing = None
+        self._testing.cancel()
 
     # Queried by the screen
 
@@ -248,14 +237,12 @@ class SshSettingsPage(OwnKeysPage):
         return line(" ", hints.keys(*pairs, (key("help"), "help"), (key("back"), "back")))
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
-        if super().act(name, arguments):
-            return True
         if name in MOVES:
             self.report.move(MOVES[name])
         elif name in ("next-pane", "previous-pane"):
             self._focus(on_form=not self._on_form)
         else:
-            return False
+            return super().act(name, arguments)
         return True
 
     # Keys
@@ -320,7 +307,7 @@ class SshSettingsPage(OwnKeysPage):
             self.fields.show(())
             self.form_rule.show((("SSH settings", ""),), (), active=False)
             return
-        trying = f"testing {node.name} with this draft" if self._testing is not None else ""
+        trying = f"testing {node.name} with this draft" if self._testing.running else ""
         self.report.show(login_rows(node, self.access_status, self._tested, trying, ctx, self.report.text_width))
         self._load(node)
         form, store, target = self.form, self.ui.session.mappings, target_of(self.access_status)

@@ -6,6 +6,7 @@ from textual import events
 from textual.app import ComposeResult
 
 from tui.frame.states import FullPageError
+from tui.locations import Location
 from tui.screens.page import Page
 from tui.text.hints import keys
 from tui.text.span import Line, line
@@ -19,7 +20,7 @@ class StatePage(Page):
     """Page that shows why the Docker engine cannot be used, with numbered suggestions for fixing it."""
 
     def __init__(self) -> None:
-        super().__init__("state")
+        super().__init__(Location("state"))
         self.rule = TitleRule(id="state-rule")
         self.view = LinesView(id="state-text")
         self._shown: FullPageError | None = None
@@ -28,8 +29,8 @@ class StatePage(Page):
         yield self.rule
         yield self.view
 
-    def show_state(self, screen: FullPageError) -> None:
-        self._shown = screen
+    def show_state(self, error: FullPageError) -> None:
+        self._shown = error
         if self.ready:
             self._show()
 
@@ -49,23 +50,23 @@ class StatePage(Page):
 
         There are keys to scroll, copy a suggested command, switch to a simulated swarm, retry the connection and quit.
         """
-        screen, key = self.ui, event.key
+        ui, key = self.ui, event.key
         copies = self._shown.copies if self._shown else ()
         if key in _MOVES:
             self.view.move(_MOVES[key])
         elif key == "c" and copies:
-            screen.copy(copies[0], "line 1")
+            ui.copy(copies[0], "line 1")
         elif key.isdigit() and 1 <= int(key) <= len(copies):
             if int(key) == len(copies):
-                screen.call("demo")
+                ui.call("demo")
             else:
-                screen.copy(copies[int(key) - 1], f"line {key}: {copies[int(key) - 1]}")
+                ui.copy(copies[int(key) - 1], f"line {key}: {copies[int(key) - 1]}")
         elif key == "d":
-            screen.call("demo")
+            ui.call("demo")
         elif key in ("r", "enter"):
-            screen.call("refresh")
+            ui.call("refresh")
         elif key == "q":
-            screen.call("quit")
+            ui.call("quit")
         else:
             return False
         return True

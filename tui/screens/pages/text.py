@@ -28,11 +28,12 @@ class TextPage(Page):
     The object is the last one in the breadcrumb path, ``location.scope``.
     """
 
+    searches = True
+    filterable = True
     TITLE = ""
 
     def __init__(self, location: Location, view: LinesView | LogView) -> None:
-        super().__init__(location.view)
-        self.location = location
+        super().__init__(location)
         self.rule = TitleRule(id=f"{location.view}-rule")
         self.view = view
         self._ctx: RenderContext | None = None
@@ -76,14 +77,6 @@ class TextPage(Page):
     def targets(self) -> tuple[Key, ...]:
         return self.location.scope[-1:]
 
-    @property
-    def filterable(self) -> bool:
-        return True
-
-    @property
-    def searches(self) -> bool:
-        return True
-
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
         self.location = replace(self.location, filter=text)
         self._edit = edit
@@ -111,7 +104,7 @@ class TextPage(Page):
             case "next-pane" | "previous-pane":
                 self.view.focus()
             case _:
-                return False
+                return super().act(name, arguments)
         return True
 
     def _save(self, arguments: Sequence[str]) -> None:

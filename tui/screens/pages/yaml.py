@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from backends.api import Json
-from backends.errors import BackendError
+from backends.model import Key
 from backends.redaction import redacted_body
 from tui.details.objects import name_of
 from tui.details.raw import RawDocument, as_json, as_yaml, render
@@ -18,7 +18,7 @@ from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.pages.facts import InspectPage
 from tui.text.ago import ago, number
-from tui.text.span import Line, line
+from tui.text.span import Line
 from tui.text.symbols import sym
 
 
@@ -30,28 +30,22 @@ class YamlPage(InspectPage):
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)
-        self._document: Json = None
-        self._raw = RawDocument("", ())
         self._read_at = 0.0
         self._hides = False
-        self._problem = ""
+        self._acts |= {"copy-with-secrets": self._copy_with_secrets, "toggle-json": self._toggle_json}
 
     @property
     def _format(self) -> str:
         return "json" if self.location.argument == "json" else "yaml"
 
-    def open(self, location: Location, ctx: RenderContext) -> None:
-        if (location.scope, location.argument) != (self.location.scope, self.location.argument):
-            self._document, self._raw, self._problem = None, RawDocument("", ()), ""
-        super().open(location, ctx)
+    def forget(self) -> None:
+        self._document: Json = None
+        self._raw = RawDocument("", ())
 
-    def apply_response(self, document: Json) -> None:
-        self._document, self._problem = document, ""
+    async def fetch(self, key: Key) -> None:
+        self._document = await self.ui.cluster.inspect(key)
         self._read_at = self.ui.session.clock()
         self._render_document()
-
-    def apply_error(self, error: BackendError) -> None:
-        self._problem = f"{error} {error.hint}".strip()
 
     def _render_document(self) -> None:
         if self._document is not None and self._ctx is not None:
@@ -60,21 +54,17 @@ class YamlPage(InspectPage):
             self._raw = render(redacted, self._ctx.snapshot, self._ctx.now, form=self._format)
 
     def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
-        waiting = line((self._problem, "err") if self._problem else (f"{sym('changing')} querying the engine", "chg"))
-        return self._raw.lines or (waiting,)
+        return self._raw.lines or ((self.waiting,),)
 
-    def act(self, name: str, arguments: Sequence[str]) -> bool:
-        if name == "copy-with-secrets":
-            if self._document is not None:
-                text = (as_json if self._format == "json" else as_yaml)(self._document)
-                self.ui.copy(text, f"the {self._format.upper()} with its secrets")
-            return True
-        if name != "toggle-json":
-            return super().act(name, arguments)
+    def _copy_with_secrets(self) -> None:
+        if self._document is not None:
+            text = (as_json if self._format == "json" else as_yaml)(self._document)
+            self.ui.copy(text, f"the {self._format.upper()} with its secrets")
+
+    def _toggle_json(self) -> None:
         self.location = replace(self.location, argument="json" if self._format == "yaml" else "yaml")
         self._render_document()
         self._show(keep=False)
-        return True
 
     def text(self) -> str:
         return self._raw.text

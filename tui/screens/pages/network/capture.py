@@ -45,7 +45,7 @@ class CapturePage(ListPage):
     """
 
     def __init__(self, location: Location) -> None:
-        super().__init__(location, capture_table(self._packets, lambda: self.capture), "capture")
+        super().__init__(location, capture_table(self._packets, lambda: self.capture))
         self.capture: Capture | None = None
         self._work: asyncio.Task[None] | None = None
         self._problem = ""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
@@ -23,6 +22,7 @@ from tui.render import RenderContext
 from tui.screens.helper_consent import prepare_node_access
 from tui.screens.pages.list import ListPage
 from tui.screens.saving import save_text
+from tui.screens.tasks import TaskSlot
 from tui.tables.network.doctor import DoctorResult, doctor_table, summary
 from tui.text.span import Line, joined
 from tui.text.symbols import sym
@@ -46,11 +46,11 @@ class DoctorPage(ListPage):
     """
 
     def __init__(self, location: Location) -> None:
-        super().__init__(location, doctor_table(lambda: self._result), "doctor")
+        super().__init__(location, doctor_table(lambda: self._result))
         self.rest_rule = TitleRule(id="rest-rule")
         self.rest = LinesView(id="rest", margin=2)
         self._result: DoctorResult | None = None
-        self._check_task: asyncio.Task[None] | None = None
+        self._check_task = TaskSlot()
         self._checks_started = False
         self._acts |= {"doctor-run": self._start_checks, "copy-command": self._copy, "doctor-trace": self._trace}
 
@@ -58,10 +58,6 @@ class DoctorPage(ListPage):
         yield from super().compose()
         yield self.rest_rule
         yield self.rest
-
-    @property
-    def has_events(self) -> bool:
-        return False
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
         regions = super().regions(width, height)
@@ -93,9 +89,7 @@ class DoctorPage(ListPage):
 
     def close(self) -> None:
         """Cancels the running network checks. The diagnostic scripts on the nodes exit by themselves."""
-        if self._check_task is not None:
-            self._check_task.cancel()
-            self._check_task = None
+        self._check_task.cancel()
 
     # Running the checks
 
@@ -105,7 +99,7 @@ class DoctorPage(ListPage):
         snapshot = self.ui.cluster.snapshot
         if snapshot.listed.keys() >= _NEEDS or snapshot.manager_problem:
             self._checks_started = True
-            self._check_task = self.ui.start_task(self._run(), "doctor")
+            self._check_task.replace(self.ui.start_task(self._run(), "doctor"))
         self.show_rules()
 
     async def _run(self) -> None:
@@ -127,7 +121,6 @@ class DoctorPage(ListPage):
         except OSError as error:
             self.ui.show_message(folders.write_error_message(str(path), error), bad=True)
         finally:
-            self._check_task = None
             if self.ctx is not None and self.is_mounted:
                 self.table.update(self.ctx)
                 if self.table.rows_shown:
@@ -142,7 +135,7 @@ class DoctorPage(ListPage):
         return Interest(_NEEDS)
 
     def is_listed(self, ctx: RenderContext) -> bool:
-        return self._result is not None or (self._checks_started and self._check_task is None)
+        return self._result is not None or (self._checks_started and not self._check_task.running)
 
     # Content
 
@@ -153,9 +146,9 @@ class DoctorPage(ListPage):
             self.rest_rule.show((("Passed checks and node connectivity", ""),), (), active=False)
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        if self._result is None and not self._check_task:
+        if self._result is None and not self._check_task.running:
             return ()
-        if self._check_task or self._result is None:
+        if self._check_task.running or self._result is None:
             return ((f"{sym('changing')} checking all nodes", "chg"),)
         report = self._result.report
         faults = plural(len(report.faults), "finding")

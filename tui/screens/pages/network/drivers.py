@@ -21,7 +21,7 @@ class DriversPage(ListPage):
     """List of network drivers, with a diagram of the networks below it."""
 
     def __init__(self, location: Location) -> None:
-        super().__init__(location, DRIVER_TABLE, "drivers")
+        super().__init__(location, DRIVER_TABLE)
         self.body = LinesView(id="body", margin=0)
         self.body_rule = TitleRule(id="body-rule")
 
@@ -61,7 +61,6 @@ class DriversPage(ListPage):
         self._show_body()
 
     def show_detail(self) -> None:
-        """Draws the detail pane and updates the diagram for the selected driver."""
         super().show_detail()
         self._show_body()
 

@@ -2,44 +2,37 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from backends.forwards import Forward
 from tui.locations import Location
 from tui.render import RenderContext
+from tui.screens.forwarding import ForwardsUi
 from tui.screens.pages.list import ListPage
 from tui.tables.network.forwards import forwards_table
-
-if TYPE_CHECKING:
-    from backends.forwards import Forward
 
 
 class ForwardsPage(ListPage):
     """List of port forwards, with traffic counters that are refreshed every second."""
 
+    ui: ForwardsUi
+
     def __init__(self, location: Location) -> None:
-        super().__init__(location, forwards_table(lambda: self.ui.forwards.open.values()), "forwards")
+        super().__init__(location, forwards_table(lambda: self.ui.forwards.open.values()))
         self._acts |= {"forward-end": self._stop_forward, "forward-copy": self._copy}
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         super().open(location, ctx)
-        self._redraw()
+        self.reload_rows()
 
     def tick(self, now: float) -> bool:
         before = self.table.rows_rendered
-        self._redraw()
+        self.reload_rows()
         return super().tick(now) or self.table.rows_rendered != before
-
-    def _redraw(self) -> None:
-        if self.ctx is not None:
-            self.table.update(self.ctx)
-            self.show_detail()
-            self.show_rules()
 
     def _stop_forward(self) -> None:
         row: Forward | None = self.one_row()
         if row is not None:
             self.ui.forwards.end(row.id)
-            self._redraw()
+            self.reload_rows()
             self.ui.show_message(
                 f"{row.listen_address} is closed; existing connections stay open"
                 if row.active

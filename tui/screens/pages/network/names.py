@@ -40,7 +40,7 @@ class NamesPage(ListPage):
     """Page that shows how DNS names resolve from inside the selected service, task or container."""
 
     def __init__(self, location: Location) -> None:
-        super().__init__(location, names_table(lambda: self._names), "names")
+        super().__init__(location, names_table(lambda: self._names))
         self.targets_view = LinesView(id="behind", margin=2)
         self.targets_view.can_focus = False
         self.targets_rule = TitleRule(id="behind-rule")
@@ -65,10 +65,6 @@ class NamesPage(ListPage):
         yield from super().compose()
         yield self.targets_rule
         yield self.targets_view
-
-    @property
-    def has_events(self) -> bool:
-        return False
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
         """Returns the pane positions.
@@ -149,8 +145,7 @@ class NamesPage(ListPage):
             self._names, self._tried = result, set()
             # No event signals that a changing record has settled.
             self._outdated |= any(row.state is NameState.CHANGING for row in result.rows)
-            self.table.update(self.ctx)
-            self.show_all()
+            self.reload_rows()
 
     async def _probe(self, name: str) -> None:
         """Pings the tasks behind the DNS name ``name``, if its row is still selected. Each name is pinged once."""

@@ -31,9 +31,10 @@ from tui.widgets.scrolling import MOVES
 class TopologyPage(Page):
     """Shows the service-by-network matrix, with a detail pane beside or below it."""
 
+    filterable = True
+
     def __init__(self, location: Location) -> None:
-        super().__init__("topology")
-        self.location = location
+        super().__init__(location)
         self.model = TopologyModel()
         self.rule = TitleRule(id="rule")
         self.view = LinesView(id="list", margin=0)
@@ -110,10 +111,6 @@ class TopologyPage(Page):
     @property
     def interest(self) -> Interest:
         return Interest(ALWAYS, networks=frozenset(network.id for network in self.model.networks))
-
-    @property
-    def filterable(self) -> bool:
-        return True
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
         self.location = replace(self.location, filter=text)

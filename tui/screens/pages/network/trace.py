@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
 from collections.abc import Sequence
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from backends.api import ExecRequest, Interest
 from backends.model import Key, Kind
@@ -21,8 +21,12 @@ from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.helper_consent import prepare_node_access
 from tui.screens.pages.facts import FactsPage
+from tui.screens.tasks import TaskSlot
 from tui.text.span import BLANK, Line
 from tui.text.symbols import sym
+
+if TYPE_CHECKING:
+    from tui.screens.picker import ShellUi
 
 _NEEDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 
@@ -38,16 +42,22 @@ class TracePage(FactsPage):
     as ``db:5432``.
     """
 
+    ui: ShellUi
     TITLE = "trace"
     NEEDS = _NEEDS | {Kind.CONTAINER}
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)
-        self._test: asyncio.Task[None] | None = None
+        self._test = TaskSlot()
         self._report: TraceReport | None = None
         self._problem = ""
         self._asking = False
         """Whether the trace is waiting for permission to start helper containers."""
+        self._acts |= {
+            "trace-again": self._start_trace,
+            "trace-shell": self._open_shell,
+            "trace-reverse": self._reverse,
+        }
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         report = self._report
@@ -59,13 +69,11 @@ class TracePage(FactsPage):
 
     def close(self) -> None:
         """Cancels the connectivity test. The diagnostic scripts on the nodes exit by themselves."""
-        if self._test is not None:
-            self._test.cancel()
-            self._test = None
+        self._test.cancel()
 
     def frame(self, frame: Frame) -> None:
         super().frame(frame)
-        if self._report is None and not self._problem and self._test is None:
+        if self._report is None and not self._problem and not self._test.running:
             self._start_trace()
 
     def _start_trace(self) -> None:
@@ -74,7 +82,7 @@ class TracePage(FactsPage):
         self._report, self._problem, self._asking = None, "", False
         snapshot = self.ui.cluster.snapshot
         if snapshot.listed.keys() >= _NEEDS or snapshot.manager_problem:
-            self._test = self.ui.start_task(self._run(), "trace")
+            self._test.replace(self.ui.start_task(self._run(), "trace"))
         self._show(keep=False)
 
     async def _run(self) -> None:
@@ -98,8 +106,6 @@ class TracePage(FactsPage):
             self._problem = "The trace failed; the log file has the details."
             raise
         finally:
-            if self._test is asyncio.current_task():  # a cancelled trace may already have a successor
-                self._test = None
             if self.is_mounted:
                 self._show(keep=False)
 
@@ -113,9 +119,7 @@ class TracePage(FactsPage):
         if self._problem:
             return (BLANK, ((f"{sym('fail')} {self._problem}", "err"),))
         if self._asking:
-            how = (
-                f"; press {self.ui.keymap.key('question.open')} to answer" if self.ui.ctx.pending_confirmations else ""
-            )
+            how = f"; press {self.ui.keymap.key('question.open')} to answer" if self.ui.prompts.deferred else ""
             return (BLANK, ((f"{sym('look')} waiting for permission to start helper containers{how}", "warn"),))
         return (BLANK, ((f"{sym('changing')} testing each hop from that hop's network namespace", "chg"),))
 
@@ -138,18 +142,6 @@ class TracePage(FactsPage):
 
     def file_name(self, ctx: RenderContext) -> str:
         return f"trace-{name_of(ctx.snapshot, self.location.scope[-1])}-{self.location.argument}.txt"
-
-    def act(self, name: str, arguments: Sequence[str]) -> bool:
-        match name:
-            case "trace-again":
-                self._start_trace()
-            case "trace-shell":
-                self._open_shell()
-            case "trace-reverse":
-                self._reverse()
-            case _:
-                return super().act(name, arguments)
-        return True
 
     def _open_shell(self) -> None:
         """Opens a shell on the node where the connectivity trace says that a fix is needed."""

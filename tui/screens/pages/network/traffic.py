@@ -7,8 +7,9 @@ client-server pairs.
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
+from typing import Protocol
 
 from textual.app import ComposeResult
 from textual.geometry import Region
@@ -22,6 +23,7 @@ from tui.details.traffic import TrafficRow, traffic_rows
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.pages.list import ListPage
+from tui.screens.protocol import PageUi
 from tui.tables.network.traffic import traffic_table
 from tui.tables.spec import TableSpec
 from tui.text import hints
@@ -37,14 +39,21 @@ _REBUILD_INTERVAL = 1.0
 _PATH_ROWS = 3
 
 
+class TrafficUi(PageUi, Protocol):
+    traffic: Callable[[bool], Traffic | None]
+    """Set by this page, so that every render context has its samples."""
+
+
 class TrafficPage(ListPage):
     """Page that lists which clients connect to which servers.
 
     The nodes sample their connections only while this page is shown.
     """
 
+    ui: TrafficUi
+
     def __init__(self, location: Location) -> None:
-        super().__init__(location, traffic_table(self._rows, pairs=True), "traffic")
+        super().__init__(location, traffic_table(self._rows, pairs=True))
         self._pairs, self._others = self.spec, traffic_table(self._rows, pairs=False)
         self.map = LinesView(id="map", margin=0)
         self.map.can_focus = False

@@ -1,0 +1,74 @@
+"""Base class of the dialogs that confirm a risky change."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from tui.render import RenderContext
+from tui.screens.dialog import Button, Dialog
+from tui.screens.protocol import PageUi
+from tui.text.line_edit import LineEdit
+from tui.text.span import BLANK, Line, line
+from tui.text.symbols import sym
+
+
+class ConfirmDialog(Dialog):
+    """Dialog with a Cancel button, which comes first, and a confirm button. It passes the choice to ``answer``.
+
+    If ``word`` is given, such as a service's name, the user must type it first. Pasting is ignored, so that
+    confirmation is deliberate.
+    """
+
+    docked = False
+    tone = "warn"
+    status = "not applied yet"
+    reason = "PRODUCTION"
+    """Why the word must be typed."""
+
+    def __init__(self, ui: PageUi, answer: Callable[[bool], None], word: str | None = None) -> None:
+        self._ui, self._answer, self._word = ui, answer, word
+        self._typed = LineEdit()
+        self.fields = 0 if word is None else 1
+
+    def button_label(self) -> str:
+        raise NotImplementedError
+
+    @property
+    def can_confirm(self) -> bool:
+        return self._word in (None, self._typed.text)
+
+    def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        return (BLANK, self.word_row()) if self.fields else ()
+
+    def word_row(self) -> Line:
+        """Renders the confirmation line, such as ``PRODUCTION  Type web to continue:``, with the input so far."""
+        before, at, after = self._typed.parts
+        return line(
+            (f" {self.reason} ", "onaccent on_err bold"),
+            f"  Type {self._word} to continue:  ",
+            (before, "strong bold"),
+            (at or " ", "reverse" if self.at == 0 else ""),
+            after,
+            (f"  {sym('check')}" if self._typed.text == self._word else "", "ok"),
+        )
+
+    def buttons(self) -> Sequence[Button]:
+        label = self.button_label()
+        return (Button("Cancel", "cancel"), Button(label, "go") if self.can_confirm else Button(f"({label})", "closed"))
+
+    def press(self, key: str, character: str | None) -> bool:
+        if self.at >= self.fields or key in ("up", "down", "pageup", "pagedown"):
+            return False
+        if key == "enter":
+            self.on_button(self.yes)
+        else:
+            self._typed = self._typed.key(key, character) or self._typed
+        return True
+
+    def on_button(self, act: str) -> None:
+        if act == "closed":
+            self._ui.hint(f'type "{self._word}" to confirm')
+            self.at = 0
+            return
+        self._ui.close_dialog(self)
+        self._answer(act == "go")
