@@ -464,6 +464,8 @@ class Interest:
     """The 12-digit IDs of the containers on screen, and the IDs of the nodes on screen. Their resource usage history is
     kept longer, and they take priority when there are too many containers to sample them all.
     """
+    alarm_load: bool = False
+    """Whether alarms need resource usage although none is on screen. It is then sampled at a slow rate."""
     all_load: bool = False
     """Whether to sample the resource usage of every container regardless of cost; used by scripts."""
     traffic: bool = False

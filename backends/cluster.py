@@ -162,7 +162,7 @@ class EngineCluster:
         self._interest = interest
         for feed in self._feeds():
             feed.watch(interest)
-        if interest.load or interest.traffic or self._watchers is not None:
+        if interest.load or interest.alarm_load or interest.traffic or self._watchers is not None:
             self._get_watchers().watch(interest)
 
     def on_key(self) -> None:

@@ -18,7 +18,7 @@ time.tzset()
 
 from backends.engine.client import SdkEngine  # noqa: E402 - the time zone must be set first
 from backends.fake.demo_routes import DemoRoutes  # noqa: E402
-from backends.fake.joining import demo_host_connector  # noqa: E402
+from backends.fake.joining import FakeHostConnector  # noqa: E402
 from screenshots.cells import fonts, save_png  # noqa: E402
 from tests.fake import ThreadedFakeServer  # noqa: E402
 from tui.actions.keys.keymap import Keymap  # noqa: E402
@@ -162,7 +162,7 @@ async def take(shot: Shot, server: ThreadedFakeServer, now: float) -> None:
             demo=name == "demo",
             mark="production" if name == "prod" else "",
             clock=FrozenClock(now),
-            host_connector=lambda: demo_host_connector(cluster),
+            host_connector=lambda: FakeHostConnector(cluster),
         )
 
     *others, first = shot.contexts

@@ -57,7 +57,7 @@ class Composition:
         """Each node's SSH settings, from the ``[nodes.NAME]`` sections of the configuration file."""
         from tui.config_nodes import NodeMappings
 
-        return NodeMappings(Path(folders.config_file()), self._config.mappings() if self._config.nodes else {})
+        return NodeMappings(Path(folders.config_file()), self._config.nodes)
 
     @functools.cached_property
     def history(self) -> CommandHistory:
@@ -170,9 +170,9 @@ def _demo_routes(cluster: Cluster) -> RouteSource:
 
 def _demo_host_connector(cluster: Cluster) -> HostConnector:
     """Returns access to the simulated machines that can join the demo, imported lazily to keep startup fast."""
-    from backends.fake.joining import demo_host_connector
+    from backends.fake.joining import FakeHostConnector
 
-    return demo_host_connector(cluster)
+    return FakeHostConnector(cluster)
 
 
 def _first_interest(view: str) -> Interest:
@@ -188,7 +188,7 @@ def run(options: StartOptions, startup: Startup) -> int:
     from tui.config import SLOW_FPS, keymap_of
 
     if options.scene:
-        from backends.fake.scenario import SCENARIOS
+        from backends.fake.scenes import SCENARIOS
 
         if options.scene not in SCENARIOS:
             raise UsageError(f"unknown demo scenario {options.scene}; the scenarios are {', '.join(SCENARIOS)}")

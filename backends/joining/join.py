@@ -9,7 +9,7 @@ from enum import StrEnum
 
 from backends.api import Engine
 from backends.change.cli.flags import OptionSet
-from backends.change.line import redacted_line
+from backends.change.request import redacted_line
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.spec import nested
 from backends.change.swarm.requests import SwarmJoin, SwarmLeave

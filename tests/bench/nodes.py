@@ -63,11 +63,11 @@ def table(numbers: list[int]) -> None:
 async def _client(folder: Path, nodes: int, idle: float) -> None:
     config = SshConfig(home=folder, file=folder / "config")
     mappings = {name(number): NodeMapping(host=address(number)) for number in range(nodes)}
-    machines = Machines(mappings=mappings)
+    machines = Machines()
     machines.resolver = TargetResolver(config, mappings=mappings, environ={})
     interest = Interest(kinds=frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK}))
     first = SdkEngine(transport_for(EndpointSpec(f"unix://{folder}/0.sock")))
-    cluster = SwarmCluster(first, machines=lambda: machines, engine_for=SdkEngine, interest=interest)
+    cluster = SwarmCluster(first, logins=machines, engine_for=SdkEngine, interest=interest)
     started = time.monotonic()
     cluster.watch(interest)
     await cluster.start()

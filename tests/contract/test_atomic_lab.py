@@ -12,9 +12,8 @@ import pytest
 from backends.api import Interest
 from backends.change.line import parse_line
 from backends.change.network.mesh import replace_ingress
-from backends.change.network.placeholder import with_placeholder
 from backends.change.network.requests import NetworkCreate
-from backends.change.network.shared import NodeAllocation, shared_network
+from backends.change.network.shared import NodeAllocation, shared_network, with_placeholder
 from backends.change.network.subnets import read
 from backends.change.plan_summary import AtomicSequence
 from backends.change.request import Request

@@ -13,9 +13,9 @@ import pytest
 
 from backends.api import Interest
 from backends.change.cli.environment import CommandEnvironment
+from backends.change.effects import RiskLevel
 from backends.change.line import parse_line
 from backends.change.plan import Plan, plan
-from backends.change.predict.effects import RiskLevel
 from backends.change.request import Request
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.send import send

@@ -21,7 +21,8 @@ from backends.change.cli.flag_error import FlagError
 from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run.batch import Batch, prepare_all
-from backends.change.run.changer import Changer, Prepared
+from backends.change.run.bound import Prepared
+from backends.change.run.changer import Changer
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.report import ChangeResult

@@ -7,7 +7,8 @@ import asyncio
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.line import parse_line
 from backends.change.request import Request
-from backends.change.run.changer import Changer, Prepared
+from backends.change.run.bound import Prepared
+from backends.change.run.changer import Changer
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.report import ChangeResult
 from backends.cluster import EngineCluster

@@ -22,7 +22,8 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.image.removal import image_removal
 from backends.change.line import parse_line
 from backends.change.request import Request
-from backends.change.run.changer import Changer, Prepared
+from backends.change.run.bound import Prepared
+from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.change.run.outcome import OutcomeState
 from backends.cluster import EngineCluster

@@ -75,7 +75,7 @@ async def test_each_engine_uses_the_expected_access_method(
     async with engine_on(ssh_lab, pool, node) as (engine, transport):
         await engine.connect()
         assert (await engine.info()).name == node
-        assert transport.access_method == how
+        assert transport.access_status.access_method == how
         assert transport.access_status.link is not None
         assert bool(transport.access_status.link.target.via) is bool(via)
         assert transport.access_status.link.login.startswith("key ")
@@ -85,7 +85,7 @@ async def test_each_engine_uses_the_expected_access_method(
 async def test_user_without_socket_access_needs_sudo(ssh_lab: Lab, pool: SshPool) -> None:
     async with engine_on(ssh_lab, pool, "gate", user="plain", sudo=True) as (engine, transport):
         await engine.connect()
-        assert transport.access_method == "ssh, with sudo"
+        assert transport.access_status.access_method == "ssh, with sudo"
         assert (await engine.info()).name == "gate"
     async with engine_on(ssh_lab, pool, "gate", user="plain") as (engine, _):
         with pytest.raises(PermissionRefused, match="plain has no permission to use the engine") as caught:

@@ -19,7 +19,8 @@ from backends.change.cli.flag_error import FlagError
 from backends.change.line import parse_line
 from backends.change.plan_summary import DeployAction
 from backends.change.request import Request
-from backends.change.run.changer import Changer, Prepared
+from backends.change.run.bound import Prepared
+from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.stack.export import compose_file

@@ -34,7 +34,7 @@ async def test_every_node_is_reached_from_a_laptop(far_lab: Lab) -> None:
         # THEN the node of the endpoint is this engine, and is not reached a second time
         assert s.node_id == id_of(s, "manager1")
         assert s.node_id not in s.links
-        addresses = [r.target.host for r in machines.pool.reports if not r.target.jump]
+        addresses = [target.host for target in machines.pool._links if not target.jump]
         assert addresses.count(far_lab.manager.address) == 1
         # THEN each of the others reports its access method
         reached = {name: cluster.access_status(id_of(s, name)) for name in ("worker1", "nostream", "sudoer")}

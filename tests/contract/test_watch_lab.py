@@ -8,7 +8,8 @@ import pytest
 
 from backends.change.line import parse_line
 from backends.change.request import Request
-from backends.change.run.changer import Changer, Prepared
+from backends.change.run.bound import Prepared
+from backends.change.run.changer import Changer
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.watch import Goal, interest_for
 from backends.swarm import SwarmCluster

@@ -11,7 +11,8 @@ from dataclasses import replace
 from backends.change.line import parse_line
 from backends.change.plan import ConfirmationLevel
 from backends.change.request import Request
-from backends.change.run.changer import Changer, Prepared
+from backends.change.run.bound import Prepared
+from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.change.run.outcome import OutcomeState
 from backends.change.verbs import verb_of

@@ -13,7 +13,6 @@ from tests.hygiene.test_rules import PACKAGES, ROOT, python_files
 #: Modules that quote for a POSIX shell that dnet-tui starts itself, or to find places in a typed line.
 OWN_QUOTING = {
     "backends/quoting.py",
-    "backends/change/cli/positions.py",
     "backends/change/cli/words.py",
     "backends/disk_usage.py",
     "backends/forwards.py",

@@ -76,11 +76,12 @@ async def _compare(lab: Lab, local: SdkEngine, container: str, rounds: int) -> N
                 ours, theirs = await _cat(engine, container), await asyncio.to_thread(_plain, lab, container)
                 shares.append(ours / theirs)
                 print(
-                    f"{transport.access_method}: {ours:.0f} MB/s, "
+                    f"{transport.access_status.access_method}: {ours:.0f} MB/s, "
                     f"ssh docker exec {theirs:.0f} MB/s, {ours / theirs:.2f} of it"
                 )
-            print(f"{transport.access_method}: median {statistics.median(shares):.2f} of plain ssh")
-            print(f"{transport.access_method}: key echo {_times(await _echo(engine, container))}")
+            method = transport.access_status.access_method
+            print(f"{method}: median {statistics.median(shares):.2f} of plain ssh")
+            print(f"{method}: key echo {_times(await _echo(engine, container))}")
             if forwarded:
                 await _copies(lab, engine, container, rounds)
     # Last, since a node that was away loses its tasks.

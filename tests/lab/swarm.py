@@ -18,7 +18,6 @@ from backends.ssh import dial
 from backends.ssh.config import SshConfig
 from backends.ssh.resolve import TargetResolver
 from backends.swarm import SwarmCluster
-from backends.transport.base import transport_for
 from tests.lab import lab as labs
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX
@@ -57,13 +56,12 @@ async def opened(
     endpoint, its own socket by default. Names are known to the machines of the lab only, so all go by address."""
     node = start or lab.manager
     home = node.folder / "root/upper"
-    made = Machines(mappings=mappings, sudo=sudo)
+    made = Machines(sudo=sudo)
     made.resolver = TargetResolver(
         SshConfig(home=home, file=home / ".ssh/config", program=""), mappings=mappings, environ={}
     )
     spec = EndpointSpec(url or f"unix://{node.socket}", origin="the test")
-    transport: NodeLink = made.primary_link(spec) if spec.scheme == "ssh" else transport_for(spec)
-    cluster = SwarmCluster(engine_for(transport), machines=lambda: made, engine_for=engine_for, interest=interest)
+    cluster = SwarmCluster(engine_for(made.primary_link(spec)), logins=made, engine_for=engine_for, interest=interest)
     with on_machine(node):
         cluster.watch(interest)
         await cluster.start()

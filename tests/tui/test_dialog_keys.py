@@ -18,7 +18,8 @@ import tui.screens
 from backends.change.cli.flag_error import FilePosition, FlagError
 from backends.change.line import parse_line
 from backends.change.request import Request
-from backends.change.run.changer import Changer, Prepared
+from backends.change.run.bound import Prepared
+from backends.change.run.changer import Changer
 from backends.files.writing import Overwrite
 from backends.network_survey import survey
 from tests.tui.test_changing_app import Stage, stage

@@ -12,8 +12,8 @@ from typing import Any, cast
 import pytest
 from textual import events
 
-from backends.change.line import parse_line, render
-from backends.change.request import Request
+from backends.change.line import parse_line
+from backends.change.request import Request, render
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.steps import ApiCall, Compiled, SpecChange
 from backends.model import Changes, Image, Key, Kind

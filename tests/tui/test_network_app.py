@@ -19,6 +19,7 @@ from backends.fake.demo_routes import DemoRoutes
 from backends.model import LinkState
 from backends.transport.base import transport_for
 from tests.fake import FakeServer
+from tests.fake.routes import stale_endpoints
 from tests.tui.stage import FakeSessionFactory, screen_text
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
@@ -362,7 +363,7 @@ async def test_stale_endpoint_is_disconnected_by_force() -> None:
         assert network is not None
         end = {"Name": "ghost", "EndpointID": "e" * 64, "MacAddress": "", "IPv4Address": "10.0.9.77/24"}
         host = s.server.world.hosts["manager-1"]
-        host.stale[network["Id"]] = {"f" * 64: {**end, "IPv6Address": ""}}
+        stale_endpoints(host, network)["f" * 64] = {**end, "IPv6Address": ""}
         # WHEN the network is to be removed THEN the endpoint is listed as stale, and force-disconnected
         s.cursor("myoverlaynetwork")
         await s.press("ctrl+d")
@@ -370,7 +371,7 @@ async def test_stale_endpoint_is_disconnected_by_force() -> None:
         await s.press("3")
         await s.see("docker network disconnect --force myoverlaynetwork")
         await s.press("y")
-        await s.until(lambda: not host.stale[network["Id"]], "the end of what was left")
+        await s.until(lambda: not stale_endpoints(host, network), "the end of what was left")
 
 
 async def test_pasted_connect_command_fills_the_connect_form() -> None:

@@ -14,7 +14,8 @@ from typing import Any
 
 import pytest
 
-from backends.change.run.changer import Changer, Prepared
+from backends.change.run.bound import Prepared
+from backends.change.run.changer import Changer
 from backends.engine.client import SdkEngine
 from backends.model import Key, Kind
 from tests.tui.stage import screen_text

@@ -8,8 +8,7 @@ from typing import Any, cast
 
 from textual import events
 
-from backends.change.line import render
-from backends.change.request import Request
+from backends.change.request import Request, render
 from backends.model import Link, LinkState
 from tests.tui.stage import NOW, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until

@@ -16,7 +16,7 @@ from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.fake.demo_routes import DemoRoutes
-from backends.fake.joining import FakeHostConnector, demo_host_connector
+from backends.fake.joining import FakeHostConnector
 from backends.transport.base import transport_for
 from tests.fake import FakeServer
 from tests.tui.stage import FakeSessionFactory, screen_text
@@ -42,7 +42,7 @@ async def stage(
         engine = SdkEngine(transport_for(EndpointSpec(f"unix://{server.socket_path}")))
         cluster = EngineCluster(engine, routes=DemoRoutes)
         session = Session(
-            cluster=cluster, context="lab", host_connector=functools.partial(demo_host_connector, cluster), **more
+            cluster=cluster, context="lab", host_connector=functools.partial(FakeHostConnector, cluster), **more
         )
         app = DnetApp(session, FakeSessionFactory(), Keymap(actions_for(TABLES)), start=Location(view))
         async with app.run_test(size=size) as pilot:

@@ -11,7 +11,7 @@ import asyncssh
 import pytest
 
 from backends.access.target import SshTarget
-from backends.change.node.drain import drain
+from backends.change.predict.drain import drain
 from backends.change.run.engine_errors import explain_error
 from backends.change.run.journal import Journal, new_entry
 from backends.change.run.send import send

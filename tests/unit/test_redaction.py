@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 from backends.change.cli.secrets import has_redacted_secret, without_secret
-from backends.change.line import parse_words, redacted_line
-from backends.change.request import Request
+from backends.change.line import parse_words
+from backends.change.request import Request, redacted_line
 from backends.change.steps import ApiCall
 from backends.change.verbs import verb_of
 from backends.faults.fault import FaultCause, NetworkFault

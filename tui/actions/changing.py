@@ -70,7 +70,7 @@ def preview_line(line: str, snapshot: Snapshot) -> LinePreview:
     """Returns a one-sentence preview of a docker command, or its first error and that error's position."""
     from backends.change.cli.environment import CommandEnvironment
     from backends.change.cli.flag_error import BadCommand
-    from backends.change.cli.positions import position_of
+    from backends.change.line import position_of
     from backends.change.names import find_node
     from backends.change.plan import preview
     from backends.change.pruning import Prune, with_default_filters

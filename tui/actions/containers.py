@@ -126,8 +126,8 @@ def prefill_command(*args: str, suffix: str = " ") -> Callable[[ActionContext], 
 
 def _duplicate(context: ActionContext) -> None:
     """Prefills the command line with a ``docker … create`` command that copies the selected network or volume."""
-    from backends.change.line import render
-    from backends.change.network.reconstruct import recreate_request
+    from backends.change.network.requests import recreate_request
+    from backends.change.request import render
     from backends.change.volume.verbs import recreate_volume_request
 
     source = selected(context)

@@ -66,7 +66,7 @@ EVERYWHERE: tuple[ActionSpec, ...] = (
         title="filter",
         help="Filters the list as you type; esc clears the filter.",
         keys=("slash",),
-        views=TABLE_IDS,
+        views=TABLE_IDS | {"contexts"},
         footer=13,
         run=lambda context: context.ui.edit_filter(),
     ),

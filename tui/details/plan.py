@@ -9,11 +9,11 @@ import json
 from collections.abc import Sequence
 
 from backends.change.diagnostic import Severity, format_diagnostic
-from backends.change.node.drain import DisplacedTasks, Drain
-from backends.change.node.quorum import ManagerCounts, QuorumChange
+from backends.change.effects import PredictedEffect
 from backends.change.plan import Plan
 from backends.change.plan_summary import ChangedValue, DeployAction, Effect, ServiceChange
-from backends.change.predict.effects import PredictedEffect
+from backends.change.predict.drain import DisplacedTasks, Drain
+from backends.change.predict.quorum import ManagerCounts, QuorumChange
 from backends.change.predict.summary import lost_volumes, mounted_at, when_deleted
 from backends.change.steps import ApiCall
 from backends.redaction import redacted_body

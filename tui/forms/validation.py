@@ -9,9 +9,8 @@ from backends.change.cli.environment import requires_newer_api
 from backends.change.cli.flag_error import BadCommand, BadValue, FlagError
 from backends.change.cli.pflags import value_error
 from backends.change.diagnostic import Diagnostic, Severity, as_diagnostic
-from backends.change.line import render
 from backends.change.plan import check
-from backends.change.request import Request, RequestSequence
+from backends.change.request import Request, RequestSequence, render
 from backends.redaction import HIDDEN
 from tui.forms.fields import Field, InputType, all_fields
 from tui.forms.spec import FormView, Values

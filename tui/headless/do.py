@@ -6,7 +6,7 @@ import contextlib
 from dataclasses import replace
 
 from backends.api import Json
-from backends.change.container.run_requests import ContainerRun
+from backends.change.container.requests import ContainerRun
 from backends.change.diagnostic import format_diagnostic
 from backends.change.plan import ConfirmationLevel, Plan
 from backends.change.run.atomic import AtomicBatch

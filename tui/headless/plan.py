@@ -16,16 +16,15 @@ from backends import folders
 from backends.api import Interest
 from backends.change.cli.environment import MAX_INPUT_BYTES, CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError
-from backends.change.cli.positions import locate_in_words
-from backends.change.cli.usage import help_target, usage_lines
 from backends.change.diagnostic import Severity, format_diagnostic, with_suggestion
-from backends.change.line import parse_words
+from backends.change.line import locate_in_words, parse_words
 from backends.change.plan import Plan
 from backends.change.predict.summary import lost_volumes, mounted_at, when_deleted
 from backends.change.request import Request
-from backends.change.run.bound import named_objects
-from backends.change.run.changer import Changer, Prepared
+from backends.change.run.bound import Prepared, named_objects
+from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
+from backends.change.usage import help_target, usage_lines
 from backends.change.verbs import verb_of
 from backends.errors import TimedOut
 from backends.model import Kind

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from backends.api import Json
 from backends.change.cli.environment import CommandEnvironment
 from backends.errors import ApiError, BackendError
-from backends.transport.base import PrivateDirectory
+from backends.transport.private import PrivateDirectory
 
 #: Variables that would point the CLI at another engine or make it look for certificates.
 _CONNECTION_VARIABLES = ("DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_API_VERSION")

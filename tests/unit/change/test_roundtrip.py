@@ -9,8 +9,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from backends.change.cli.flags import OptionSet
-from backends.change.line import is_change, parse_line, parse_words, render, rendered_words
-from backends.change.request import Request
+from backends.change.line import is_change, parse_line, parse_words
+from backends.change.request import Request, render, rendered_words
 from backends.change.service.requests import ServiceCreate
 from backends.change.verbs import Verb, verb_for, verb_named, verb_of
 from tests.unit.change.lines import COMPARED, VERBS, lines

@@ -13,8 +13,7 @@ from typing import Any
 import pytest
 
 from backends.change.cli.pflags import value_error
-from backends.change.cli.positions import locate_in_words
-from backends.change.line import parse_words
+from backends.change.line import locate_in_words, parse_words
 from backends.change.request import Request
 from backends.change.steps import Compiled
 from tests.recorder.cases import CREATE, UPDATE

@@ -19,6 +19,7 @@ from backends.engine.client import SdkEngine
 from backends.model import Event, EventSource, Kind, LinkState
 from backends.transport.base import transport_for
 from tests.fake import FakeServer
+from tests.fake.changes import scale
 
 DEADLINE = 60.0
 
@@ -80,7 +81,7 @@ async def test_a_service_scaled_from_outside_shows_with_its_tasks() -> None:
     async with FakeServer("demo") as server, cluster_on(server, Kind.SERVICE, Kind.NODE) as cluster:
         service = next(s for s in cluster.snapshot.services.values() if s.name == "webapp1")
         assert service.replicas == 3
-        server.scene.orchestrator.scale(server.world.find("service", "webapp1"), 5)
+        scale(server.scene, server.world.find("service", "webapp1"), 5)
         await until(lambda: cluster.snapshot.services[service.id].replicas == 5, "the new count")
 
         def running() -> bool:

@@ -27,7 +27,7 @@ async def test_thousand_nodes_are_added_without_recursion() -> None:
 
     machines = Machines()
     interest = Interest(kinds=frozenset({Kind.NODE, Kind.CONTAINER}))
-    cluster = SwarmCluster(manager, machines=lambda: machines, engine_for=engine_for, interest=interest)
+    cluster = SwarmCluster(manager, logins=machines, engine_for=engine_for, interest=interest)
     cluster.watch(interest)
     await cluster.start()
     try:
@@ -55,7 +55,7 @@ async def test_duplicate_hostnames_are_distinguished_by_address() -> None:
         return engine
 
     interest = Interest(kinds=frozenset({Kind.NODE, Kind.CONTAINER}))
-    cluster = SwarmCluster(manager, machines=lambda: machines, engine_for=engine_for, interest=interest)
+    cluster = SwarmCluster(manager, logins=machines, engine_for=engine_for, interest=interest)
     cluster.watch(interest)
     await cluster.start()
     try:

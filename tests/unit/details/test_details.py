@@ -9,8 +9,8 @@ from types import MappingProxyType
 import msgspec
 import pytest
 
-from backends.change.line import render
-from backends.change.network.reconstruct import recreate_request
+from backends.change.network.requests import recreate_request
+from backends.change.request import render
 from backends.model import (
     Event,
     EventSource,

@@ -7,7 +7,7 @@ from typing import Any, cast
 import pytest
 
 from backends.change.plan import Plan
-from backends.change.run.changer import Prepared
+from backends.change.run.bound import Prepared
 from backends.change.run.journal import new_entry
 from backends.model import Key, Snapshot
 from tests.unit.change.planned import planned

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from backends.change.data.verbs import DataCreate
-from backends.change.line import render
+from backends.change.request import render
 from tests.unit.forms.support import keys, make, messages, type_in
 from tui.forms.data.next import Stored
 from tui.forms.drafts import draft_of

@@ -10,8 +10,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from backends.change.cli.flags import OptionSet
-from backends.change.line import parse_words, render
-from backends.change.request import Request
+from backends.change.line import parse_words
+from backends.change.request import Request, render
 from tests.unit.change.lines import lines
 from tests.unit.forms.support import keys, make
 from tui.forms.registry import FORMS, form

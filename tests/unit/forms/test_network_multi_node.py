@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from backends.change.line import render
+from backends.change.request import render
 from backends.model import PublishedPort, Snapshot
 from backends.model.routes import HostInterface, KnownRoutes, NodeRoutes
 from tests.unit.change.world import NOW, by_id, network, node, world

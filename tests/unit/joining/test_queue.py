@@ -12,7 +12,7 @@ import pytest
 
 from backends.change.run.journal import Journal
 from backends.errors import BackendError, Unreachable
-from backends.fake.joining import FakeHostConnector, demo_host_connector
+from backends.fake.joining import FakeHostConnector
 from backends.joining.checks import CheckState
 from backends.joining.join import STEPS, JoinPhase
 from backends.joining.join_queue import JoinCandidate, JoinQueue
@@ -53,7 +53,7 @@ class Stage:
 async def stage(tmp_path: Path, *, readonly: bool = False, scene: str = "demo") -> AsyncIterator[Stage]:
     async with FakeServer(scene) as server, cluster_on(server, Kind.NODE, Kind.SERVICE) as cluster:
         journal = Journal(tmp_path / "journal.jsonl")
-        connector = demo_host_connector(cluster)
+        connector = FakeHostConnector(cluster)
         queue = JoinQueue(cluster, connector, RemoteChangeSender(journal, "lab", readonly))
         statuses: list[str] = []
         queue.on_change = lambda: statuses.extend(row.status for row in queue.rows)
@@ -245,7 +245,7 @@ async def test_removed_machine_can_be_added_again(tmp_path: Path) -> None:
 
 
 def test_join_command_redacts_the_token() -> None:
-    from backends.change.line import redacted_line
+    from backends.change.request import redacted_line
     from backends.joining.join import join_request
 
     request = join_request("10.0.0.1:2377", "SWMTKN-1-secret", "10.0.0.9")

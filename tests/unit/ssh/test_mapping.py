@@ -118,7 +118,7 @@ def test_saving_keeps_comments_and_all_else(tmp_path: Path) -> None:
     # AND it is read back without a problem
     config, problems = load(path, {})
     assert problems == ()
-    assert config.mappings()["worker-*"].sudo is True
+    assert config.nodes["worker-*"].sudo is True
     # WHEN an entry is emptied THEN it is gone
     save_node(path, "worker-*", {})
     assert tomllib.loads(path.read_text())["nodes"] == {"worker-1": {"user": "ops2", "port": 22}}

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 from backends.change import candidates, completion
 from backends.change.cli.flags import Source
-from backends.change.verb import SHORT
+from backends.change.request import SHORT
 from backends.change.verbs import NOUNS, verb_named
 from backends.model import Kind
 from tui.actions.line.context import LineContext, Suggestion

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator, Sequence
 
 from backends.change.candidates import Candidate
-from backends.change.container.run_check import accepts_containers, requested_ports, taken_ports
-from backends.change.container.run_requests import ContainerCreate
+from backends.change.container.check import accepts_containers, requested_ports, taken_ports
+from backends.change.container.requests import ContainerCreate
 from backends.change.diagnostic import Diagnostic, choose_from, error
 from backends.change.names import find_node
 from backends.change.network.addresses import describe_capacity

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 from backends.change.cli import value_types as types
 from backends.change.cli.flags import Flag, Section, Source
+from backends.change.container.requests import ContainerRun
 from backends.change.container.run_compile import new_container
-from backends.change.container.run_requests import ContainerRun
 from backends.change.verbs import verb_for
 from tui.forms.container import facts
 from tui.forms.service.create import FIELDS as SERVICE_FIELDS

@@ -6,8 +6,7 @@ from dataclasses import replace as altered
 
 from backends.change.network.mesh import ingress_of, publishers, replace_ingress
 from backends.change.network.plan import after_remove
-from backends.change.network.reconstruct import recreate_request
-from backends.change.network.requests import NetworkCreate, NetworkRemove
+from backends.change.network.requests import NetworkCreate, NetworkRemove, recreate_request
 from backends.change.network.subnets import read
 from backends.cluster_api import Cluster
 from backends.model import Key, Snapshot

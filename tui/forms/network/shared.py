@@ -16,9 +16,15 @@ from backends.change.diagnostic import Diagnostic, choose_from, error
 from backends.change.names import check_name, find_node
 from backends.change.network import subnets
 from backends.change.network.driver_options import PARENT
-from backends.change.network.placeholder import with_placeholder
 from backends.change.network.requests import NetworkCreate
-from backends.change.network.shared import NodeAllocation, parent_interface, shared_network, split_pool, upper_half
+from backends.change.network.shared import (
+    NodeAllocation,
+    parent_interface,
+    shared_network,
+    split_pool,
+    upper_half,
+    with_placeholder,
+)
 from backends.change.network.subnets import Subnet
 from backends.change.plan_summary import AtomicSequence
 from backends.change.request import Request

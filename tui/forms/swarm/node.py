@@ -12,9 +12,9 @@ from backends.change.cli import value_types as types
 from backends.change.cli.flag_error import FlagError
 from backends.change.cli.flags import Flag, OptionSet, Section
 from backends.change.names import find_node
-from backends.change.node.drain import drain
-from backends.change.node.quorum import demoting, promoting
 from backends.change.node.requests import NodeUpdate
+from backends.change.predict.drain import drain
+from backends.change.predict.quorum import demoting, promoting
 from backends.change.request import Request
 from backends.change.verbs import verb_for
 from backends.cluster_api import Cluster

@@ -20,7 +20,8 @@ from backends.change.plan_summary import AtomicSequence
 from backends.change.request import Request, RequestSequence
 from backends.change.run.atomic import AtomicBatch, prepare_atomic
 from backends.change.run.batch import Batch, prepare_all
-from backends.change.run.changer import Changer, Prepared
+from backends.change.run.bound import Prepared
+from backends.change.run.changer import Changer
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.recovery import Recovery, prepare_recovery

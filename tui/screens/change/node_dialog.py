@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from backends import quoting
-from backends.change.node.quorum import is_manager
+from backends.change.predict.quorum import is_manager
 from backends.change.run.outcome import Outcome
 from backends.change.swarm.requests import SwarmLeave
 from backends.model import Key, Node

@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Sequence
 
-from backends.change.line import render
 from backends.change.plan import ConfirmationLevel, Plan
-from backends.change.run.changer import Prepared
+from backends.change.request import render
+from backends.change.run.bound import Prepared
 from backends.change.verbs import verb_of
 from tui.details.plan import plan_rows, request_rows
 from tui.render import RenderContext

@@ -6,8 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Sequence
 from typing import Any, Protocol, TypeVar
 
-from backends.change.line import redacted_line
-from backends.change.request import Request
+from backends.change.request import Request, redacted_line
 from backends.change.verbs import verb_of
 from backends.state.wording import listing
 from tui.render import RenderContext

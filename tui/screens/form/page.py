@@ -19,8 +19,7 @@ from textual.timer import Timer
 from backends.api import Interest
 from backends.change.cli.words import separate_commands
 from backends.change.diagnostic import format_diagnostic
-from backends.change.line import render
-from backends.change.request import Request
+from backends.change.request import Request, render
 from backends.change.run.outcome import Outcome
 from backends.model import Key, Kind
 from tui import tabs

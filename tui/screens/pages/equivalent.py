@@ -91,7 +91,7 @@ async def _copy(ui: PageUi, key: Key, secrets: bool) -> None:
 async def _command(ui: PageUi, key: Key, *, secrets: bool) -> tuple[str, str]:
     """Returns the Docker command that recreates an object, and a note listing any settings that the command omits."""
     from backends.change.equivalent import read_equivalent
-    from backends.change.line import redacted_line, render
+    from backends.change.request import redacted_line, render
 
     equivalent = await read_equivalent(ui.cluster, key)
     note = f"Not covered by this command: {listing(equivalent.omitted, 20)}." if equivalent.omitted else ""
