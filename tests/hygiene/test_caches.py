@@ -32,6 +32,15 @@ def _assigned(body: list[ast.stmt]) -> Iterator[tuple[str, ast.expr | None]]:
             yield from ((target.id, statement.value) for target in targets if isinstance(target, ast.Name))
 
 
+def _functions(parent: ast.AST) -> Iterator[_Function]:
+    """Yields the functions at any depth. Expressions, which are most of a tree, cannot define any."""
+    for field in ("body", "orelse", "finalbody", "handlers", "cases"):
+        for node in getattr(parent, field, ()):
+            if isinstance(node, _Function):
+                yield node
+            yield from _functions(node)
+
+
 def _modified(function: _Function) -> Iterator[str]:
     """Yields the non-local names that a function rebinds or modifies in place."""
     nodes = list(ast.walk(function))
@@ -50,7 +59,7 @@ def process_wide_state(source: str) -> set[str]:
     """Returns the names of a module's variables and cached functions that can accumulate a cluster's data."""
     tree = ast.parse(source)
     variables = dict(_assigned(tree.body))
-    functions = [node for node in ast.walk(tree) if isinstance(node, _Function)]
+    functions = list(_functions(tree))
     found = {name for function in functions for name in _modified(function) if name in variables}
     for function in functions:
         cached = any(re.match(r"(functools\.)?(lru_)?cache\b", ast.unparse(one)) for one in function.decorator_list)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 from importlib.metadata import version
 from pathlib import Path
 
@@ -21,11 +22,14 @@ def _is_private(name: str) -> bool:
 
 def _private_uses(path: Path) -> set[str]:
     """Private Textual modules that a file imports, and private attributes that it uses but does not define."""
-    nodes = list(ast.walk(ast.parse(path.read_text())))
+    text = path.read_text()
+    if not re.search(r"\._(?!_)|textual\.drivers", text):  # parsing every module is slow
+        return set()
+    nodes = list(ast.walk(ast.parse(text)))
     modules = {node.module or "" for node in nodes if isinstance(node, ast.ImportFrom)}
     private = {name for name in modules if name.startswith(("textual._", "textual.drivers"))}
     attributes = [node for node in nodes if isinstance(node, ast.Attribute) and _is_private(node.attr)]
-    attributes = [node for node in attributes if ast.unparse(node) != "os._exit"]
+    attributes = [node for node in attributes if node.attr != "_exit" or ast.unparse(node) != "os._exit"]
     own = {node.name for node in nodes if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)}
     own |= {node.attr for node in attributes if isinstance(node.ctx, ast.Store)}
     own |= {node.id for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)}

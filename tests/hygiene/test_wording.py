@@ -1,6 +1,5 @@
 """Keeps the project in standard English: no words of its former dialect, unique class names, working links."""
 
-import ast
 import re
 from collections import defaultdict
 from pathlib import Path
@@ -58,7 +57,7 @@ def test_no_file_uses_a_banned_word():
     hits = [
         f"{path.relative_to(ROOT)}:{number}: {word}"
         for path in (*PRODUCT, *TOOLS, *PAGES)
-        if path != Path(__file__)
+        if path != Path(__file__) and banned_words(f"{path.stem}\n{path.read_text()}")  # quicker than line by line
         for number, line in enumerate([path.stem, *path.read_text().splitlines()])
         for word in banned_words(line)
     ]
@@ -69,9 +68,9 @@ def test_class_names_are_unique():
     # Nested classes are qualified by their owner, like Textual's ``Button.Pressed``.
     modules = defaultdict(list)
     for path in PRODUCT:
-        for node in ast.parse(path.read_text()).body:
-            if isinstance(node, ast.ClassDef):
-                modules[node.name.lstrip("_")].append(str(path.relative_to(ROOT)))
+        for name in re.findall(r"^class _*(\w+)", path.read_text(), re.M):
+            modules[name].append(str(path.relative_to(ROOT)))
+    assert len(modules) > 500
     assert {name: paths for name, paths in modules.items() if len(paths) > 1} == {}
 
 

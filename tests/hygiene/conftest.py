@@ -1,0 +1,17 @@
+"""Fixtures for the tests that read the source tree."""
+
+from __future__ import annotations
+
+import gc
+from collections.abc import Iterator
+
+import pytest
+
+
+@pytest.fixture(autouse=True)
+def _no_garbage_collection() -> Iterator[None]:
+    """Syntax trees are many objects and no cycles. And in Python 3.11 ``ast.parse`` raises ``SystemError`` if a
+    collection interrupts it and an earlier test's garbage logs a traceback, which parses too."""
+    gc.disable()
+    yield
+    gc.enable()
