@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+from typing import Any
 
 from textual._context import active_app
+from textual.message_pump import MessagePump
+from textual.pilot import Pilot, WaitForScreenTimeout
 
 from tui.screens.pages.list import FOLLOW_DELAY
 from tui.textual_internals.painting import is_busy
@@ -33,3 +36,38 @@ async def wait_for_idle(*_: float) -> None:
             quiet = 0 if due else quiet + 1
             if due:
                 await asyncio.sleep(max(0.0, min(due) - loop.time()))
+
+
+async def wait_for_screen(pilot: Pilot[Any], timeout: float = 30.0) -> None:
+    """Returns once the screen and its widgets have handled the messages that they have now, or the app has crashed.
+
+    Textual's version sends a message through every widget at each pause, although most of them have nothing to do.
+    """
+    app = pilot.app
+    if not app.screen_stack:
+        return
+    waiting: set[MessagePump] = set()
+    finished = asyncio.Event()
+
+    def handled(pump: MessagePump) -> None:
+        waiting.remove(pump)
+        if not waiting:
+            finished.set()
+
+    for pump in (app, app.screen, *filter(_has_work, app.screen.walk_children())):
+        if pump.call_later(handled, pump):
+            waiting.add(pump)
+    if not waiting:
+        return
+    tasks = [asyncio.create_task(event.wait()) for event in (finished, app._exception_event)]
+    done, pending = await asyncio.wait(tasks, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+    for task in pending:
+        task.cancel()
+    if not done:
+        raise WaitForScreenTimeout(f"timed out waiting for {waiting}")
+
+
+def _has_work(pump: MessagePump) -> bool:
+    """Whether a widget does anything but wait for its next message."""
+    queue = pump._message_queue
+    return not (queue.empty() and queue.ready_event._waiters)
