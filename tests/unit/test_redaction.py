@@ -7,6 +7,8 @@ import logging
 import random
 import shlex
 import string
+import subprocess
+import sys
 import time
 from pathlib import Path
 
@@ -259,6 +261,20 @@ def test_the_log_file_has_no_secrets(tmp_path: Path) -> None:
     assert "http://bob:***@proxy" in text
 
 
+def long_argument(piece: str, length: int) -> str:
+    return f"-a key{piece * (length // len(piece))}@"
+
+
+def growth(piece: str, length: int) -> float:
+    """How much longer four times the input takes: about 4 if time is linear, and up to 16 if it is quadratic."""
+    seconds = []
+    for argument in (long_argument(piece, length // 4), long_argument(piece, length)):
+        start = time.thread_time()
+        redacted_arguments([argument])
+        seconds.append(time.thread_time() - start + 1e-4)
+    return seconds[1] / seconds[0]
+
+
 def test_long_input_takes_linear_time() -> None:
     # GIVEN long runs of each piece that a pattern looks for, and of random mixtures
     pieces = ["ab12", "a.", "a:", "://", "a://b:", "@", "=a:", "key=", "key=x'", "'key=", '"key":[', "key ", " ", "\\"]
@@ -291,11 +307,13 @@ def test_long_input_takes_linear_time() -> None:
     ]
     rng = random.Random(0)
     for piece in (*pieces, *("".join(rng.choices(pieces, k=3)) for _ in range(10))):
-        text = f"key{piece * (25_000 if piece == 'ab12' else 30_000 // len(piece))}@"
-        start = time.process_time()
-        redacted_arguments([f"-a {text}"])
-        # THEN each takes a few hundredths of a second; a quadratic pattern takes many seconds
-        assert time.process_time() - start < 2, piece
+        # The measurement fails nothing. It only picks the pieces that are worth the seconds that a huge input takes.
+        length = 32_000 if piece == "ab12" else 8_000
+        if all(growth(piece, length) > 6.5 for _ in range(3)):
+            # THEN two million characters take seconds, where a quadratic pattern would take hours
+            code = "import sys; from backends.redaction import redacted_arguments as run; run([sys.stdin.read()])"
+            huge = long_argument(piece, 2_000_000)
+            subprocess.run([sys.executable, "-c", code], input=huge, text=True, timeout=600, check=True)
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import mmap
-import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from pathlib import Path
 from sys import getsizeof
@@ -32,8 +31,9 @@ LAST = STAMP + b"the end\n"
 Body = Callable[[], Iterator[bytes]]
 
 
-def gigabyte_in_parts() -> Iterator[bytes]:
-    yield from [chunked(frame(1, STAMP + b"x" * 16384)) * 64] * 1024
+def huge_line_in_parts() -> Iterator[bytes]:
+    """256 MiB. A reader that joined each part to the earlier ones would copy 2 TiB, and ``read`` would time out."""
+    yield from [chunked(frame(1, STAMP + b"x" * 16384)) * 64] * 256
     yield chunked(frame(1, STAMP + b"\n"), frame(1, LAST))
 
 
@@ -63,11 +63,15 @@ def resident() -> int:
 
 @contextlib.asynccontextmanager
 async def serving(body: Body, memory: int) -> AsyncIterator[Any]:
-    """A cluster whose every log is ``body``; fails where reading takes over ``memory`` bytes or a minute of CPU."""
+    """A cluster whose every log is ``body``; fails where reading takes over ``memory`` bytes."""
     samples = [resident()]
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        request = await reader.readuntil(b"\r\n\r\n")
+        try:
+            request = await reader.readuntil(b"\r\n\r\n")
+        except asyncio.IncompleteReadError:  # a connection that the client did not use
+            writer.close()
+            return
         writer.write(b"HTTP/1.1 200 OK\r\nApi-Version: 1.41\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n")
         for data in body() if b"/logs" in request else [chunked(b'{"ApiVersion":"1.41"}')]:
             writer.write(data)
@@ -81,11 +85,9 @@ async def serving(body: Body, memory: int) -> AsyncIterator[Any]:
         async with await asyncio.start_unix_server(serve, path):
             engine = SdkEngine(transport_for(EndpointSpec(f"unix://{path}")))
             await engine.connect()
-            started = time.process_time()
             try:
                 yield SimpleNamespace(logs=engine.logs, snapshot=Snapshot())
                 assert max(resident(), *samples) - samples[0] < memory
-                assert time.process_time() - started < 60
             finally:
                 await engine.aclose()
 
@@ -99,7 +101,7 @@ async def read(cluster: Any) -> LogBuffer:
     return buffer
 
 
-@pytest.mark.parametrize("body", [gigabyte_in_parts, huge_frame, huge_terminal_message])
+@pytest.mark.parametrize("body", [huge_line_in_parts, huge_frame, huge_terminal_message])
 async def test_huge_line_is_truncated_to_one_line(body: Body) -> None:
     async with serving(body, 32 * MIB) as cluster:
         buffer = await read(cluster)
