@@ -27,6 +27,13 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder / f"dnet_tui-{VERSION}-py3-none-any.whl"
 
 
+@pytest.fixture(scope="module")
+def shared_install(wheel: Path) -> Path:
+    """For tests that do not look at bytecode: only the first of them has to compile the program."""
+    zipfile.ZipFile(wheel).extractall(wheel.parent / "packages")
+    return wheel.parent / "packages"
+
+
 @pytest.fixture
 def installed(wheel: Path, tmp_path: Path) -> Path:
     """The wheel as uv leaves it: not compiled."""
@@ -56,12 +63,12 @@ def test_the_wheel_has_every_file_of_the_program(wheel: Path) -> None:
 
 
 @pytest.mark.parametrize("file", ["{}/__init__.py", "{}.py", "{}/cli.py"])
-def test_same_named_packages_on_pythonpath_are_ignored(installed: Path, tmp_path: Path, file: str) -> None:
+def test_same_named_packages_on_pythonpath_are_ignored(shared_install: Path, tmp_path: Path, file: str) -> None:
     for package in ("tui", "backends"):
         path = tmp_path / "theirs" / file.format(package)
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text("raise SystemExit('theirs')")
-    assert start(installed, "config", PYTHONPATH=str(tmp_path / "theirs")).stdout.endswith("config.toml\n")
+    assert start(shared_install, "config", PYTHONPATH=str(tmp_path / "theirs")).stdout.endswith("config.toml\n")
 
 
 def test_an_install_that_cannot_keep_bytecode_is_compiled_once(installed: Path) -> None:

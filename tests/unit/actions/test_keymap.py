@@ -21,6 +21,7 @@ from tui.locations import Location
 from tui.tables.registry import TABLES
 
 EVERY = actions_for({"services": services_table()})
+DEFAULT = Keymap(EVERY)
 
 
 def test_default_keys_do_not_clash() -> None:
@@ -36,11 +37,9 @@ def test_no_preset_clashes(preset: str) -> None:
 def test_every_action_can_be_reached(action: object) -> None:
     # GIVEN an action
     spec = next(candidate for candidate in EVERY if candidate is action)
-    keymap = Keymap(EVERY)
     # WHEN each of its keys is pressed in every view where it applies
     reached = [
-        keymap.resolve(key, view=view, kind=kind, pane=pane) is not None
-        and keymap.resolve(key, view=view, kind=kind, pane=pane).id == spec.id  # type: ignore[union-attr]
+        (resolved := DEFAULT.resolve(key, view=view, kind=kind, pane=pane)) is not None and resolved.id == spec.id
         for key in spec.keys
         for view in VIEWS
         if shown_in(spec, view)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import cache
 
 from hypothesis import strategies as st
 
@@ -42,7 +43,7 @@ SAMPLES: dict[str, list[str]] = {
     "strings": ["10.20.0.0/24", "a,b", ""],
     "map": ["a=b", "bare", "a=b=c"],
 }
-PRINTABLE = st.text(st.characters(codec="utf-8", exclude_categories=("Cs", "Cc")), max_size=12)
+PRINTABLE = st.text(st.characters(exclude_categories=("Cs", "Cc")), max_size=12)
 
 
 def texts(flag: Flag, tried: Sequence[str] = ()) -> st.SearchStrategy[str]:
@@ -57,8 +58,8 @@ def texts(flag: Flag, tried: Sequence[str] = ()) -> st.SearchStrategy[str]:
     if flag.type.name in ("uint", "uint32", "int"):
         return st.integers(0, 2**31).map(str)
     if flag.type.name == "list" and flag.type.hint:
-        known = ["a=1", "a=two words", "10.0.0.1", "db:10.0.0.7", "example.com", "gpu=2", "A=", "x='y'"]
-        return st.sampled_from(known).filter(lambda text: _parses(flag, text))
+        known = ["a=1", "a=two words", "10.0.0.1", "db:10.0.0.7", "example.com", "gpu=2", "A=", "x='y'", "stdout"]
+        return st.sampled_from([text for text in known if _parses(flag, text)])
     return PRINTABLE
 
 
@@ -70,35 +71,48 @@ def _parses(flag: Flag, text: str) -> bool:
     return True
 
 
-@st.composite
-def lines(draw: st.DrawFn, verb: Verb) -> list[str]:
+def lines(verb: Verb) -> st.SearchStrategy[list[str]]:
     """The argv of a command, with flags in any order and spelling."""
-    words: list[str] = []
-    names = draw(st.lists(st.sampled_from(sorted(verb.table)), max_size=8)) if verb.table else []
-    for name in names if verb.name != "service create" else _once(_once(names, "mount"), "network"):
-        tried = RUN.get(name, ()) if verb.name in ("container run", "container create") else ()
-        flag, text = verb.table[name], draw(texts(verb.table[name], tried))
-        if flag.is_bool:
-            words.append(draw(st.sampled_from([f"--{name}", f"--{name}={text}"])))
-        elif flag.short and draw(st.booleans()):
-            words += [f"-{flag.short}", text]
-        else:
-            words += draw(st.sampled_from([[f"--{name}", text], [f"--{name}={text}"]]))
-    return ["docker", *verb.words, *words, *draw(arguments(verb))]
+    return _lines_of(verb.name)
 
 
-@st.composite
-def arguments(draw: st.DrawFn, verb: Verb) -> list[str]:
+@cache
+def _lines_of(verb_name: str) -> st.SearchStrategy[list[str]]:
+    """Builds a verb's strategies once: Hypothesis takes longer to set one up than to draw from it."""
+    verb = next(verb for verb in VERBS if verb.name == verb_name)
+    tried = RUN if verb.name in ("container run", "container create") else {}
+    values = {name: texts(flag, tried.get(name, ())) for name, flag in verb.table.items()}
+    flags = st.lists(st.sampled_from(sorted(verb.table)), max_size=8) if verb.table else st.just([])
+    positional, either = arguments(verb), st.booleans()
+
+    @st.composite
+    def line(draw: st.DrawFn) -> list[str]:
+        words: list[str] = []
+        names = draw(flags)
+        for name in names if verb.name != "service create" else _once(_once(names, "mount"), "network"):
+            flag, text = verb.table[name], draw(values[name])
+            if flag.is_bool:
+                words.append(f"--{name}={text}" if draw(either) else f"--{name}")
+            elif flag.short and draw(either):
+                words += [f"-{flag.short}", text]
+            else:
+                words += [f"--{name}={text}"] if draw(either) else [f"--{name}", text]
+        return ["docker", *verb.words, *words, *draw(positional)]
+
+    return line()
+
+
+def arguments(verb: Verb) -> st.SearchStrategy[list[str]]:
     """Arguments that a verb takes."""
     name = st.sampled_from(["web", "a-b", "two words", "x'y", "ü"])
     if verb.name == "service scale":
-        return draw(st.lists(st.sampled_from(["web=3", "db=0"]), min_size=1, max_size=3))
+        return st.lists(st.sampled_from(["web=3", "db=0"]), min_size=1, max_size=3)
     if verb.name == "swarm join-token":
-        return [draw(st.sampled_from(["worker", "manager"]))]
+        return st.sampled_from([["worker"], ["manager"]])
     if verb.name == "service create":
-        return [draw(name), *draw(st.lists(PRINTABLE, max_size=3))]
+        return st.builds(lambda image, command: [image, *command], name, st.lists(PRINTABLE, max_size=3))
     max_count = verb.min_args + 2 if verb.max_args is None else verb.max_args
-    return draw(st.lists(name, min_size=verb.min_args, max_size=max_count))
+    return st.lists(name, min_size=verb.min_args, max_size=max_count)
 
 
 def _once(names: list[str], name: str) -> list[str]:

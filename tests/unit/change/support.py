@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-import copy
+import atexit
 import gzip
 import json
+import pickle
 from collections.abc import Collection, Mapping
 from functools import cache
 from pathlib import Path
@@ -46,6 +47,11 @@ PLATFORMS: list[Json] = [
 ]
 
 
+def deep_copy(value: Any) -> Any:
+    """Like ``copy.deepcopy``, and several times faster."""
+    return pickle.loads(pickle.dumps(value))
+
+
 class StandIn:
     """Resolves names as in the recordings.
 
@@ -71,7 +77,7 @@ class StandIn:
         self.local_state = local_state
         self.images = images
         """Whether the engine has every image, or none before it was pulled."""
-        self.swarm = copy.deepcopy(SWARM_SPEC)
+        self.swarm = deep_copy(SWARM_SPEC)
         self.swarm["EncryptionConfig"]["AutoLockManagers"] = autolock
         self.trust_root = trust_root
         self.log: list[tuple[str, str, Json]] = []
@@ -109,7 +115,7 @@ class StandIn:
         if first == "distribution":
             if self.registry != "ok":
                 raise ApiError("unauthorized", status=401)
-            return {"Descriptor": {"digest": DIGEST}, "Platforms": copy.deepcopy(PLATFORMS)}
+            return {"Descriptor": {"digest": DIGEST}, "Platforms": deep_copy(PLATFORMS)}
         if first == "images" and not self.images:
             raise NotFound("No such image", status=404)
         if first == "services":
@@ -150,7 +156,15 @@ def compiled(argv: list[str], stand_in: StandIn, env: CommandEnvironment) -> Com
     request = parse_words(argv, env)
     if not isinstance(request, Request):
         return request
-    return asyncio.run(compile_request(request, stand_in, env))
+    return _event_loop().run_until_complete(compile_request(request, stand_in, env))
+
+
+@cache
+def _event_loop() -> asyncio.AbstractEventLoop:
+    """One loop for all lines: ``asyncio.run`` takes longer than compiling one."""
+    loop = asyncio.new_event_loop()
+    atexit.register(loop.close)
+    return loop
 
 
 @cache
@@ -170,7 +184,7 @@ UPDATED = UNORDERED_ON_CREATE | {"Env", "Secrets", "Configs"}
 
 def as_cli_29(body: Any) -> Any:
     """A body that an older CLI sent, with its empty values written as CLI 29 writes them."""
-    body = copy.deepcopy(body)
+    body = deep_copy(body)
     if not isinstance(body, dict):
         return body
     host = body.get("HostConfig") or {}
@@ -185,7 +199,7 @@ def as_cli_29(body: Any) -> Any:
 
 def unordered(body: Any, lists: Collection[str] = UPDATED) -> Any:
     """A body with those lists sorted that the CLI writes in the random order of Go's maps."""
-    result = copy.deepcopy(body)
+    result = deep_copy(body)
     if not isinstance(result, dict):
         return result
     task = result.get("TaskTemplate") or {}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+from functools import cache
 
 import pytest
 from hypothesis import given, settings
@@ -98,7 +99,8 @@ def test_every_flag_has_help_and_a_section() -> None:
 @pytest.mark.parametrize("verb", COMPARED, ids=lambda verb: verb.name)
 def test_recorded_cli_lines_round_trip(verb: Verb) -> None:
     # GIVEN lines with each value of each flag, and their requests
-    argvs = [row["argv"] for row in recordings("cli-tried") if verb_named(*row["argv"][1:3]) is verb]
+    named = cache(verb_named)
+    argvs = [row["argv"] for row in recordings("cli-tried") if named(*row["argv"][1:3]) is verb]
     requests = [parsed for argv in argvs if isinstance(parsed := parse_words(argv), Request)]
     assert requests
     # WHEN they are rendered and read again, as a line and as words

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 import shlex
 from collections.abc import Iterator
 from typing import Any
@@ -13,7 +12,7 @@ from backends.change.spec import nested
 from backends.change.steps import Compiled
 from tests.recorder.cases import UPDATE
 from tests.recorder.state import FILES, RICH
-from tests.unit.change.support import StandIn, command_environment, compiled, recordings
+from tests.unit.change.support import StandIn, command_environment, compiled, deep_copy, recordings
 
 _MARK = "Future"
 _TASK = ("TaskTemplate",)
@@ -62,7 +61,7 @@ def _plain(value: Any) -> Any:
 
 
 def _sent(argv: list[str], before: dict[str, Any], row: dict[str, Any]) -> dict[str, Any] | None:
-    stand_in = StandIn(service=copy.deepcopy(before), api_version=row["api"], **row.get("with", {}))
+    stand_in = StandIn(service=deep_copy(before), api_version=row["api"], **row.get("with", {}))
     result = compiled(argv, stand_in, command_environment(FILES, row["api"]))
     if not isinstance(result, Compiled):
         return None
