@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 #: A CSV field: quoted, with inner quotes doubled, or unquoted.
-_FIELD = re.compile(r'"(?:[^"]|"")*+"|[^",\n]*')
+_FIELD = re.compile(r'"(?>(?:[^"]|"")*)"|[^",\n]*')
 
 
 def read(text: str) -> list[str]:

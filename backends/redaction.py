@@ -4,7 +4,8 @@
 JSON.
 
 All functions must run in linear time. So every regular expression is anchored, has a bounded length, or consumes the
-input that it scans.
+input that it scans. A repeated group is made atomic with ``(?>...)``, not with a possessive quantifier, which early
+releases of Python 3.11 match wrongly on groups.
 """
 
 from __future__ import annotations
@@ -78,7 +79,7 @@ _NAME_OPTIONS = ("--name", "--network", "--hostname")
 _PORT_MAPPING = re.compile(r"(?:[\d.]{7,15}:)?[\d-]{1,11}:[\d-]{1,11}(?:/\w{3,4})?|(?:published|target|mode)=[\w=,-]++")
 #: Command-line words that are followed by a positional password.
 _ARGUMENT = r"[^\s;&|]{1,256}+ ++"
-_HASH_OPTIONS = r"(?:-\w{1,8}+ ++|(?:(?<=C )|(?<=-r ))\d++ ++){0,4}+"
+_HASH_OPTIONS = r"(?>(?:-\w{1,8}+ ++|(?:(?<=C )|(?<=-r ))\d++ ++){0,4})"
 _BEFORE_ARGUMENT = (
     rf"\b(?:(?:add_user|change_password|authenticate_user) ++{_ARGUMENT}"
     rf"|mc ++(?:alias ++set|config ++host ++add) ++(?:{_ARGUMENT}){{3}}"
@@ -95,11 +96,11 @@ _LOGIN_CLIENTS = ("docker", "podman", "nerdctl", "buildah", "skopeo", "helm", "o
 _OTHER_COMMANDS = ("run", "create", "update", "exec", "build", "compose", "service")
 #: One option of ``docker service create`` with its value, if it takes one. The first other word is the image.
 _SERVICE_CREATE = re.compile(r"\bservice\s++create\b")
-_SHELL_WORD = r"""(?:'[^']*+'?|"(?:[^"\\]|\\.)*+"?|\\.|[^\s'"\\;&|])++"""
+_SHELL_WORD = r"""(?>(?:'[^']*+'?|"(?>(?:[^"\\]|\\.)*)"?|\\.|[^\s'"\\;&|])+)"""
 _SERVICE_OPTION = re.compile(
-    r"(?:\s|\\\n)++(?P<option>"
+    r"(?>(?:\s|\\\n)+)(?P<option>"
     r"(?:-[dqt]++|--(?:detach|quiet|tty|init|read-only|no-healthcheck|no-resolve-image|with-registry-auth))(?!\S)"
-    rf"|(?:--\w[\w-]*+|-\w)(?:\s|\\\n)++{_SHELL_WORD}|--?\w{_SHELL_WORD})",
+    rf"|(?:--\w[\w-]*+|-\w)(?>(?:\s|\\\n)+){_SHELL_WORD}|--?\w{_SHELL_WORD})",
     re.DOTALL,
 )
 #: Words that follow an option in a sentence: ``--token is required``.
@@ -130,26 +131,27 @@ _LINE_START = re.compile(r"[ \t]*+(?P<item>- ++)?")
 #: Directives of configuration files that a password follows after a space.
 _DIRECTIVES = ("requirepass", "masterauth", "auth_pass", "rootpw", "bindpw")
 _COLON = re.compile(r":[ \t]++")
-_LINE_BREAKS = re.compile(r"(?:[ \r]*+\n)++")
+_LINE_BREAKS = re.compile(r"(?>(?:[ \r]*+\n)+)")
 #: A YAML value below its key: a block scalar, or lines that are no mapping.
 _BELOW_KEY = re.compile(
-    r":[ \t]*+(?:[!&]\S{1,64}+ *+)?(?P<block>[|>][\d+-]{0,2}+[ \t]*+)?(?:#[^\n]{0,256}+)?(?:[ \r]*+\n)++(?P<indent> ++)"
+    r":[ \t]*+(?:[!&]\S{1,64}+ *+)?(?P<block>[|>][\d+-]{0,2}+[ \t]*+)?(?:#[^\n]{0,256}+)?"
+    r"(?>(?:[ \r]*+\n)+)(?P<indent> ++)"
     r"(?(block)|(?!(?:- )?[\w.-]++:\s))"
 )
 #: HTTP headers, which need no space after the colon.
 _HEADER = re.compile(r"(?:x-[\w-]++|private-token|api-?key):(?![\s/])|[\w-]*authorization:(?=[a-z]++ )", re.IGNORECASE)
 #: Between an option and its value, in a command line or in a JSON list.
-_SPACE = re.compile(r"""(?:\\*+["'],\s*+|["']?(?:\s|\\\n)++)(?!--)""")
+_SPACE = re.compile(r"""(?:\\*+["'],\s*+|["']?(?>(?:\s|\\\n)+))(?!--)""")
 _SCHEME = re.compile(r"(?:Bearer|Basic|Token|ApiKey|Splunk|Negotiate|NTLM) ++", re.IGNORECASE)
 #: A quoted value; one that is never closed takes the rest of the text.
 _QUOTED = re.compile(
     r"""(?P<quote>"{3}|'{3}|\\++["']|'"'"'|'\\'')(?P<escaped>.*?)(?:(?P=quote)|\Z)"""
-    r"""|"(?P<double>(?:[^"\\]|\\.?)*+)"?|'(?P<single>(?:'"'"'|'\\''|[^'])*+)'?|\[(?P<list>[^\]]*+)\]?""",
+    r"""|"(?P<double>(?>(?:[^"\\]|\\.?)*))"?|'(?P<single>(?>(?:'"'"'|'\\''|[^'])*))'?|\[(?P<list>[^\]]*+)\]?""",
     re.DOTALL,
 )
 #: An unquoted value ends at white space, at a closing quote, or where the next ``name=`` begins.
 _UNQUOTED = re.compile(
-    r"""(?:(?!\\?["'](?:[\s,;)\]}]|\.?\Z)|[,;&](?:[\w.-]{1,64}=|\s|\Z))(?:"[^"]{0,256}+"|'[^']{0,256}+'|\\ |\S))++"""
+    r"""(?>(?:(?!\\?["'](?:[\s,;)\]}]|\.?\Z)|[,;&](?:[\w.-]{1,64}=|\s|\Z))(?:"[^"]{0,256}+"|'[^']{0,256}+'|\\ |\S))+)"""
 )
 #: The start of a quoted argument, up to a name in it: ``'--env=``, ``"o=user=u,``.
 _QUOTED_START = re.compile(r"""(?<![^\s=\[,])["'](?P<lead>[^\s"']*+)\Z""")
@@ -158,7 +160,7 @@ _OPTION_WITH_EQUALS = re.compile(r"-[\w-]++=")
 #: Characters before a name in which the start of its argument is looked for.
 _LOOK_BACK = 256
 #: A field within one argument, by the quote that ends the argument. It may have spaces.
-_FIELD = {quote: re.compile(rf"(?:(?![,;&] ?[\w.-][\w. -]{{0,64}}=| -)[^\n{quote}])*+") for quote in ("", "'", '"')}
+_FIELD = {quote: re.compile(rf"(?>(?:(?![,;&] ?[\w.-][\w. -]{{0,64}}=| -)[^\n{quote}])*)") for quote in ("", "'", '"')}
 _WORD_WITH_AT = re.compile(r"(?<!\S)[^\s@]*+@\S*+")
 _USER = re.compile(r"[^/:]*+:")
 #: ``user:password@host`` without a scheme; Go's MySQL driver also takes ``@(host)`` and ``@/database``.
@@ -167,13 +169,13 @@ _BARE_LOGIN = re.compile(
     r"""|(?<=:)((?:thin|oci):[\w.-]++/)[^\s']{1,256}(?=@)"""
 )
 #: The rules of a Redis user, up to a ``>password``: in an ACL file, after ``--user`` or ``ACL SETUSER``.
-_ACL_RULES = r"""(?i:\b(?:set)?user)["']?,? ++[^\s>]{1,256}+ ++["']?on["']?,? ++(?:[^\s>;|]{1,256}+ ++){0,5}+"""
-_BEFORE_ACL_PASSWORD = re.compile(rf"{_ACL_RULES}(?:>\S++ ++)*+\Z")
+_ACL_RULES = r"""(?i:\b(?:set)?user)["']?,? ++[^\s>]{1,256}+ ++["']?on["']?,? ++(?>(?:[^\s>;|]{1,256}+ ++){0,5})"""
+_BEFORE_ACL_PASSWORD = re.compile(rf"{_ACL_RULES}(?>(?:>\S++ ++)*)\Z")
 #: Secrets recognised by their format; the first group is kept.
 _BY_FORMAT = (
     re.compile(r"()SWM(?:TKN|KEY)-[\w-]++"),
     re.compile(r"(-----BEGIN [A-Z ]{0,20}PRIVATE KEY(?: BLOCK)?-----).+?(?=-----END |\Z)", re.DOTALL),
-    re.compile(rf"""({_ACL_RULES}["'\\]?>)[^\s"']++(?: ++>[^\s"']++)*+"""),
+    re.compile(rf"""({_ACL_RULES}["'\\]?>)[^\s"']++(?>(?: ++>[^\s"']++)*)"""),
     re.compile(r"(\bBearer )[\w.~+/=-]++"),
     re.compile(r"(\b(?:sqlplus|expdp|impdp) ++(?:-\w++ ++){0,4}[\w.-]++/)[^\s@']++"),
     re.compile(r"""((?<![^\s"'=])pass:)[^\s"']++"""),

@@ -100,7 +100,7 @@ def delete_rule(table: str, chain: str, rule: str) -> str:
     shell execute a ``$(…)`` in the rule's comment.
     """
     args = (
-        re.sub(r"\\(.)", r"\1", quoted) or plain for quoted, plain in re.findall(r'"((?:[^"\\]|\\.)*+)"|(\S+)', rule)
+        re.sub(r"\\(.)", r"\1", quoted) or plain for quoted, plain in re.findall(r'"((?>(?:[^"\\]|\\.)*))"|(\S+)', rule)
     )
     return command_line("iptables", *(("-t", table) if table else ()), "-D", chain, *args)
 

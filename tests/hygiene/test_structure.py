@@ -1,4 +1,4 @@
-"""The size of folders, and where Textual's private names are used."""
+"""The size of folders, where Textual's private names are used, and patterns that some Pythons match wrongly."""
 
 from __future__ import annotations
 
@@ -45,6 +45,12 @@ def _textual_source() -> str:
 def test_no_folder_has_more_than_30_modules() -> None:
     folders = [path.parent for path in SOURCES]
     assert {str(folder.relative_to(ROOT)) for folder in folders if folders.count(folder) > 30} == set()
+
+
+def test_no_pattern_repeats_a_group_possessively() -> None:
+    """Debian 12's Python 3.11.2 matches ``(?:...)*+`` wrongly. ``(?>(?:...)*)`` means the same."""
+    possessive = re.compile(r"(?<!\\)\)(?:[*+?]|\{+[\d,]+\}+)\+(?!,;=)")  # not the characters allowed in a URL
+    assert [str(path.relative_to(ROOT)) for path in SOURCES if possessive.search(path.read_text())] == []
 
 
 def test_textual_is_the_reviewed_version() -> None:

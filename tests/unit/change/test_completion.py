@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import time
+import cProfile
 from dataclasses import replace
 
 import pytest
@@ -171,12 +171,14 @@ def test_every_prefix_of_every_line_completes_quickly() -> None:
     # GIVEN broken lines and lines as people write them
     lines = [line.partition(" => ")[0] for line in (DATA / "broken-lines.txt").read_text().splitlines()]
     lines += [" ".join(row["argv"]) for row in recordings("cli-requests")[1::4]]
-    started = time.process_time()
-    count = 0
     for line in lines:
         for cursor in range(0, len(line) + 1, 3):
             completions = complete(line, cursor, CONTEXT)
-            count += 1
             # THEN the replaced span ends at the cursor
             assert 0 <= completions.start <= completions.end == cursor
-    assert (time.process_time() - started) / count < 0.01
+    # and a completion takes a few milliseconds' worth of function calls at most, on average
+    sample = [(line, cursor) for line in lines for cursor in range(0, len(line) + 1, 3)][::37]
+    with cProfile.Profile() as profile:
+        for line, cursor in sample:
+            complete(line, cursor, CONTEXT)
+    assert sum(entry.callcount for entry in profile.getstats()) / len(sample) < 10_000

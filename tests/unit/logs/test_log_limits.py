@@ -32,8 +32,8 @@ Body = Callable[[], Iterator[bytes]]
 
 
 def huge_line_in_parts() -> Iterator[bytes]:
-    """256 MiB. A reader that joined each part to the earlier ones would copy 2 TiB, and ``read`` would time out."""
-    yield from [chunked(frame(1, STAMP + b"x" * 16384)) * 64] * 256
+    """1 GiB. A reader that joined each part to the earlier ones would copy 32 TiB, and ``read`` would time out."""
+    yield from [chunked(frame(1, STAMP + b"x" * 16384)) * 64] * 1024
     yield chunked(frame(1, STAMP + b"\n"), frame(1, LAST))
 
 

@@ -265,7 +265,7 @@ def _apply_bindings(
         if refused:
             del requested[name]
             problems.append(KeyConflict(name, refused))
-    while True:
+    while requested:
         keys = {ident: new for new, members in requested.values() for ident in members}
         actions = tuple(replace(a, keys=keys[a.id]) if a.id in keys else a for a in defaults)
         actions = _drop_yielding_keys(actions, keys)
@@ -278,6 +278,7 @@ def _apply_bindings(
         last = [name for name in requested if name in blamed][-1]
         problems.append(blamed[last])
         del requested[last]
+    return defaults, problems
 
 
 def _drop_yielding_keys(actions: tuple[ActionSpec, ...], bindings: Mapping[str, object]) -> tuple[ActionSpec, ...]:
