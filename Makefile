@@ -6,7 +6,7 @@ STAMP  := $(VENV)/.installed
 DEV    := $(VENV)/.installed-dev
 # With bytecode, pytest's workers and the programs that tests start do not compile the same files again.
 PYTEST := PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest --maxfail=20
-LABS   ?= 3
+LABS   ?= 4
 QUICK  := $(addprefix tests/unit/,actions alarms capture details forms names state tables text trace traffic)
 LAB_SUITES := tests/differential tests/walk tests/contract tests/lab
 SUITES := tests/hygiene tests/unit tests/tui $(LAB_SUITES)
@@ -32,7 +32,7 @@ test: test-simulated test-lab ## run all checks and tests; DNET_LAB=require fail
 
 # Tests spend part of their time waiting, so there are more workers than cores.
 test-simulated: check ## run the linters, type checks and all tests that need no real Swarm
-	$(PYTEST) -n 3 --dist worksteal -m "not lab" $(SUITES) $(ARGS)
+	$(PYTEST) -n 4 --dist worksteal -m "not lab" $(SUITES) $(ARGS)
 
 test-lab: $(DEV) ## run the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order
 	$(PYTEST) -n $(LABS) --dist loadfile --no-loadscope-reorder -m lab $(LAB_SUITES) $(ARGS)

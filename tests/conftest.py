@@ -17,6 +17,15 @@ from hypothesis import HealthCheck, settings
 
 pytest_plugins = ["tests.lab.fixtures"]
 
+#: Lab tests that run first, so that no worker is left alone with one of them at the end.
+_SLOWEST = {
+    f"test_{name}"
+    for name in (
+        *("plans", "trace_walk", "change_walk", "headless_ssh_walk", "rollout_walk", "swarm_walk", "flows_walk"),
+        *("lab", "ssh_contract", "copies_lab", "ssh_lab", "logs_lab", "swarm_far_lab"),
+    )
+}
+
 
 def pytest_configure() -> None:
     """Nothing depends on how busy the machine is, or on who started us. A signal that those had ignored (``nohup``, or
@@ -55,6 +64,8 @@ def pytest_make_collect_report(collector: pytest.Collector) -> Generator[None, o
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     if (seed := config.getoption("shuffle")) is not None:
         items.sort(key=lambda item: random.Random(f"{seed} {item.path.name}").random())
+    else:
+        items.sort(key=lambda item: not (item.get_closest_marker("lab") and item.path.stem in _SLOWEST))
 
 
 def pytest_collection_finish() -> None:

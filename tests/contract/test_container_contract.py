@@ -62,7 +62,7 @@ async def test_container_lifecycle_commands() -> None:
             # WHEN it is waited for THEN the response arrives once it has stopped, with its exit code
             waiting = asyncio.create_task(_apply(changer, "docker wait tools"))
             await asyncio.sleep(0.3)
-            assert not waiting.done()
+            assert not waiting.done(), waiting.result()[0]
             await _apply(changer, "docker kill tools")
             end, _ = await waiting
             assert end.outcome.output == {"tools": "137"}

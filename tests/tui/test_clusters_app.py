@@ -223,7 +223,7 @@ async def test_cluster_in_the_background_collects_what_its_alarms_need(monkeypat
         prod = s.app.clusters.all[0]
         # THEN it reads networks and containers, and starts its collectors without asking for the fast rate
         await s.until(lambda: {Kind.NETWORK, Kind.CONTAINER} <= prod.cluster.snapshot.listed.keys(), "its objects")
-        assert requests[prod.cluster]
+        await s.until(lambda: bool(requests[prod.cluster]), "the request for metrics")
         assert not any(one.load or one.traffic or one.processes for one in requests[prod.cluster])
 
 

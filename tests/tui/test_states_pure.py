@@ -16,7 +16,7 @@ from tests.unit.actions.support import WORKER
 from tui.frame import states
 from tui.frame.header import Header, header
 from tui.frame.session import Session
-from tui.frame.states import ScreenState, state_of
+from tui.frame.states import state_of
 from tui.frame.tally import Tally
 from tui.render import RenderContext
 from tui.text.span import joined, plain
@@ -74,8 +74,8 @@ def test_link_stays_unreachable_while_it_is_retried() -> None:
     # GIVEN an engine that was never reached and is being retried
     snapshot = replace(EMPTY, link=Link(endpoint=SOCKET, state=LinkState.CONNECTING, problem="There is no socket x."))
     # THEN the reason stays on screen
-    assert state_of(snapshot) is ScreenState.UNREACHABLE
-    assert state_of(replace(EMPTY, link=Link(endpoint=SOCKET))) is ScreenState.CONNECTING
+    assert state_of(snapshot) is LinkState.UNREACHABLE
+    assert state_of(replace(EMPTY, link=Link(endpoint=SOCKET))) is LinkState.CONNECTING
 
 
 def test_permission_denied_shows_the_cause_and_the_fix() -> None:

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from backends.model import Kind
+from backends.model import Kind, LinkState
 from tui.actions.keys.footer import footer, only_kind
 from tui.actions.views import VIEWS
 from tui.bridge import Frame
 from tui.frame import states
 from tui.frame.header import folded_events, header, tab_items
-from tui.frame.states import ScreenState
 from tui.text import hints
 from tui.text.bar import BarItem
 from tui.text.fit import line_width
@@ -58,7 +57,7 @@ class Chrome:
         self._app.clusters.update_states()
         self.header()
         state = states.state_of(self._app.workspace.ctx.snapshot)
-        return state in (ScreenState.CONNECTING, ScreenState.STALE, ScreenState.UNREACHABLE, ScreenState.DENIED)
+        return state in (LinkState.CONNECTING, LinkState.STALE, LinkState.UNREACHABLE, LinkState.DENIED)
 
     def header(self) -> None:
         workspace = self._app.workspace
@@ -130,7 +129,7 @@ class Chrome:
         kind = context.target.kind if context.target else only_kind(context.location.view, context.snapshot)
         width = workspace.size.width
         first: Line = ()
-        if states.state_of(workspace.ctx.snapshot) is ScreenState.STALE:
+        if states.state_of(workspace.ctx.snapshot) is LinkState.STALE:
             # The reconnect key comes first; the other keys keep working on cached data.
             first = line(" ", hints.keys((workspace.keymap.key("refresh"), "retry now")), "  ")
             width -= sum(len(text) for text, _ in first)

@@ -27,7 +27,6 @@ if TYPE_CHECKING:
     from tui.app.app import DnetApp
     from tui.app.workspace import Workspace
 
-_CLASSES = ("-narrow", "-list-over", "-wide", "-huge", "-short", "-low")
 #: Actions whose global keys also work while a dialog, a prompt or the palette has the keyboard.
 _ABOVE_DIALOGS = ("quit", "cluster.next")
 
@@ -95,8 +94,7 @@ class MainScreen(SteadyScreen):
             return
         self._reshaped = (width, height, self.detail_size)
         self.pane_layout = layout(width, height, self.detail_size)
-        for name in _CLASSES:
-            self.set_class(name in self.pane_layout.classes, name)
+        self.set_class(not self.pane_layout.tabs, "-low")
         self.workspace.fit()
 
     def set_focus(self, widget: Widget | None, scroll_visible: bool = True, from_app_focus: bool = False) -> None:

@@ -16,7 +16,8 @@ from backends.model import Key, Kind, Snapshot
 from backends.state.wording import plural
 from tui.actions.keys.keymap import availability
 from tui.actions.keys.names import display
-from tui.actions.line.command import NAMED, LineContext, ParsedCommand, parse
+from tui.actions.line.command import parse
+from tui.actions.line.context import NAMED, LineContext, ParsedCommand
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.details.objects import get, name_of, names
 from tui.tables.registry import TABLES

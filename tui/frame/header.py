@@ -13,7 +13,7 @@ from backends.state.health import quorum
 from tui import tabs
 from tui.details.machines.access import logins_waiting
 from tui.frame import states
-from tui.frame.states import ScreenState, state_of
+from tui.frame.states import state_of
 from tui.frame.tally import Counts, by_class
 from tui.render import RenderContext
 from tui.text.ago import duration, ordinal, plural
@@ -92,7 +92,7 @@ def header(
         if wide or not session.demo:
             left.append(BarItem(line(" " if len(left) == 1 else "", (session.context, "strong bold"), gap[1:])))
     state = state_of(ctx.snapshot)
-    if state is ScreenState.LIVE:
+    if state is LinkState.LIVE:
         left += _cluster_summary(ctx, session, counts, wide)
         left += _partial_failure(ctx, gap)
         if events:
@@ -111,8 +111,8 @@ def header(
 def worst_state(snapshot: Snapshot, now: float) -> str:
     """Returns a cluster's worst state as a colour name: ``err``, ``warn``, ``chg`` (connecting) or ``ok``."""
     state = state_of(snapshot)
-    if state is not ScreenState.LIVE:
-        return "chg" if state is ScreenState.CONNECTING else "err"
+    if state is not LinkState.LIVE:
+        return "chg" if state is LinkState.CONNECTING else "err"
     worst = {str(finding.severity) for finding in findings(snapshot, now)[:1]}
     if "err" in worst:
         return "err"
@@ -184,19 +184,19 @@ def chips(session: Session | Banner, *, short: bool) -> list[Line]:
     return out
 
 
-def connection_status(ctx: RenderContext, session: Session | Banner, state: ScreenState) -> Line:
+def connection_status(ctx: RenderContext, session: Session | Banner, state: LinkState) -> Line:
     """Returns the connection status for the right end of the header, such as ``live`` or ``stale 12s``."""
     link = ctx.snapshot.link
     match state:
-        case ScreenState.LIVE if link.problem:
+        case LinkState.LIVE if link.problem:
             return line((f"{sym('look')} partly stale", "warn bold"))
-        case ScreenState.LIVE if session.demo:
+        case LinkState.LIVE if session.demo:
             return line((sym("ok"), "accent"), " simulated")
-        case ScreenState.LIVE:
+        case LinkState.LIVE:
             return line((sym("ok"), "ok"), " live")
-        case ScreenState.STALE:
+        case LinkState.STALE:
             return line((f"{sym('look')} stale {_since(ctx, link)}", "warn bold"))
-        case ScreenState.CONNECTING:
+        case LinkState.CONNECTING:
             return line((f"{sym('changing')} connecting", "chg"), f" {_since(ctx, link)}" if link.since else "")
         case _:
             return line(("? not connected", "muted"))
@@ -206,16 +206,16 @@ def _since(ctx: RenderContext, link: Link) -> str:
     return duration(int(max(0.0, ctx.now - link.since)))
 
 
-def _connection_problem(ctx: RenderContext, session: Session | Banner, state: ScreenState) -> Line:
+def _connection_problem(ctx: RenderContext, session: Session | Banner, state: LinkState) -> Line:
     link = ctx.snapshot.link
     where = link.endpoint or session.endpoint
     fail = sym("fail")
     match state:
-        case ScreenState.CONNECTING:
+        case LinkState.CONNECTING:
             return line((" contacting ", "muted"), where)
-        case ScreenState.DENIED:
+        case LinkState.DENIED:
             return line((f" {fail} ", "err"), ("permission denied", "err bold"))
-        case ScreenState.UNREACHABLE:
+        case LinkState.UNREACHABLE:
             return line((f" {fail} ", "err"), ("no engine", "err bold"), (f" at {where}", "muted"))
     text = f" for {_since(ctx, link)}; {states.as_clause(link.problem) or where}"
     if link.next_try is not None:

@@ -36,11 +36,6 @@ class Layout(Struct, frozen=True):
     """Whether the detail pane replaces the list."""
     tabs: bool = True
 
-    @property
-    def classes(self) -> frozenset[str]:
-        """CSS classes of the screen: ``-low`` hides the tab bar."""
-        return frozenset() if self.tabs else frozenset({"-low"})
-
 
 def layout(width: int, height: int, detail: str = "normal") -> Layout:
     """Computes the pane sizes for a screen of ``width`` x ``height`` cells.

@@ -25,18 +25,14 @@ if TYPE_CHECKING:
     from tui.frame.session import Session
 
 
-#: What ``state_of`` returns.
-ScreenState = LinkState
-
-
-def state_of(snapshot: Snapshot) -> ScreenState:
+def state_of(snapshot: Snapshot) -> LinkState:
     """Returns the state of the connection to the Docker engine that dnet-tui was started on.
 
     If that engine has never responded, the state stays ``UNREACHABLE`` during a retry. This keeps the error on screen.
     """
     link = snapshot.link
     if link.state is LinkState.CONNECTING and link.problem and not link.fresh:
-        return ScreenState.UNREACHABLE
+        return LinkState.UNREACHABLE
     return link.state
 
 
@@ -52,9 +48,9 @@ class FullPageError(Struct, frozen=True):
 def whole_screen(ctx: RenderContext, session: Session, width: int) -> FullPageError | None:
     """Returns the full-page error for an engine that is unreachable or denies access, otherwise ``None``."""
     state = state_of(ctx.snapshot)
-    if state is ScreenState.DENIED:
+    if state is LinkState.DENIED:
         return _error_page("No access to the engine", ctx, session, width)
-    if state is ScreenState.UNREACHABLE:
+    if state is LinkState.UNREACHABLE:
         return _error_page("No engine", ctx, session, width)
     return None
 

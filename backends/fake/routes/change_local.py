@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 from backends.fake import container_ops
 from backends.fake.api import Api, route
 from backends.fake.engine_json import hex_id
@@ -58,6 +60,15 @@ def pause(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 def unpause(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
     container_ops.pause(api.world, api.host, api.world.find_container(api.host, ref), on=False)
     return HttpResponse(204)
+
+
+@route("POST", "/containers/{id}/wait")
+async def wait(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
+    """Responds once the container has stopped or been removed."""
+    container = api.world.find_container(api.host, ref)
+    while container["State"]["Running"] and container["Id"] in api.host.containers:  # noqa: ASYNC110
+        await asyncio.sleep(0.1)
+    return json_response({"StatusCode": container["State"]["ExitCode"]})
 
 
 @route("POST", "/containers/{id}/update")

@@ -17,8 +17,9 @@ from tests.unit.actions.support import DB, WEB, FakeUi, services_table, swarm
 from tui.actions.keys.keymap import Keymap
 from tui.actions.line import docker_lines
 from tui.actions.line.change_lines import error_span
-from tui.actions.line.command import LineContext, ParsedCommand, explain, parse
+from tui.actions.line.command import explain, parse
 from tui.actions.line.complete import complete
+from tui.actions.line.context import LineContext, ParsedCommand
 from tui.actions.line.history import CommandHistory
 from tui.actions.registry import actions_for
 from tui.locations import Location

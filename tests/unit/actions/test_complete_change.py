@@ -16,7 +16,8 @@ from backends.model import Kind, Secret
 from tests.unit.actions.support import WEB, by_id
 from tests.unit.actions.test_command import known
 from tests.unit.change.world import world
-from tui.actions.line.complete import Suggestion, complete, complete_change_line
+from tui.actions.line.complete import complete, complete_change_line
+from tui.actions.line.context import Suggestion
 from tui.actions.line.history import is_safe_to_store
 from tui.actions.line.paths import is_local_engine, paths
 from tui.app.command.pane import line_after_accept

@@ -10,7 +10,8 @@ from msgspec.structs import replace
 
 from backends.model import Kind
 from tests.unit.actions.support import on, render_context, services_table
-from tui.actions.line.command import LineContext, ParsedCommand, parse
+from tui.actions.line.command import parse
+from tui.actions.line.context import LineContext, ParsedCommand
 from tui.actions.line.filter import compile_filter
 from tui.config import keymap_of, load
 from tui.tables.custom_columns import with_columns

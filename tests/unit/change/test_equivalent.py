@@ -10,7 +10,9 @@ from backends.change.equivalent import read_equivalent
 from backends.change.request import render
 from backends.engine.client import SdkEngine
 from backends.errors import ApiError
-from tests.unit.headless.test_cp import connected
+from backends.model import Kind
+from tests.fake import FakeServer
+from tests.unit.cluster.test_on_fake import cluster_on
 
 
 @pytest.mark.parametrize("accepted", [True, False])
@@ -25,11 +27,10 @@ async def test_mac_address_is_read_with_an_older_api_version(monkeypatch: pytest
             response["Config"]["MacAddress"] = "92:d0:c6:0a:29:33"
         return response
 
-    async with connected() as connection:
-        container = next(c for c in connection.cluster.snapshot.containers.values() if c.name == "toolbox")
+    async with FakeServer("quiet", api="1.52") as server, cluster_on(server, Kind.CONTAINER) as cluster:
+        container = next(c for c in cluster.snapshot.containers.values() if c.name == "toolbox")
         monkeypatch.setattr(SdkEngine, "call", patched_call)
-        monkeypatch.setattr(SdkEngine, "api_version", "1.52")
-        equivalent = await read_equivalent(connection.cluster, container.key)
+        equivalent = await read_equivalent(cluster, container.key)
     assert ("--mac-address 92:d0:c6:0a:29:33" in render(equivalent.request)) == accepted
     assert ("MAC address (if set with --mac-address)" in equivalent.omitted) != accepted
     assert "--cgroupns" not in render(equivalent.request)

@@ -30,8 +30,6 @@ from tui.details.objects import find, format_kinds, name_of, names
 from tui.tabs import title
 from tui.text.spelling import nearest
 
-__all__ = ["NAMED", "LineContext", "ParsedCommand", "applicable_action", "explain", "parse", "takes_name", "verbs"]
-
 SINCE = re.compile(r"\d+(s|m|h|d)|all")
 
 

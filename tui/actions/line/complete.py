@@ -22,8 +22,6 @@ from tui.details.objects import find, name_of, names
 if TYPE_CHECKING:
     from tui.actions.line.complete_change import ChangeWords
 
-__all__ = ["Suggestion", "complete", "complete_change_line"]
-
 #: Minimum prefix length for suggesting bare names; shorter prefixes match only verbs.
 _NAME_FROM = 2
 #: Maximum number of names per completion.

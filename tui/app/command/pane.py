@@ -24,8 +24,7 @@ from tui.widgets.bar import Bar
 
 if TYPE_CHECKING:
     # Imported when the first command is typed, to keep startup fast.
-    from tui.actions.line.command import LineContext, ParsedCommand
-    from tui.actions.line.complete import Suggestion
+    from tui.actions.line.context import LineContext, ParsedCommand, Suggestion
     from tui.actions.line.history import CommandHistory
     from tui.actions.spec import ActionContext, ActionSpec, Ui
     from tui.frame.session import SessionFactory
@@ -240,7 +239,7 @@ class CommandPane(FooterPopup):
 
     def _is_abbreviated(self) -> bool:
         """Returns whether the typed text is an unfinished command name, such as ``ne`` for ``networks``."""
-        from tui.actions.line.command import verbs
+        from tui.actions.line.context import verbs
 
         word, keymap = self.text, self._ui.keymap
         if self._preview[1] or not self.candidates or word.split() != [word]:
@@ -256,7 +255,7 @@ class CommandPane(FooterPopup):
         return None if isinstance(command, str) or command.action.changes else command
 
     def _line_context(self) -> LineContext:
-        from tui.actions.line.command import LineContext
+        from tui.actions.line.context import LineContext
 
         ui = self._ui
         return LineContext(

@@ -13,7 +13,7 @@ from tui.text.span import Line, Span, line
 from tui.text.symbols import sym
 
 if TYPE_CHECKING:
-    from tui.actions.line.complete import Suggestion
+    from tui.actions.line.context import Suggestion
     from tui.text.line_edit import LineEdit
 
 #: Completions shown at once.

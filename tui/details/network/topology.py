@@ -24,7 +24,7 @@ HEAD = 2
 #: Maximum number of services named under "cannot reach"; the rest are counted.
 _NAMED = 4
 
-_STEPS = {"up": -1, "down": 1, "page-up": -10, "page-down": 10, "half-up": -5, "half-down": 5}
+_STEPS = {"up": -1, "down": 1, "page-up": -10, "page-down": 10}
 
 
 class TopologyModel:
@@ -100,7 +100,7 @@ class TopologyModel:
     def move(self, step: str) -> bool:
         """Moves the cursor and returns whether it moved.
 
-        ``step`` is ``up``, ``down``, ``page-up``, ``page-down``, ``half-up``, ``half-down``, ``home``, ``end``,
+        ``step`` is ``up``, ``down``, ``page-up``, ``page-down``, ``home``, ``end``,
         ``left`` or ``right``.
         """
         before = (self.row, self.column, self.removed)

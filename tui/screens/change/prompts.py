@@ -99,7 +99,7 @@ class _ServicePrompt(Prompt):
 
     def open_form(self) -> None:
         """Closes this prompt and opens the service's edit form, prefilled with what the user has typed."""
-        from tui.actions.line.command import LineContext
+        from tui.actions.line.context import LineContext
         from tui.forms.line_form import form_location_of
 
         ui = self._ui

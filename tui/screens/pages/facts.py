@@ -7,10 +7,9 @@ from dataclasses import replace
 
 from backends.api import Interest
 from backends.errors import BackendError
-from backends.model import Key, Kind
+from backends.model import Key, Kind, LinkState
 from tui.bridge import Frame
 from tui.frame import states, titles
-from tui.frame.states import ScreenState
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.pages.text import TextPage
@@ -75,9 +74,7 @@ class FactsPage(TextPage):
         return Interest(self.NEEDS | ALWAYS, services, networks)
 
     def as_of(self, ctx: RenderContext) -> Line:
-        stale = states.state_of(ctx.snapshot) is ScreenState.STALE or states.leaderless(
-            ctx.snapshot, self.location.view
-        )
+        stale = states.state_of(ctx.snapshot) is LinkState.STALE or states.leaderless(ctx.snapshot, self.location.view)
         return titles.as_of(states.read_at(ctx.snapshot, self.location.view), ctx.now) if stale else ()
 
     def _show(self, *, keep: bool = True) -> None:
@@ -85,7 +82,7 @@ class FactsPage(TextPage):
         if ctx is None or not self.ready:
             return
         width = max(10, self.view.text_width)
-        connecting = states.state_of(ctx.snapshot) is ScreenState.CONNECTING and ctx.snapshot.engine is None
+        connecting = states.state_of(ctx.snapshot) is LinkState.CONNECTING and ctx.snapshot.engine is None
         if connecting and self.page_id != "help":
             lines: Sequence[Line] = (BLANK, states.connecting(ctx, self.ui.session))
         else:

@@ -10,13 +10,12 @@ from textual.app import ComposeResult
 from textual.geometry import Region
 
 from backends.api import Interest
-from backends.model import Key, Kind
+from backends.model import Key, Kind, LinkState
 from tui.actions.line.filter import Filter, available_values, compile_filter
 from tui.bridge import Frame
 from tui.details.events import event_line, newest
 from tui.frame import states, titles
 from tui.frame.layout import Layout, junctions, list_areas
-from tui.frame.states import ScreenState
 from tui.locations import Location
 from tui.render import Detail, RenderContext
 from tui.screens.page import Page
@@ -122,7 +121,7 @@ class ListPage(Page):
         if ctx is None:
             return
         state = states.state_of(ctx.snapshot)
-        self.disconnected = state is ScreenState.STALE
+        self.disconnected = state is LinkState.STALE
         self.stale = self.disconnected or states.leaderless(ctx.snapshot, self.spec.id)
         notice = states.notice(ctx, self.spec.id, max(20, self.table.size.width or self.size.width))
         self.table.set_state(

@@ -9,7 +9,7 @@ from textual.app import ComposeResult
 from textual.geometry import Region
 
 from backends.api import Interest
-from backends.model import Key, Kind
+from backends.model import Key, Kind, LinkState
 from tui.bridge import Frame
 from tui.details.network.topology import HEAD, TopologyModel
 from tui.frame import states, titles
@@ -145,7 +145,7 @@ class TopologyPage(Page):
             return
         width, height = self.view.size
         snapshot = ctx.snapshot
-        stale = states.state_of(snapshot) is states.ScreenState.STALE or states.leaderless(snapshot, "topology")
+        stale = states.state_of(snapshot) is LinkState.STALE or states.leaderless(snapshot, "topology")
         notice = states.notice(ctx, "topology", max(20, width or self.size.width))
         if snapshot.engine is None:
             lines: Sequence[Line] = ((), (("  ", ""), *states.connecting(ctx, self.ui.session)))
