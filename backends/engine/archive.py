@@ -123,13 +123,13 @@ class _ArchiveConnection(io.RawIOBase):
             for part in parts:
                 stream.socket.sendall(part)
             return
-        data = b"".join(parts)
 
         async def send() -> None:
-            for start in range(0, len(data), _PIECE):
-                async with asyncio.timeout(_IDLE_TIMEOUT):
-                    await stream.write(data[start : start + _PIECE])
-                await asyncio.sleep(0)
+            for part in parts:
+                for start in range(0, len(part), _PIECE):
+                    async with asyncio.timeout(_IDLE_TIMEOUT):
+                        await stream.write(bytes(part[start : start + _PIECE]))
+                    await asyncio.sleep(0)
 
         self._on_loop(send, limit=None)
 

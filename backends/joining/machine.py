@@ -63,6 +63,8 @@ async def fetch_facts(machine: Machine, *, towards: str = "") -> Facts:
     script = _SCRIPT.replace("MODULES", " ".join(MODULES)).replace("TO", towards if shell_safe else "")
     done = await machine.run(f"sh -c {shlex.quote(script)}", limit=_TIMEOUT)
     facts = read_facts(done.stdout.decode("utf-8", "replace"))
+    if done.skipped:  # a port that was cut off must not count as free
+        facts = replace(facts, tcp=None, udp=None)
     before, started_at = asyncio.get_running_loop().time(), time.time()
     clock = await machine.run("date +%s.%N", limit=_TIMEOUT)
     took = asyncio.get_running_loop().time() - before

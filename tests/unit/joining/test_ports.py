@@ -6,8 +6,10 @@ import asyncio
 import contextlib
 import socket
 from collections.abc import AsyncIterator
+from types import SimpleNamespace
 
 import pytest
+from msgspec.structs import replace
 
 from backends.api import Completed
 from backends.errors import Disconnected, Unsupported
@@ -224,3 +226,15 @@ async def test_ports_are_free_before_the_program_exits() -> None:
             other.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             other.bind(("127.0.0.1", port))
             other.listen()
+
+
+async def test_ports_are_unknown_if_their_list_was_cut_off() -> None:
+    machine = this_machine()
+
+    async def run(command, **options):
+        return replace(await machine.run(command, **options), skipped=1)
+
+    with socket.create_server(("127.0.0.1", 0)):
+        assert (await fetch_facts(machine)).tcp
+        facts = await fetch_facts(SimpleNamespace(run=run))
+    assert (facts.tcp, facts.udp) == (None, None)
