@@ -96,7 +96,8 @@ class OpenClusters:
         try:
             session = self._app.session_factory.context(name)
         except BackendError as error:
-            self.current.report_error(f"Context {name}", error)
+            # Not through a workspace, which would put its own cluster's name first.
+            self._app.main.toast.add(f"Context {name}: {error} {error.hint}".strip())
             return None
         # An unused session has not connected, and needs no clean-up.
         same = (one for one in self.all if (one.session.id, one.session.endpoint) == (session.id, session.endpoint))
