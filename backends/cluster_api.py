@@ -29,6 +29,7 @@ from backends.model import Changes, Key, NetworkCheckFault, Node, Snapshot
 if TYPE_CHECKING:
     from backends.access.questions import Question
     from backends.access.status import NodeAccessStatus
+    from backends.access.swarm_link import SwarmLink
     from backends.access.target import NodeMapping
     from backends.model.load import Load
     from backends.model.node_reports import ProcessInfo
@@ -54,6 +55,13 @@ class Nodes(Protocol):
 
         Each item is (prompt, number of connections that are waiting for the answer).
         """
+
+    @property
+    def swarm_link(self) -> SwarmLink:
+        """Reaches the nodes that SSH does not."""
+
+    def connect_all(self) -> None:
+        """Starts connecting to every node, including those that join later."""
 
     def map(self, mappings: Mapping[str, NodeMapping]) -> None:
         """Replaces the user's per-node SSH settings, effective from the next connection attempt."""

@@ -12,12 +12,14 @@ import logging
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from backends.access.swarm_link import RelayPolicy
 from backends.api import Capability, Engine, ExecRequest, ExecSession, Interest, LinkProvider, NodeLink
 from backends.cluster import FIRST_INTEREST, EngineCluster
 from backends.contexts import EndpointSpec
 from backends.errors import BackendError, Unreachable
 from backends.machines import Machines
 from backends.model import Changes, Key, Kind, LinkState, Node
+from backends.relay.provider import RelayProvider
 
 if TYPE_CHECKING:
     from backends.access.questions import Question, Questions
@@ -54,14 +56,17 @@ class SwarmCluster(EngineCluster):
         interest: Interest = FIRST_INTEREST,
         connect_nodes: bool = True,
         providers: Sequence[LinkProvider] = (),
+        relay: RelayPolicy | None = None,
     ) -> None:
         """Creates a cluster around ``engine``. With ``connect_nodes=False``, no other node is contacted.
 
-        The ``providers`` are asked for each other node's link in this order, and ``logins`` last.
+        The ``providers`` are asked for each other node's link in this order, and ``logins`` last. The Swarm link stands
+        in for ``logins`` as far as ``relay`` allows.
         """
         super().__init__(engine, interest=interest)
         self._logins, self._engine_for, self._connect_nodes = logins, engine_for, connect_nodes
-        self._providers: tuple[LinkProvider, ...] = (*providers, logins)
+        self.swarm_link = RelayProvider(self, logins, engine_for, relay or RelayPolicy())
+        self._providers: tuple[LinkProvider, ...] = (*providers, self.swarm_link)
         logins.on_change = self.on_access_change
         self._connector: LinkConnector | None = None
         self._links: dict[str, NodeLink] = {}
@@ -113,11 +118,11 @@ class SwarmCluster(EngineCluster):
         The first time that the UI needs per-node data, such as volumes, this connects to all nodes.
         """
         super().watch(interest)
-        if (
-            self._connect_nodes
-            and not self._connect_all
-            and (interest.load or interest.traffic or interest.kinds & PER_NODE)
-        ):
+        if interest.load or interest.traffic or interest.kinds & PER_NODE:
+            self.connect_all()
+
+    def connect_all(self) -> None:
+        if self._connect_nodes and not self._connect_all:
             self._connect_all = True
             self._sync_nodes()
 
@@ -168,6 +173,7 @@ class SwarmCluster(EngineCluster):
         return await (await self._link_for(node_id, Capability.TCP)).connect(host, port)
 
     async def aclose(self) -> None:
+        await self.swarm_link.leave()  # first, since it needs the engines
         await super().aclose()
         if self._notify_timer is not None:
             self._notify_timer.cancel()
@@ -205,6 +211,7 @@ class SwarmCluster(EngineCluster):
     # -- nodes joining and leaving ----------------------------------------------------------------------
 
     def _changed(self, changes: Changes) -> None:
+        self.swarm_link.on_changes(changes)
         if Kind.NODE in changes.kinds or changes.links:
             self._sync_nodes()
 
@@ -325,6 +332,7 @@ def open_swarm(
     interest: Interest = FIRST_INTEREST,
     connect_nodes: bool = True,
     providers: Sequence[LinkProvider] = (),
+    relay: RelayPolicy | None = None,
 ) -> SwarmCluster:
     """Creates the ``SwarmCluster`` for the Docker endpoint ``spec``, without connecting yet.
 
@@ -340,4 +348,5 @@ def open_swarm(
         interest=interest,
         connect_nodes=connect_nodes,
         providers=providers,
+        relay=relay,
     )

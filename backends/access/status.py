@@ -6,6 +6,7 @@ import enum
 
 from msgspec import Struct
 
+from backends.access.swarm_link import RelayStatus
 from backends.access.target import SshTarget
 from backends.errors import BackendError
 
@@ -56,6 +57,34 @@ class LinkReport(Struct, frozen=True):
     problem: BackendError | None = None
 
 
+class SshStep(enum.StrEnum):
+    """What is missing before SSH can reach a node's engine."""
+
+    KEY = "key"
+    """There is no key to offer: no agent, no key file."""
+    HOST_KEY = "host key"
+    """The host key is unknown, and the user can be asked about it."""
+    PASSWORD = "password"
+    """No key is accepted, and the server asks for a password or code."""
+    LOGIN = "login"
+    """The login was rejected: another user or key is needed."""
+    ENGINE = "engine"
+    """The login works, but the user may not use the engine."""
+    NETWORK = "network"
+    """No sshd responds."""
+    OTHER = "other"
+
+
+class SshObstacle(Struct, frozen=True):
+    """Why SSH does not reach a node's engine without the user's help."""
+
+    step: SshStep
+    reason: str
+    """A few words without the node's name, so that nodes with the same obstacle can be listed together."""
+    fix: str = ""
+    """A sentence with the exact step to take, also without the node's name."""
+
+
 class NodeAccessStatus(Struct, frozen=True):
     """Status of access to a node's engine: the addresses to try, and the method that worked or the error."""
 
@@ -66,9 +95,19 @@ class NodeAccessStatus(Struct, frozen=True):
     link: LinkReport | None = None
     """Report for the target in use, or else for the last one tried."""
     access_method: str = ""
-    """Access method: ``ssh``, ``ssh, dial-stdio`` or ``ssh, with sudo``; empty until an engine has responded."""
+    """Access method: ``ssh``, ``ssh, dial-stdio``, ``ssh, with sudo`` or ``swarm``; empty until it has worked."""
     note: str = ""
     steps: tuple[LoginStep, ...] = ()
     """Connection steps in order, starting with the SSH login."""
     problem: BackendError | None = None
     skipped: tuple[str, ...] = ()
+    obstacle: SshObstacle | None = None
+    """Set as soon as it is known that SSH needs the user's help, also while a host key or password prompt is pending.
+
+    It is ``None`` while a first attempt may still succeed, during a prompt for a key's passphrase, once the engine
+    responds over SSH, and while a connection that has worked is lost. It stays set while the Swarm link is used.
+    """
+    relay: RelayStatus | None = None
+    """Set if the node uses the Swarm link, or is trying to. ``problem`` and ``access_method`` are then the link's, and
+    ``link`` is ``None``.
+    """
