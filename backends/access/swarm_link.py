@@ -8,12 +8,11 @@ from typing import Literal, Protocol
 
 from msgspec import Struct
 
-#: Label of everything that a Swarm link creates. Its value is the ID of the run, which ends with its hub container.
-RUN_LABEL = "dnet-tui.relay"
-#: Labels of its services: the ID of the node that is served, the ID of the hub's node, and who started it.
-NODE_LABEL, HUB_LABEL, USER_LABEL = f"{RUN_LABEL}.node", f"{RUN_LABEL}.hub", f"{RUN_LABEL}.user"
-#: Start of the name of everything that a Swarm link creates.
-NAME_PREFIX = "dnet-tui-relay-"
+from backends.model.relay import HUB_LABEL as HUB_LABEL
+from backends.model.relay import NAME_PREFIX as NAME_PREFIX
+from backends.model.relay import NODE_LABEL as NODE_LABEL
+from backends.model.relay import RUN_LABEL as RUN_LABEL
+from backends.model.relay import USER_LABEL as USER_LABEL
 
 
 class ViaSwarm(enum.StrEnum):

@@ -23,6 +23,7 @@ from backends.model.network import Peer as Peer
 from backends.model.node import ManagerStatus as ManagerStatus
 from backends.model.node import Node as Node
 from backends.model.node import Plugin as Plugin
+from backends.model.relay import RelayService as RelayService
 from backends.model.service import Healthcheck as Healthcheck
 from backends.model.service import Mode as Mode
 from backends.model.service import MountSpec as MountSpec

@@ -13,6 +13,7 @@ from backends.model.container import Container
 from backends.model.load import NodeLoad
 from backends.model.network import Network
 from backends.model.node import Node
+from backends.model.relay import RelayService
 from backends.model.service import Service
 from backends.model.storage import Config, Image, Secret, Stack, Volume
 from backends.model.swarm import ClockOffset, EngineInfo, Swarm
@@ -108,6 +109,10 @@ class Snapshot:
     secrets: Mapping[str, Secret] = field(default_factory=_empty)
     stacks: Mapping[str, Stack] = field(default_factory=_empty)
     """Stacks by name, derived from the objects' stack labels."""
+    relays: Mapping[str, RelayService] = field(default_factory=_empty)
+    """The services of all Swarm links, by ID. They are not in ``services``, and their tasks are not in ``tasks``."""
+    relay_networks: Mapping[str, Network] = field(default_factory=_empty)
+    """The overlays of all Swarm links, by ID. They are not in ``networks``."""
     load: Mapping[str, NodeLoad] = field(default_factory=_empty)
     """Latest metrics of nodes and their containers, by node ID."""
     killed: Mapping[str, float] = field(default_factory=_empty)
@@ -164,7 +169,7 @@ class Changes:
     kinds: frozenset[Kind] = frozenset()
     """Kinds that have a changed object or were listed for the first time."""
     links: bool = False
-    """True if the state of an engine connection, the engine's info or ``manager_problem`` changed."""
+    """True if the state of an engine connection, the engine's info, ``manager_problem`` or ``relays`` changed."""
     events: int = 0
     """Number of events added to the event log."""
     load: bool = False

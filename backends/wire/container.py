@@ -10,10 +10,9 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from backends.model import Attachment, Container, ContainerMount, PortBinding
+from backends.model.relay import HELPER as HELPER
 from backends.wire.lenient import ListDecoder, StrList, StrMap, Wire
 
-#: Label of the short-lived helper containers that dnet-tui starts; lists hide them.
-HELPER = "dnet-tui.helper"
 _UNITS = {
     "second": 1.0,
     "minute": 60.0,

@@ -5,7 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import cache
 
+from msgspec import field
+
 from backends.model import Resources, Task, TaskAttachment
+from backends.model.relay import RUN_LABEL
 from backends.model.task import ENDED
 from backends.wire import rfc3339
 from backends.wire.common import NameOnly, Version
@@ -28,8 +31,13 @@ class _TaskStatusWire(Wire):
     ContainerStatus: _ContainerStatusWire | None = None
 
 
+class _RelayLabelWire(Wire):
+    run: str | None = field(default=None, name=RUN_LABEL)
+
+
 class _ContainerImageWire(Wire):
     Image: str = ""
+    Labels: _RelayLabelWire | None = None
 
 
 class _AttachmentSpecWire(Wire):
@@ -74,7 +82,9 @@ _NONE = Resources()
 
 
 def tasks(data: bytes) -> list[Task]:
-    """Decodes a list of tasks, including ended ones. Raises ``BadResponse`` if ``data`` is not a list.
+    """Decodes a list of tasks, including ended ones, but not those of Swarm links.
+
+    Raises ``BadResponse`` if ``data`` is not a list.
 
     A task may have no service: Swarm creates one for each standalone container on an overlay network. The engine lists
     such tasks only with the filter ``runtime=attachment`` (moby ``daemon/cluster/tasks.go``).
@@ -92,6 +102,8 @@ def tasks(data: bytes) -> list[Task]:
         container_id = container.ContainerID if container else ""
         if spec is not None:
             if spec.ContainerSpec is not None:
+                if (labels := spec.ContainerSpec.Labels) is not None and labels.run is not None:
+                    continue
                 image = spec.ContainerSpec.Image
             elif spec.PluginSpec is not None:
                 image = spec.PluginSpec.Remote

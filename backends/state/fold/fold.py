@@ -12,6 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from backends.model import Changes, ClockOffset, EngineInfo, Event, EventSource, Key, Kind, Network, Snapshot
+from backends.model.relay import is_relay
 from backends.state.fold.draft import SnapshotDraft
 from backends.state.fold.events import fold_events
 from backends.state.fold.inputs import (
@@ -33,6 +34,7 @@ from backends.state.fold.inputs import (
     SwarmReceived,
 )
 from backends.state.fold.listings import fold_listing, is_leftover
+from backends.state.fold.relays import forget_relays
 from backends.state.wording import duration
 
 
@@ -180,6 +182,7 @@ def _forget_swarm(draft: SnapshotDraft) -> None:
     for id, network in list(draft.networks.items()):
         if network.is_swarm:
             draft.drop(Kind.NETWORK, id)
+    forget_relays(draft)
     if draft.field("tasks_of"):
         draft.map("tasks_of").clear()
     if (swarm := draft.field("swarm")) is not None:
@@ -217,7 +220,7 @@ def _inspected(draft: SnapshotDraft, inspection: NetworkInspected) -> None:
         return
     network = inspection.network
     old = draft.networks.get(network.id)
-    if old is None and is_leftover(draft, network):
+    if is_relay(network.name, network.labels) or (old is None and is_leftover(draft, network)):
         return
     if old is not None and network.is_swarm:
         # Each node reports its own endpoints only; those of others stay.

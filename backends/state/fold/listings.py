@@ -17,6 +17,7 @@ from backends.model import Container, Event, EventSource, Key, Kind, Network, Ta
 from backends.state.event_times import leader_of, stamped_by
 from backends.state.fold.draft import TOMBSTONE_TTL, SnapshotDraft
 from backends.state.fold.inputs import LOCAL_KINDS, Dirty, Listing
+from backends.state.fold.relays import set_relays_aside
 from backends.state.wording import exit_text, short_image
 
 #: Seconds for which removals are remembered after a listing, for in-flight listings of other nodes.
@@ -33,7 +34,7 @@ def fold_listing(draft: SnapshotDraft, listing: Listing) -> None:
     if listing.kind is Kind.TASK:
         _tasks(draft, listing)
     else:
-        _objects(draft, listing)
+        _objects(draft, set_relays_aside(draft, listing))
     draft.touch(listing.at)
 
 
