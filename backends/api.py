@@ -294,6 +294,12 @@ class ExecSession(Protocol):
 class EngineSession(ExecSession, Protocol):
     """An exec session that runs through the Docker Engine API."""
 
+    async def read_stream(self) -> tuple[str, bytes]:
+        """Like ``read``, but returns the name of the stream first: ``stdout`` or ``stderr``."""
+
+    def disconnect(self) -> None:
+        """Drops the connection at once, which ends the command's input."""
+
     def on_close(self, listener: Callable[[], Awaitable[None] | None]) -> None:
         """Registers ``listener`` to be called once, and awaited, when the session closes."""
 
@@ -421,8 +427,11 @@ class Engine(Protocol):
         Raises ``NoShell`` if a shell is requested and the container has none.
         """
 
-    async def attach(self, container_id: str) -> EngineSession:
-        """Attaches to a newly created container and starts it. Closing the returned session removes the container."""
+    async def attach(self, container_id: str, *, kill: bool = True) -> EngineSession:
+        """Attaches to a newly created container and starts it.
+
+        Closing the returned session removes the container. Without ``kill``, it only ends the container's input.
+        """
 
     async def path_stat(self, container_id: str, path: str) -> PathStat | None:
         """Returns the size, type and mode of a path in a container, or ``None`` if it does not exist."""

@@ -211,6 +211,11 @@ class EngineCluster:
         if feed is not None:
             feed.retry()
 
+    def reconnect(self, node_id: str) -> None:
+        """Like ``feed_retry``, but requests to the node wait for the result."""
+        if (feed := self._others.get(node_id)) is not None:
+            feed.reconnect()
+
     def raise_if_wrong_engine(self, node_id: str) -> None:
         """Raises ``WrongEngine`` if the engine at a node's address was found to belong to a different node."""
         feed = self._others.get(node_id)

@@ -146,6 +146,19 @@ class SwarmCluster(EngineCluster):
         await self._links[node_id].allow()
         self.feed_retry(node_id)
 
+    def reconnect(self, node_id: str) -> None:
+        if node_id in self._links:
+            super().reconnect(node_id)
+        elif self._connect_nodes:
+            self._connect(self._node(node_id))
+
+    async def reset(self, node_id: str) -> None:
+        """Forgets a node's data, and replaces its link with a new one."""
+        await self.remove(node_id)
+        self._links.pop(node_id, None)
+        if node_id in self.snapshot.nodes:
+            self.reconnect(node_id)
+
     async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
         await self._ensure_connected(self._node_of(key))
         return await super().exec(key, request)
@@ -275,7 +288,7 @@ class SwarmCluster(EngineCluster):
                     await self._wait_for_link(node_id)
                     break
             except TimeoutError:
-                if self._awaits_prompt(node_id):
+                if self._is_pending(node_id):
                     continue  # the user may take hours; callers cancel if they do not want to wait
                 name = snapshot.nodes[node_id].name
                 raise Unreachable(f"{name} has not responded yet.", hint="Press t to retry.") from None
@@ -283,9 +296,11 @@ class SwarmCluster(EngineCluster):
         if link is not None and link.state is not LinkState.LIVE:
             raise Unreachable(f"{snapshot.nodes[node_id].name}: {link.problem}", hint=link.hint)
 
-    def _awaits_prompt(self, node_id: str) -> bool:
-        """Returns whether a node's login is waiting for the user to answer a prompt."""
+    def _is_pending(self, node_id: str) -> bool:
+        """Returns whether a node's link waits for the user's answer to a prompt, or for its relay task to start."""
         status = self.access_status(node_id)
+        if status is not None and status.relay is not None:
+            return status.relay.phase == "starting"
         return status is not None and status.link is not None and status.link.phase == "asking"
 
     async def _link_for(self, node_id: str, capability: Capability) -> NodeLink:

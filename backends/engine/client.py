@@ -294,10 +294,10 @@ class SdkEngine:
 
         return self._track(await execs.start(self, container_id, request))
 
-    async def attach(self, container_id: str) -> HijackedExec:
+    async def attach(self, container_id: str, *, kill: bool = True) -> HijackedExec:
         from backends.engine import exec as execs
 
-        return self._track(await execs.attach(self, container_id))
+        return self._track(await execs.attach(self, container_id, kill=kill))
 
     def _track(self, session: HijackedExec) -> HijackedExec:
         """Registers an exec session so that ``aclose`` closes it if it is still open."""

@@ -219,11 +219,14 @@ class HijackedExec:
             if self._tty and not self._ended.is_set():
                 await self._send_exit_keys()
         finally:
-            self._ended.set()
-            self._stream.close()
+            self.disconnect()
             for listener in self._listeners:
                 if (work := listener()) is not None:
                     await work
+
+    def disconnect(self) -> None:
+        self._ended.set()
+        self._stream.close()
 
     async def _send_exit_keys(self) -> None:
         for number, seconds in enumerate(_KEY_DELAYS):
@@ -255,12 +258,13 @@ class HijackedExec:
 class AttachedContainer(HijackedExec):
     """Connection to the stdin, stdout and stderr of a temporary container, like ``docker attach``.
 
-    There is no TTY. Closing the connection removes the container.
+    There is no TTY. Closing the connection ends the container's input, and with ``kill`` removes the container.
     """
 
-    def __init__(self, engine: Caller, id: str, response: OpenResponse) -> None:
+    def __init__(self, engine: Caller, id: str, response: OpenResponse, kill: bool) -> None:
         super().__init__(engine, id, (), False, response)
-        self.on_close(self._remove)
+        if kill:
+            self.on_close(self._remove)
 
     async def wait(self) -> int:
         """Waits until the container exits, and always returns 0.
@@ -275,10 +279,10 @@ class AttachedContainer(HijackedExec):
             await self._engine.request("DELETE", f"/containers/{segment(self.exec_id)}?force=1")
 
 
-async def attach(engine: Caller, container_id: str) -> AttachedContainer:
+async def attach(engine: Caller, container_id: str, *, kill: bool) -> AttachedContainer:
     """Attaches to a created container and then starts it, so no output is missed. Raises ``BackendError``."""
     path = f"/containers/{segment(container_id)}/attach?stream=1&stdin=1&stdout=1&stderr=1"
-    session = AttachedContainer(engine, container_id, await hijack(engine, path, b""))
+    session = AttachedContainer(engine, container_id, await hijack(engine, path, b""), kill)
     try:
         await engine.request("POST", f"/containers/{segment(container_id)}/start", timeout=_START_LIMIT)
     except BaseException:

@@ -6,25 +6,26 @@ amounts to root access, so it always requires the user's consent.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import io
+import json
 import re
 import secrets
 import tarfile
-import time
-from functools import partial
-from typing import TYPE_CHECKING
+from collections.abc import AsyncIterator, Mapping
+from typing import TYPE_CHECKING, cast
 
-from backends.errors import BackendError, NotFound
+from backends.errors import BackendError, BadResponse
+from backends.model.relay import HELPER
 from backends.quoting import command_line
-from backends.wire.container import HELPER
 
 if TYPE_CHECKING:
     from backends.api import Engine, EngineSession, ExecRequest, ExecSession, Json
 
 #: Seconds after which a helper that never started counts as abandoned.
 _ABANDONED_AFTER = 60.0
-#: Image of empty directories, created on the node and removed with its last container; binaries come from the node.
+#: Stands for an image of empty directories, which is imported for each container; binaries come from the node.
 IMAGE = "dnet-tui/helper:1"
 #: Mount point of the node's root. Submounts are excluded, or containers on them could not be removed.
 _NODE = "/node"
@@ -61,7 +62,8 @@ def _image() -> bytes:
     """
     file = io.BytesIO()
     with tarfile.open(fileobj=file, mode="w") as tar:
-        for name in ("proc", "sys", "dev", "etc", "tmp", "run"):
+        # The random name keeps two helpers from sharing a layer, which one of them may be removing.
+        for name in ("proc", "sys", "dev", "etc", "tmp", "run", f"run/{secrets.token_hex(8)}"):
             folder = tarfile.TarInfo(name)
             folder.type, folder.mode = tarfile.DIRTYPE, 0o755
             tar.addfile(folder)
@@ -72,19 +74,30 @@ def _image() -> bytes:
     return file.getvalue()
 
 
+_ON_HOST: dict[str, Json] = {
+    "PidMode": "host",
+    "NetworkMode": "host",
+    "CgroupnsMode": "host",
+    "CapAdd": list(CAPABILITIES),
+    "SecurityOpt": ["apparmor=unconfined", "label=disable"],
+}
+
+
 async def start(engine: Engine, command: tuple[str, ...]) -> ExecSession:
     """Runs ``command`` in a temporary container that can access all processes and namespaces of the node.
 
     The container exits when the returned session is closed. Never pulls an image. Raises ``BackendError``.
     """
-    host: dict[str, Json] = {
-        "PidMode": "host",
-        "NetworkMode": "host",
-        "CgroupnsMode": "host",
-        "CapAdd": list(CAPABILITIES),
-        "SecurityOpt": ["apparmor=unconfined", "label=disable"],
-    }
-    return (await _run(engine, IMAGE, command, host))[1]
+    return (await run(engine, command, _ON_HOST))[1]
+
+
+async def hold_host(engine: Engine) -> str:
+    """Starts an idle container like that of ``start``, for ``docker exec``, and returns its ID.
+
+    It exits when the connection to ``engine`` ends. Raises ``BackendError``.
+    """
+    host: dict[str, Json] = {**_ON_HOST, "CapAdd": [*CAPABILITIES, "SYSLOG"]}  # for dmesg
+    return (await run(engine, ("cat",), host, kill=False))[0]
 
 
 async def run_in_network(engine: Engine, image: str, network: str, request: ExecRequest) -> ExecSession:
@@ -95,7 +108,7 @@ async def run_in_network(engine: Engine, image: str, network: str, request: Exec
     # When the connection drops, the engine does not stop a command with a TTY, but one without a TTY gets EOF. So
     # ``cat`` exits, the container stops, and the command stops with it.
     host: dict[str, Json] = {"NetworkMode": network, "CapAdd": ["NET_ADMIN", "NET_RAW"]}
-    id, holder = await _run(engine, image, ("cat",), host)
+    id, holder = await run(engine, ("cat",), host, image=image)
     try:
         session = await engine.exec(id, request)
     except BaseException:
@@ -105,67 +118,92 @@ async def run_in_network(engine: Engine, image: str, network: str, request: Exec
     return session
 
 
-async def _run(
-    engine: Engine, image: str, command: tuple[str, ...], host: dict[str, Json]
+async def run(
+    engine: Engine,
+    command: tuple[str, ...],
+    host: Mapping[str, Json],
+    *,
+    image: str = IMAGE,
+    name: str = "",
+    labels: Mapping[str, str] | None = None,
+    kill: bool = True,
 ) -> tuple[str, EngineSession]:
     """Starts a temporary container. Returns its ID and a connection to its standard input and output.
 
-    For the empty image that dnet-tui creates itself (the constant ``IMAGE``), the node's file system is mounted
-    read-only, so that the container can run the node's programs.
+    ``host`` is its ``HostConfig``, and ``kill`` is that of ``Engine.attach``. With the default ``image``, the node's
+    file system is mounted read-only, so that the container can run the node's programs.
     """
+    info = await engine.info()
+    host = {"AutoRemove": True, "LogConfig": {"Type": "none"}, **host}
     if image == IMAGE:
         mount: dict[str, Json] = {"Type": "bind", "ReadOnly": True}
         # The kernel lets a user namespace bind a directory only together with the mounts below it.
-        flat = not (await engine.info()).rootless
-        root: dict[str, Json] = {"Source": "/", "Target": _NODE, "BindOptions": {"NonRecursive": flat}}
+        root: dict[str, Json] = {"Source": "/", "Target": _NODE, "BindOptions": {"NonRecursive": not info.rootless}}
         usr: dict[str, Json] = {"Source": "/usr", "Target": f"{_NODE}/usr"}
-        host = {"SecurityOpt": ["label=disable"], **host, "Mounts": [{**mount, **root}, {**mount, **usr}]}
+        mounts = [{**mount, **root}, {**mount, **usr}, *cast("list[Json]", host.get("Mounts", []))]
+        host = {"SecurityOpt": ["label=disable"], **host, "Mounts": mounts}
     spec: dict[str, Json] = {
-        "Image": image,
         "Entrypoint": list(command),
         "User": "0",
         "Env": ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"],
-        "Labels": {HELPER: "1"},
+        "Labels": {**(labels or {}), HELPER: "1"},
         "AttachStdin": True,
         "AttachStdout": True,
         "AttachStderr": True,
         "OpenStdin": True,
         "StdinOnce": True,
-        "HostConfig": {"AutoRemove": True, "LogConfig": {"Type": "none"}, **host},
+        "HostConfig": host,
     }
     # The name identifies the owner to users of the docker CLI.
-    params = {"name": f"dnet-tui-helper-{secrets.token_hex(3)}"}
+    name = name or f"dnet-tui-helper-{secrets.token_hex(3)}"
+    sweeping = asyncio.create_task(_sweep(engine, info.system_time))
     try:
-        created = await engine.call("POST", "/containers/create", params=params, body=spec)
-    except NotFound:
-        if image != IMAGE:
-            raise
-        name, _, tag = IMAGE.partition(":")
-        source = {"fromSrc": "-", "repo": name, "tag": tag, "changes": f"LABEL {HELPER}=1"}
-        await engine.call("POST", "/images/create", params=source, body=_image())
-        created = await engine.call("POST", "/containers/create", params=params, body=spec)
-    id = str(created["Id"]) if isinstance(created, dict) else ""
-    try:
-        session = await engine.attach(id)
+        async with _imported(engine) if image == IMAGE else contextlib.nullcontext(image) as reference:
+            created = await engine.call(
+                "POST", "/containers/create", params={"name": name}, body={"Image": reference, **spec}
+            )
+        await sweeping
+        id = str(created["Id"]) if isinstance(created, dict) else ""
+        return id, await engine.attach(id, kill=kill)
     except BaseException:
+        sweeping.cancel()
         with contextlib.suppress(BackendError):
-            await engine.call("DELETE", f"/containers/{id}", params={"force": "1"})
-        await sweep(engine)
+            await engine.call("DELETE", f"/containers/{name}", params={"force": "1"})
         raise
-    session.on_close(partial(sweep, engine))
-    return id, session
 
 
-async def sweep(engine: Engine) -> None:
-    """Removes dnet-tui's own diagnostic containers that were never started, and their image if unused.
+@contextlib.asynccontextmanager
+async def _imported(engine: Engine) -> AsyncIterator[str]:
+    """Imports the empty image, and yields its ID.
 
-    Such a container is left behind if dnet-tui is killed between creating and starting it. Those that did start are
-    removed by the engine when they exit. Never raises ``BackendError``.
+    It is removed before its container starts, which keeps the files. So not even SIGKILL leaves the image behind.
     """
-    params = {"all": "1", "filters": f'{{"label":["{HELPER}"],"status":["created"]}}'}
-    with contextlib.suppress(BackendError):
-        containers = await engine.call("GET", "/containers/json", params=params)
-        for container in containers if isinstance(containers, list) else ():
-            if isinstance(container, dict) and int(str(container["Created"])) < time.time() - _ABANDONED_AFTER:
-                await engine.call("DELETE", f"/containers/{container['Id']}", params={"force": "1"})
-        await engine.call("DELETE", f"/images/{IMAGE}")
+    params = {"fromSrc": "-", "changes": f"LABEL {HELPER}=1"}
+    messages = await engine.call("POST", "/images/create", params=params, body=_image())
+    last = messages[-1] if isinstance(messages, list) and messages else messages
+    id = str(last.get("status") or last.get("error")) if isinstance(last, dict) else ""
+    if not re.fullmatch(r"sha256:\w+", id):
+        raise BadResponse(f"The engine did not import the helper container's image: {id}.")
+    try:
+        yield id
+    finally:
+        with contextlib.suppress(BackendError):
+            await engine.call("DELETE", f"/images/{id}", params={"force": "1"})
+
+
+async def _sweep(engine: Engine, now: float) -> None:
+    """Removes the containers and images that are left if dnet-tui is killed while it starts a helper container.
+
+    Containers that did start are removed by the engine when they exit. ``now`` is the engine's time.
+    """
+    for collection, more in (("containers", {"status": ["created"]}), ("images", {})):
+        with contextlib.suppress(BackendError):
+            params = {"all": "1", "filters": json.dumps({"label": [HELPER], **more})}
+            items = await engine.call("GET", f"/{collection}/json", params=params)
+            for item in items if isinstance(items, list) else ():
+                if not isinstance(item, dict) or not isinstance(labels := item.get("Labels"), dict):
+                    continue
+                # An image that somebody has committed from a helper container has the label too, and a name.
+                is_ours = HELPER in labels and item.get("RepoTags") in (None, [], ["<none>:<none>"], [IMAGE])
+                if is_ours and int(str(item["Created"])) < now - _ABANDONED_AFTER:
+                    await engine.call("DELETE", f"/{collection}/{item['Id']}")

@@ -1,40 +1,271 @@
-"""Decides which nodes use the Swarm link. (Interim: it serves none yet.)"""
+"""Decides which nodes may use the Swarm link, and starts and ends its runs.
+
+The modules that do the work are imported on first use, since most sessions never need them.
+"""
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
+import logging
 from collections.abc import Callable, Iterable, Sequence
+from typing import TYPE_CHECKING, Literal, Protocol
 
-from backends.access.swarm_link import RelayPlan, RelayPolicy, ViaSwarm
+from backends.access.swarm_link import RelayPlan, RelayPolicy, RelayRecord, RelayStatus, Route, ViaSwarm
 from backends.api import Engine, LinkListener, LinkProvider, NodeLink
-from backends.model import Changes, Node
+from backends.errors import BackendError, Disconnected, PermissionRefused, Unreachable
+from backends.model import Changes, Kind, LinkState, Node, Task
+
+if TYPE_CHECKING:
+    from backends.cluster_api import Logins
+    from backends.relay.hub import Hub
+    from backends.relay.link import RelayNodeLink
+    from backends.relay.run import Run
+    from backends.relay.switching import SwitchingLink
+
+_log = logging.getLogger(__name__)
+
+#: Seconds between checks whether the runs of others have ended.
+_SWEEP_INTERVAL = 30.0
+#: Seconds that quitting waits for the removal, or for a sweep. The hub finishes the removal in any case.
+_LEAVE_TIMEOUT = 5.0
+
+
+class RelayCluster(LinkListener, Protocol):
+    """The cluster, as the Swarm link sees it."""
+
+    @property
+    def engine(self) -> Engine:
+        """The manager in use."""
+
+    def reconnect(self, node_id: str) -> None:
+        """Contacts a node again at once. Requests to it wait for the result."""
+
+    async def reset(self, node_id: str) -> None:
+        """Forgets a node's data, and replaces its link with a new one."""
 
 
 class RelayProvider(LinkProvider):
-    """Implements ``SwarmLink``."""
+    """Implements ``SwarmLink``. It provides the links of ``logins``, each able to switch to the Swarm link."""
 
     def __init__(
-        self, cluster: LinkListener, logins: LinkProvider, engine_for: Callable[[NodeLink], Engine], policy: RelayPolicy
+        self, cluster: RelayCluster, logins: Logins, engine_for: Callable[[NodeLink], Engine], policy: RelayPolicy
     ) -> None:
-        self._logins = logins
+        self._cluster, self._logins, self._engine_for, self._policy = cluster, logins, engine_for, policy
         self.refusal = policy.refusal if policy.mode is ViaSwarm.NEVER else ""
-        self.automatic, self.served = policy.mode is ViaSwarm.ALWAYS, frozenset[str]()
+        self.automatic = policy.mode is ViaSwarm.ALWAYS
+        self._links: dict[str, SwitchingLink] = {}
+        self._agreed: dict[str, RelayPlan] = {}
+        """The plans that the user has agreed to."""
+        self._left_out: frozenset[str] = frozenset()
+        """The nodes that were in the swarm at that time, but not in the plans."""
+        self._started: dict[str, str] = {}
+        """ID → name of the nodes whose start has been recorded."""
+        self._run: Run | None = None
+        self._ended_runs: set[str] = set()
+        self._tasks: set[asyncio.Task[object]] = set()
+        self._sweeping: asyncio.Task[None] | None = None
+        self._next_sweep = 0.0
+        self._conditions: dict[str, object] = {}
+        """For each node, the facts whose change is a reason to retry at once."""
+        self._leaving = False
 
-    def link(self, node: Node, cluster: LinkListener) -> NodeLink | None:
-        return self._logins.link(node, cluster)
+    # -- LinkProvider -----------------------------------------------------------------------------------
+
+    def link(self, node: Node, cluster: LinkListener) -> NodeLink:
+        if self._policy.mode is ViaSwarm.NEVER:
+            return self._logins.link(node, cluster)
+        from backends.relay.switching import SwitchingLink
+
+        link = self._links[node.id] = SwitchingLink(node, cluster, self, self._logins.link)
+        return link
 
     def wake(self) -> None:
         self._logins.wake()
+        for link in self._links.values():
+            if link.is_waiting:
+                link.retry_now()
 
     async def aclose(self) -> None:
         await self._logins.aclose()
 
+    # -- SwarmLink --------------------------------------------------------------------------------------
+
+    @property
+    def served(self) -> frozenset[str]:
+        nodes = self._cluster.snapshot.nodes
+        return frozenset(id for id, link in self._links.items() if link.access_status.relay and id in nodes)
+
     async def plan(self, node_ids: Iterable[str]) -> tuple[RelayPlan, ...]:
-        return tuple(RelayPlan(id, "image") for id in node_ids)
+        return await self._plan(node_ids, {plan.image for plan in self._agreed.values()})
 
-    def start(self, plans: Sequence[RelayPlan]) -> None: ...
+    def start(self, plans: Sequence[RelayPlan]) -> None:
+        if self.refusal:
+            raise PermissionRefused(self.refusal)
+        snapshot = self._cluster.snapshot
+        self._agreed |= {plan.node_id: plan for plan in plans}
+        self._left_out = frozenset(snapshot.nodes.keys() - self._agreed.keys())
+        for id in (plan.node_id for plan in plans):
+            link = snapshot.links.get(id)
+            if id in snapshot.nodes and id != snapshot.node_id and (link is None or link.state is not LinkState.LIVE):
+                self._cluster.reconnect(id)
+                if id in self._links:
+                    self._links[id].choose_swarm()
 
-    async def end(self) -> None: ...
+    async def end(self) -> None:
+        self.automatic, self._agreed = False, {}
+        await asyncio.gather(*map(self._cluster.reset, self.served))
+        if problem := await self._finish(wait=True):
+            raise Unreachable(problem, hint="No task accepts a login any more. The next start removes the rest.")
 
-    async def leave(self) -> None: ...
+    # -- for the cluster --------------------------------------------------------------------------------
 
-    def on_changes(self, changes: Changes) -> None: ...
+    def on_changes(self, changes: Changes) -> None:
+        """Retries the nodes whose situation has changed, and looks for leftovers."""
+        snapshot = self._cluster.snapshot
+        if snapshot.relays:
+            own = self._run.id if self._run is not None else ""
+            is_due = asyncio.get_running_loop().time() >= self._next_sweep
+            if is_due and any(service.run != own for service in snapshot.relays.values()):
+                self._start_sweep()
+        if (self._agreed or self.automatic) and (changes.links or Kind.NODE in changes.kinds):
+            manager = (snapshot.node_id, snapshot.link.state, snapshot.manager_problem)
+            for id in self._links.keys() & snapshot.nodes.keys():
+                now = (manager, snapshot.nodes[id].state, snapshot.nodes[id].availability)
+                before, self._conditions[id] = self._conditions.get(id, now), now
+                if before != now and self._links[id].is_waiting:
+                    self._links[id].retry_now()
+                    self._cluster.feed_retry(id)
+
+    async def leave(self) -> None:
+        """Ends the link when the cluster is closed. Never raises ``BackendError``."""
+        self._leaving = True
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(_LEAVE_TIMEOUT):
+                await asyncio.gather(self._finish(wait=False), *self._tasks, return_exceptions=True)
+
+    # -- for the links ----------------------------------------------------------------------------------
+
+    def covers(self, node_id: str) -> bool:
+        return not self._leaving and (self.automatic or (bool(self._agreed) and node_id not in self._left_out))
+
+    async def image_for(self, node_id: str) -> str | None:
+        from backends.relay.planning import RelayFailed
+
+        agreed = self._agreed.get(node_id)
+        named = [agreed] if agreed is not None and agreed.image else self._agreed.values()
+        pulls = {plan.image for plan in named if plan.may_pull}
+        for plan in await self._plan([node_id], pulls):
+            if plan.problem:
+                raise RelayFailed(plan.problem, plan.hint)
+            if self.automatic or not plan.may_pull or plan.image in (*pulls, self._policy.image):
+                return plan.image
+        return None
+
+    async def connect(self, node_id: str, image: str, route: Route) -> tuple[RelayNodeLink, RelayStatus]:
+        node, run = await self.run_for(node_id)
+        from backends.relay.hub import Hub
+        from backends.relay.link import RelayNodeLink
+
+        async def start_hub(engine: Engine) -> Hub:
+            return await Hub.start(engine, run.key, run.new_name(), run.labels)
+
+        service, connection = await run.connect(node, image, route)
+        key = connection.get_server_host_key()
+        link = RelayNodeLink(node, connection, self._engine_for, None if route is Route.HOST else start_hub)
+        return link, RelayStatus("up", route, service.name, image, key.get_fingerprint() if key else "")
+
+    async def run_for(self, node_id: str) -> tuple[Node, Run]:
+        """Returns the run in which to start a task on a node. Raises ``BackendError``, also without consent."""
+        from backends.ssh import library
+
+        await library.load()
+        from backends.relay.run import Run
+
+        snapshot = self._cluster.snapshot
+        if not self.covers(node_id) or node_id not in snapshot.nodes or snapshot.engine is None:
+            raise Disconnected("The Swarm link has ended.")
+        self._record_start([node_id])
+        if self._run is not None and (self._run.has_ended or self._run.manager.node_id != snapshot.node_id):
+            self._ended_runs.add(self._run.id)
+            self._run.disconnect()
+            self._run = None
+        if self._run is None:
+            self._run = Run(self._cluster.engine, snapshot.engine.swarm)
+            self._start_sweep()
+        return snapshot.nodes[node_id], self._run
+
+    # -- internals --------------------------------------------------------------------------------------
+
+    async def _plan(self, node_ids: Iterable[str], prefer: set[str]) -> tuple[RelayPlan, ...]:
+        from backends.relay import planning
+
+        ids = [id for id in node_ids if id in self._cluster.snapshot.nodes]
+        by_node: dict[str, list[Task]] = {id: [] for id in ids}
+        for task in await self._cluster.engine.list(Kind.TASK, {"node": ids}) if ids else ():
+            if isinstance(task, Task) and task.node_id in by_node:
+                by_node[task.node_id].append(task)
+        nodes = self._cluster.snapshot.nodes
+        return tuple(planning.plan(nodes[id], by_node[id], self._policy.image, prefer) for id in ids if id in nodes)
+
+    def _record_start(self, node_ids: Iterable[str]) -> None:
+        """Records the start for these nodes, together with the others that are starting now."""
+        if self._started.keys() >= set(node_ids):
+            return
+        starting = (id for id in self.served if id in self._agreed and self._agreed[id].image)
+        name_of = self._cluster.snapshot.node_name
+        new = {id: name_of(id) for id in (*node_ids, *starting) if id not in self._started}
+        self._started |= new
+        self._record("start", new.values())
+
+    async def _finish(self, *, wait: bool) -> str:
+        """Ends the run and records that. Returns what could not be removed or confirmed.
+
+        Without ``wait``, the overlay is left to the hub: it can be removed only a few seconds after its tasks.
+        """
+        run, names, self._run, self._started = self._run, self._started.values(), None, {}
+        if run is None:
+            return ""
+        from backends.relay import leftovers
+
+        self._ended_runs.add(run.id)
+        problem = "The Swarm link was closed, but the removal of its services was not confirmed."
+        try:
+            run.disconnect()
+            await run.settle()
+            engine = self._cluster.engine
+            left = await leftovers.remove(
+                engine, [one for one in await leftovers.find(engine) if one.run in self._ended_runs]
+            )
+            if wait:
+                await run.wait_for_hubs()
+                left = await leftovers.remove(engine, left)
+            stuck = ", ".join(one.name for one in left if wait or one.collection == "services")
+            problem = f"The Swarm link was closed, but {stuck} could not be removed." if stuck else ""
+        except BackendError as error:
+            problem += f" {error}"
+        finally:
+            self._record("end", names, problem)
+        return problem
+
+    def _start_sweep(self) -> None:
+        if self._policy.sweep and not self._leaving and not self._tasks:
+            self._next_sweep = asyncio.get_running_loop().time() + _SWEEP_INTERVAL
+            task = asyncio.create_task(self._sweep(), name="relay sweep")
+            self._tasks.add(task)
+            task.add_done_callback(self._tasks.discard)
+
+    async def _sweep(self) -> None:
+        from backends.relay import leftovers
+
+        live = self._run.id if self._run is not None else ""
+        try:
+            if names := await leftovers.sweep(
+                self._cluster.engine, self._cluster.snapshot, live=live, ended=self._ended_runs
+            ):
+                self._record("sweep", names)
+        except BackendError as error:
+            _log.info("leftovers of the Swarm link were not swept: %s", error)
+
+    def _record(self, action: Literal["start", "end", "sweep"], names: Iterable[str], problem: str = "") -> None:
+        self._policy.record(RelayRecord(action, tuple(sorted(names)), problem))

@@ -105,6 +105,12 @@ class Feed:
     def retry(self) -> None:
         self._retry.wake()
 
+    def reconnect(self) -> None:
+        """Like ``retry``, but a lost connection counts as connecting until the result is known."""
+        if self._link.state is not LinkState.LIVE:
+            self._publish_link(self._make_link(LinkState.CONNECTING))
+            self.retry()
+
     def refresh(self) -> None:
         """Reloads everything on screen and retries a lost connection."""
         self.schedule.refresh(self._clock.monotonic())

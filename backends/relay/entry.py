@@ -1,0 +1,100 @@
+"""Builds the first program of a relay task: ``entry ROOT PROGRAM [ARG…]``.
+
+It changes its root directory to ``ROOT`` and executes ``PROGRAM`` with an empty environment, or exits with
+``EXEC_FAILED``. No program of the node can do this safely: the dynamic loader would first read the borrowed image's
+``/etc/ld.so.preload``, and an image can defeat any mount over that path with a symlink and a ``VOLUME``. So this is a
+static executable of three system calls.
+"""
+
+from __future__ import annotations
+
+import struct
+from typing import NamedTuple
+
+EXEC_FAILED = 126
+_LOAD_ADDRESS = 0x400000
+
+
+class _Machine(NamedTuple):
+    number: int
+    """ELF ``e_machine``."""
+    bits: int
+    flags: int
+    code: str
+    """The instructions in hexadecimal, in memory order."""
+
+
+_X86_64 = _Machine(
+    62,
+    64,
+    0,
+    "488b7c2410"  # mov rdi, [rsp+16]   argv[1]
+    "b8a1000000"  # mov eax, 161        chroot
+    "0f05"  # syscall
+    "85c0"  # test eax, eax
+    "7511"  # jnz exit
+    "488d742418"  # lea rsi, [rsp+24]   &argv[2]
+    "488b3e"  # mov rdi, [rsi]
+    "31d2"  # xor edx, edx              no environment
+    "b83b000000"  # mov eax, 59         execve
+    "0f05"  # syscall
+    "bf7e000000"  # exit: mov edi, 126
+    "b83c000000"  # mov eax, 60         exit
+    "0f05",  # syscall
+)
+_AARCH64 = _Machine(
+    183,
+    64,
+    0,
+    "e00b40f9"  # ldr x0, [sp, 16]
+    "680680d2"  # mov x8, 51            chroot
+    "010000d4"  # svc 0
+    "c00000b5"  # cbnz x0, exit
+    "e1630091"  # add x1, sp, 24
+    "200040f9"  # ldr x0, [x1]
+    "020080d2"  # mov x2, 0
+    "a81b80d2"  # mov x8, 221           execve
+    "010000d4"  # svc 0
+    "c00f80d2"  # exit: mov x0, 126
+    "a80b80d2"  # mov x8, 93            exit
+    "010000d4",  # svc 0
+)
+_ARM = _Machine(
+    40,
+    32,
+    0x05000000,  # EABI version 5
+    "08009de5"  # ldr r0, [sp, 8]
+    "3d70a0e3"  # mov r7, 61            chroot
+    "000000ef"  # svc 0
+    "000050e3"  # cmp r0, 0
+    "0400001a"  # bne exit
+    "0c108de2"  # add r1, sp, 12
+    "000091e5"  # ldr r0, [r1]
+    "0020a0e3"  # mov r2, 0
+    "0b70a0e3"  # mov r7, 11            execve
+    "000000ef"  # svc 0
+    "7e00a0e3"  # exit: mov r0, 126
+    "0170a0e3"  # mov r7, 1             exit
+    "000000ef",  # svc 0
+)
+#: By the architecture that a node reports, which is that of ``uname -m``.
+MACHINES = {"x86_64": _X86_64, "aarch64": _AARCH64, "armv6l": _ARM, "armv7l": _ARM, "armv8l": _ARM}
+
+
+def executable(architecture: str) -> bytes:
+    """Returns the program as an ELF file, for a key of ``MACHINES``. The layout is described in elf(5)."""
+    machine = MACHINES[architecture]
+    wide, code = machine.bits == 64, bytes.fromhex(machine.code)
+    header = struct.Struct("<4s3B9xHHI3QI6H" if wide else "<4s3B9xHHI3II6H")
+    segment = struct.Struct("<2I6Q" if wide else "<8I")
+    start = header.size + 2 * segment.size
+
+    def describe(kind: int, permissions: int, address: int, size: int) -> bytes:
+        place = (0, address, address, size, size)
+        return segment.pack(kind, *((permissions, *place) if wide else (*place, permissions)), 0x10000)
+
+    identity = (b"\x7fELF", 2 if wide else 1, 1, 1, 2, machine.number, 1)  # little-endian, version 1, ET_EXEC
+    layout = (_LOAD_ADDRESS + start, header.size, 0, machine.flags, header.size, segment.size, 2, 0, 0, 0)
+    program = describe(1, 5, _LOAD_ADDRESS, start + len(code))  # PT_LOAD: the whole file, readable and executable
+    stack = describe(0x6474E551, 6, 0, 0)  # PT_GNU_STACK: not executable
+    return header.pack(*identity, *layout) + program + stack + code

@@ -1,0 +1,168 @@
+"""The hub: a container whose sshd serves its standard streams, and forwards the connections that tasks make to it.
+
+Anybody may connect to its port, so the name that a caller sends is only a claim. It counts once the caller has proved
+that it holds the task's host key.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from typing import Any
+
+import asyncssh
+from asyncssh import SSHClientConnection, SSHKey
+
+from backends.api import Engine, EngineSession
+from backends.errors import Unreachable
+from backends.probe import helper
+from backends.relay import specs, tunnel
+from backends.ssh.channels import BufferedChannel
+
+#: Limits for callers that have proved nothing yet: seconds to send a name, its length, and callers at once.
+_NAME_TIMEOUT, _MAX_NAME, _MAX_NAMELESS = 5.0, 128, 256
+
+
+class _Call(BufferedChannel):
+    """A connection to the hub's port."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._closed = False
+
+    async def read_name(self) -> str:
+        line = b""
+        while b"\n" not in line and len(line) < _MAX_NAME and (data := await self.read()):
+            line += data
+        name, _, rest = line.partition(b"\n")
+        if rest:
+            self._pieces.insert(0, rest)
+        return name[:_MAX_NAME].decode("ascii", "replace")
+
+    def close(self) -> None:
+        self._closed = True
+        self._stop()
+        if self._channel is not None:
+            self._channel.abort()
+
+    def connection_made(self, chan: Any) -> None:
+        super().connection_made(chan)
+        if self._closed:
+            chan.abort()
+
+
+class Hub:
+    """A running hub. Closing it ends its container, and all connections through it."""
+
+    def __init__(self, container_id: str, session: EngineSession, connection: SSHClientConnection, key: SSHKey) -> None:
+        self.container_id, self._session, self.connection, self._key = container_id, session, connection, key
+        self._expected: dict[str, Callable[[_Call], Awaitable[None]]] = {}
+        self._nameless: dict[_Call, None] = {}
+        """The callers that have not sent a name yet, oldest first."""
+        self._tasks: set[asyncio.Task[None]] = set()
+
+    @classmethod
+    async def start(
+        cls,
+        engine: Engine,
+        key: SSHKey,
+        name: str,
+        labels: Mapping[str, str],
+        *,
+        network: str = "host",
+        removes: str = "",
+    ) -> Hub:
+        """Starts a hub on ``engine``. Raises ``BackendError``.
+
+        When it ends, it removes the services, configs and networks that have the label ``removes``, if that is given.
+        """
+        public = key.export_public_key().decode().strip()
+        command = specs.command(specs.MAIN_HUB if removes else specs.HUB, public, name, removes)
+        id, session = await helper.run(engine, command, specs.hub(network), name=name, labels=labels, kill=False)
+        errors = bytearray()
+
+        async def read() -> bytes:
+            while (chunk := await session.read_stream())[0] == "stderr":
+                errors[:] = (errors + chunk[1])[-300:]
+            return chunk[1]
+
+        try:
+            connection = await tunnel.log_in(read, session.write, session.disconnect, key=key, host_key=None)
+        except ConnectionError as error:
+            output = " ".join(errors.decode("utf-8", "replace").split()) or str(error)
+            hint = "It needs bash, OpenSSH's sshd and the docker CLI on that machine, and /var/run/docker.sock."
+            raise Unreachable(f"The Swarm link's hub container did not start: {output}.", hint=hint) from error
+        return cls(id, session, connection, key)
+
+    @property
+    def is_up(self) -> bool:
+        return not self.connection.is_closed()
+
+    async def listen(self, address: str) -> int:
+        """Opens a free TCP port on ``address``, and returns it. Raises ``ConnectionError``."""
+        accept: Any = self._accept
+        try:
+            return (await self.connection.create_server(accept, address, 0, **tunnel.CHANNEL)).get_port()
+        except (asyncssh.Error, asyncssh.ChannelListenError) as error:
+            raise ConnectionError(f"the manager cannot listen on {address}") from error
+
+    @contextlib.asynccontextmanager
+    async def expect(
+        self, name: str, host_key: asyncio.Future[SSHKey]
+    ) -> AsyncIterator[asyncio.Future[SSHClientConnection]]:
+        """Yields a future for the login at the first caller that sends ``name`` and holds ``host_key``."""
+        result: asyncio.Future[SSHClientConnection] = asyncio.get_running_loop().create_future()
+        logins: set[asyncio.Task[Any] | None] = set()
+
+        async def log_in(call: _Call) -> None:
+            logins.add(asyncio.current_task())
+            expected = await asyncio.shield(host_key)
+            connection = await tunnel.log_in(call.read, call.write, call.close, key=self._key, host_key=expected)
+            if result.done():
+                connection.abort()
+            else:
+                result.set_result(connection)
+
+        self._expected[name] = log_in
+        try:
+            yield result
+        except BaseException:
+            if result.done():
+                result.result().abort()
+            raise
+        finally:
+            del self._expected[name]
+            for task in filter(None, logins):
+                task.cancel()
+
+    def close(self) -> None:
+        self.connection.abort()
+        self._session.disconnect()
+        for task in self._tasks:
+            task.cancel()
+
+    def _accept(self, host: str, port: int) -> _Call:
+        call = _Call()
+        # The oldest makes room: a task sends its name at once, so silent callers cannot keep it out.
+        if len(self._nameless) >= _MAX_NAMELESS:
+            oldest = next(iter(self._nameless))
+            del self._nameless[oldest]
+            oldest.close()
+        self._nameless[call] = None
+        task = asyncio.create_task(self._serve(call), name="relay call")
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return call
+
+    async def _serve(self, call: _Call) -> None:
+        with contextlib.suppress(OSError), contextlib.ExitStack() as on_failure:
+            on_failure.callback(call.close)
+            try:
+                async with asyncio.timeout(_NAME_TIMEOUT):
+                    log_in = self._expected.get(await call.read_name())
+            finally:
+                self._nameless.pop(call, None)
+            if log_in is not None:
+                await log_in(call)
+                on_failure.pop_all()

@@ -1,0 +1,147 @@
+"""Finds and removes the swarm objects of Swarm links that have ended."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+from collections.abc import Collection, Iterable, Sequence
+from typing import Any, NamedTuple
+
+from backends.api import Engine, Json
+from backends.change.spec import as_object, nested
+from backends.errors import ApiError, NotFound
+from backends.model import Snapshot, Task
+from backends.model.relay import HUB_LABEL, NAME_PREFIX, RUN_LABEL, is_relay
+from backends.wire import rfc3339
+
+#: In the order of removal.
+_COLLECTIONS = ("services", "configs", "networks")
+#: Seconds within which a live run replaces a task that has ended, and within which it gives up one that does not start.
+_ENDED_GRACE, _START_GRACE = 15.0, 180.0
+#: Seconds after which a run that has no service counts as ended, if its hub cannot be looked up.
+_IDLE_GRACE = 24 * 3600.0
+
+
+class RelayObject(NamedTuple):
+    """A service, config or network of a Swarm link."""
+
+    collection: str
+    id: str
+    name: str
+    run: str
+    hub_node_id: str
+    created: float
+
+
+async def _list(engine: Engine, collection: str, **filters: Sequence[str]) -> list[dict[str, Any]]:
+    items = await engine.call("GET", f"/{collection}", params={"filters": json.dumps(filters)})
+    return [as_object(item) for item in items] if isinstance(items, list) else []
+
+
+async def find(engine: Engine) -> list[RelayObject]:
+    """Returns the objects of all runs. Raises ``BackendError``."""
+    listings = await asyncio.gather(*(_list(engine, name, label=[RUN_LABEL]) for name in _COLLECTIONS))
+    found = []
+    for collection, items in zip(_COLLECTIONS, listings, strict=True):
+        for item in items:
+            spec = item.get("Spec", item)  # a network has none
+            name, labels = str(spec.get("Name")), as_object(spec.get("Labels"))
+            if is_relay(name, labels):
+                id, created = item.get("ID") or item["Id"], rfc3339.parse(item.get("CreatedAt") or item.get("Created"))
+                found.append(
+                    RelayObject(collection, id, name, labels[RUN_LABEL], labels.get(HUB_LABEL, ""), created or 0.0)
+                )
+    return found
+
+
+async def tasks_of(engine: Engine, service_ids: Sequence[str]) -> list[Task]:
+    """Returns the tasks of relay services, which ``Engine.list`` leaves out. Raises ``BackendError``."""
+    return [_task(item) for item in await _list(engine, "tasks", service=service_ids)] if service_ids else []
+
+
+def _task(item: Json) -> Task:
+    status = as_object(nested(item, "Status"))
+    return Task(
+        id=str(nested(item, "ID")),
+        service_id=nested(item, "ServiceID") or "",
+        node_id=nested(item, "NodeID") or "",
+        image=nested(item, "Spec", "ContainerSpec", "Image") or "",
+        desired_state=nested(item, "DesiredState") or "",
+        state=status.get("State", ""),
+        message=status.get("Message", ""),
+        error=status.get("Err", ""),
+        exit_code=nested(status, "ContainerStatus", "ExitCode"),
+        updated=rfc3339.parse(nested(item, "UpdatedAt")),
+    )
+
+
+async def remove(engine: Engine, objects: Iterable[RelayObject]) -> list[RelayObject]:
+    """Removes objects, and returns those that are still in use. Raises ``BackendError``."""
+    left = []
+
+    async def delete(item: RelayObject) -> None:
+        try:
+            with contextlib.suppress(NotFound):
+                await engine.call("DELETE", f"/{item.collection}/{item.id}")
+        except ApiError:
+            left.append(item)
+
+    objects = tuple(objects)
+    for collection in _COLLECTIONS:
+        await asyncio.gather(*(delete(item) for item in objects if item.collection == collection))
+    return left
+
+
+def has_ended(objects: Sequence[RelayObject], tasks: Iterable[Task], hub_runs: bool | None, now: float) -> bool:
+    """Returns whether the run that owns ``objects`` has ended. ``hub_runs`` is ``None`` if that is unknown.
+
+    A hub on another manager cannot be looked up. But a task ends when its hub is gone, and a live run removes it.
+    """
+    if hub_runs is not None:
+        return not hub_runs
+    services = {item.id: item for item in objects if item.collection == "services"}
+    if not services:
+        return all(now - item.created > _IDLE_GRACE for item in objects)
+    states = {id: now - service.created > _START_GRACE for id, service in services.items()}
+    for task in tasks:
+        if task.service_id not in services:
+            continue
+        if task.is_over or task.desired_state != "running":
+            states[task.service_id] = now - (task.updated or 0.0) > _ENDED_GRACE
+        elif task.state == "running":
+            return False
+    return all(states.values())
+
+
+async def sweep(engine: Engine, snapshot: Snapshot, *, live: str, ended: Collection[str]) -> list[str]:
+    """Removes what ended runs have left, and returns the names. Raises ``BackendError``.
+
+    ``live`` is this program's own run, and ``ended`` are its earlier ones.
+    """
+    runs: dict[str, list[RelayObject]] = {}
+    for item in await find(engine):
+        if item.run != live:
+            runs.setdefault(item.run, []).append(item)
+    if not runs:
+        return []
+    # The hubs are listed after the objects: a hub starts before its run creates any.
+    hubs, info = await asyncio.gather(_list(engine, "containers/json", label=[RUN_LABEL]), engine.info())
+    running = {name for hub in hubs for name in hub.get("Names") or ()}
+    services = [item.id for objects in runs.values() for item in objects if item.collection == "services"]
+    tasks = await tasks_of(engine, services)
+    dead = []
+    for run, objects in runs.items():
+        hub_node_id, hub_runs = objects[0].hub_node_id, None
+        if hub_node_id == info.swarm.node_id:
+            hub_runs = f"/{NAME_PREFIX}{run}" in running
+        elif snapshot.nodes and hub_node_id not in snapshot.nodes:
+            hub_runs = False
+        if run in ended or has_ended(objects, tasks, hub_runs, info.system_time):
+            dead += objects
+    left = dead
+    for _ in range(10):  # a network is free only once its tasks are gone
+        if not (left := await remove(engine, left)):
+            break
+        await asyncio.sleep(0.5)
+    return [item.name for item in dead if item not in left]

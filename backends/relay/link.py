@@ -1,0 +1,170 @@
+"""The link to a node through its relay task.
+
+The task offers only the node's Docker socket. Commands run in a helper container that enters the node's namespaces.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+from typing import Any, TypeVar
+
+import asyncssh
+from asyncssh import SSHClientConnection
+
+from backends.api import (
+    Capability,
+    Completed,
+    Engine,
+    EngineSession,
+    EngineStream,
+    ExecRequest,
+    NodeLink,
+    StreamUse,
+    TcpPipe,
+)
+from backends.errors import ApiError, BackendError, Disconnected, TimedOut, Unreachable, WrongEngine
+from backends.model import EngineInfo, Node
+from backends.pipes import PlainPipe
+from backends.probe import helper
+from backends.relay import specs
+from backends.relay.hub import Hub
+from backends.relay.tunnel import CHANNEL
+from backends.ssh.channels import CHANNEL_TIMEOUT
+from backends.ssh.sessions import Sessions
+from backends.ssh.shell import Collector
+from backends.ssh.streams import ChannelStream
+
+_T = TypeVar("_T")
+_ENTER = ("nsenter", "--target", "1", "--mount", "--uts", "--ipc", "--", "/bin/sh", "-c")
+_LOGIN_SHELL = (
+    'cd; SHELL=$(getent passwd 0 | cut -d: -f7); [ -x "$SHELL" ] || SHELL=/bin/bash; export SHELL; exec "$SHELL" -l'
+)
+
+
+class RelayNodeLink(NodeLink):
+    """Link over one connection to a relay task. It cannot be reopened: a task serves one connection only."""
+
+    def __init__(
+        self,
+        node: Node,
+        connection: SSHClientConnection,
+        engine_for: Callable[[NodeLink], Engine],
+        start_hub: Callable[[Engine], Awaitable[Hub]] | None = None,
+    ) -> None:
+        """``start_hub`` is needed if the task is not on the node's own network. A hub there opens TCP connections."""
+        self.endpoint = f"swarm://{node.name}"
+        self._node, self._connection, self._engine_for, self._start_hub = node, connection, engine_for, start_hub
+        self._sessions = Sessions()
+        self._engine: Engine | None = None
+        self._helper_id = ""
+        self._hub: Hub | None = None
+        self._starting = asyncio.Lock()
+
+    @property
+    def is_up(self) -> bool:
+        return not self._connection.is_closed()
+
+    async def open(self) -> None:
+        if not self.is_up:
+            raise self._lost()
+
+    async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
+        stream: Any = ChannelStream(self._sessions)
+        try:
+            opening = self._connection.create_unix_connection(lambda: stream, specs.SOCKET, **CHANNEL)
+            await _open_channel(opening, lambda _: stream.close())
+        except asyncssh.Error as error:
+            raise ConnectionError(str(error)) from error
+        result: EngineStream = stream
+        return result
+
+    def lacks(self, capability: Capability, engine: EngineInfo | None = None) -> Unreachable | None:
+        return None if self.is_up else Unreachable(str(self._lost()))
+
+    async def run(self, command: str, *, limit: float = 30.0) -> Completed:
+        output = Collector()
+        session = await self._exec(ExecRequest((command,), tty=False, stdin=False))
+        try:
+            async with asyncio.timeout(limit):
+                while (chunk := await session.read_stream())[1]:
+                    output.data_received(chunk[1], None if chunk[0] == "stdout" else 1)
+                return Completed(await session.wait(), output.stdout, output.stderr, output.skipped)
+        except TimeoutError as error:
+            raise TimedOut(f"{self._node.name} did not finish within {limit:g} s: {command}.") from error
+        finally:
+            await session.close()
+
+    async def shell(self, request: ExecRequest) -> EngineSession:
+        env = ("TERM=xterm-256color",) if request.tty else ()
+        return await self._exec(ExecRequest(request.command, request.tty, env=env, size=request.size))
+
+    async def connect(self, host: str, port: int) -> TcpPipe:
+        connection = self._connection
+        async with self._starting:
+            engine = await self._verified_engine()
+            if self._start_hub is not None:
+                if self._hub is None or not self._hub.is_up:
+                    self._hub = await self._start_hub(engine)
+                connection = self._hub.connection
+        try:
+            streams: Any = await _open_channel(
+                connection.open_connection(host, port, **CHANNEL), lambda streams: streams[1].close()
+            )
+        except TimeoutError as error:
+            raise TimedOut(f"{self._node.name} could not reach {host}:{port} within {CHANNEL_TIMEOUT:g} s.") from error
+        except asyncssh.Error as error:
+            raise Unreachable(f"{self._node.name} cannot reach {host}:{port}: {error.reason}.") from error
+        return PlainPipe(*streams)
+
+    async def close(self) -> None:
+        """Ends the task. The containers that were started through it exit, because their input ends."""
+        self._connection.abort()
+        engine, self._engine = self._engine, None
+        if engine is not None:
+            await engine.aclose()
+
+    async def _verified_engine(self) -> Engine:
+        if self._engine is None:
+            engine = self._engine_for(self)
+            await engine.connect()
+            if (await engine.info()).swarm.node_id != self._node.id:
+                raise WrongEngine(f"The Swarm link reached an engine that is not {self._node.name}'s.")
+            self._engine = engine
+        return self._engine
+
+    async def _exec(self, request: ExecRequest) -> EngineSession:
+        request = replace(
+            request, command=(*_ENTER, f"cd; {' '.join(request.command)}" if request.command else _LOGIN_SHELL)
+        )
+        async with self._starting:
+            engine = await self._verified_engine()
+            if not (id := self._helper_id):
+                id = self._helper_id = await helper.hold_host(engine)
+        try:
+            return await engine.exec(id, request)
+        except ApiError:
+            if self._helper_id == id:  # somebody has stopped it; the next command starts another
+                self._helper_id = ""
+            raise
+
+    def _lost(self) -> BackendError:
+        return Disconnected(f"The Swarm link to {self._node.name} was lost.")
+
+
+async def _open_channel(opening: Awaitable[_T], close: Callable[[_T], None]) -> _T:
+    """Waits for a channel to open. If the caller gives up first, the channel is closed once it is open."""
+
+    def discard(opened: asyncio.Future[_T]) -> None:
+        with contextlib.suppress(Exception, asyncio.CancelledError):
+            close(opened.result())
+
+    task = asyncio.ensure_future(opening)
+    try:
+        async with asyncio.timeout(CHANNEL_TIMEOUT):
+            return await asyncio.shield(task)
+    except (asyncio.CancelledError, TimeoutError):
+        task.add_done_callback(discard)
+        raise

@@ -1,0 +1,88 @@
+"""Decides which image a node's relay task borrows, and explains why a node cannot be served."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+
+from backends.access.swarm_link import RelayPlan
+from backends.errors import Unreachable
+from backends.model import Node, Task
+from backends.relay import entry, specs
+
+_USE_SSH = "Use SSH for this node."
+#: Exit code of a task → (reason, hint).
+_EXITS = {
+    specs.NO_SSHD: ("has no sshd", "Install openssh-server there. It does not have to run."),
+    entry.EXEC_FAILED: ("cannot run /bin/bash", "Install bash there, or use SSH."),
+}
+
+
+class RelayFailed(Unreachable):
+    """The Swarm link to a node did not start.
+
+    ``reason`` is a few words that follow the node's name. If the failure is ``lasting``, only the user retries.
+    """
+
+    def __init__(self, reason: str, hint: str = "", *, detail: str = "", lasting: bool = False) -> None:
+        cause = f" ({detail.rstrip('.')})" if detail else ""
+        super().__init__(f"The Swarm link is unavailable: the node {reason}{cause}.", hint=hint)
+        self.reason, self.lasting = reason, lasting
+
+
+class RouteFailed(RelayFailed):
+    """A task could not connect to the hub. Another route may work."""
+
+    def __init__(self, detail: str = "") -> None:
+        hint = "Allow 4789/udp and 7946 between the nodes; dnet-tui doctor shows what is blocked."
+        super().__init__("cannot reach the manager", hint, detail=detail)
+
+
+def plan(node: Node, tasks: Iterable[Task], relay_image: str = "", prefer: Collection[str] = ()) -> RelayPlan:
+    """Returns what the Swarm link would do on ``node``. Of the images that may be pulled, ``prefer`` come first."""
+    if problem := _problem(node):
+        return RelayPlan(node.id, problem=problem[0], hint=problem[1])
+    own = [task for task in tasks if task.node_id == node.id and task.image and task.container_id]
+    running = {task.image for task in own if task.state == "running"}
+    # For any other reference, a node asks the registry first, even if it has the image.
+    if pinned := [image for image in running if _is_pinned(image)]:
+        return RelayPlan(node.id, min(pinned))
+    images = [*filter(None, [relay_image]), *sorted(running), *sorted({task.image for task in own})]
+    if not images:
+        hint = "Set relay_image to any small image that the node has or can pull."
+        return RelayPlan(node.id, problem="has no image to borrow", hint=hint)
+    image = min(images, key=lambda image: image not in prefer)
+    return RelayPlan(node.id, image, may_pull=not image.startswith("sha256:"))
+
+
+def _is_pinned(image: str) -> bool:
+    return image.startswith("sha256:") or "@sha256:" in image
+
+
+def _problem(node: Node) -> tuple[str, str] | None:
+    if node.state != "ready":
+        return "is down", "It is served once it is ready again."
+    if node.os != "linux":
+        return f"runs {node.os.title() or 'an unknown system'}", _USE_SSH
+    if node.architecture not in entry.MACHINES:
+        return f"has an unsupported CPU ({node.architecture})", _USE_SSH
+    if node.availability != "active":
+        state = "drained" if node.availability == "drain" else "paused"
+        return f"is {state}", "It takes no new tasks. Make it active, or use SSH."
+    return None
+
+
+def task_failure(task: Task, last_output: str) -> RelayFailed | None:
+    """Returns why a task will never connect to the hub; ``None`` if it still may."""
+    if task.exit_code == specs.NO_ROUTE:
+        return RouteFailed()
+    if task.is_over and task.exit_code in _EXITS:
+        return RelayFailed(*_EXITS[task.exit_code], lasting=True)
+    if task.is_over and "No such image" in task.error:
+        hint = "Set relay_image to an image that the node has or can pull."
+        return RelayFailed("lacks the image", hint, detail=task.image)
+    if task.is_over:
+        detail = f"{task.error or task.message} {last_output}".strip()
+        return RelayFailed("could not run the task", _USE_SSH, detail=detail)
+    if task.desired_state != "running":
+        return RelayFailed("lost its task", "It may be down or drained.")
+    return None

@@ -1,0 +1,228 @@
+"""A node's link that uses SSH if it can, and otherwise the Swarm link, if the user allows that."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import math
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Protocol
+
+from msgspec.structs import replace
+
+from backends.access.status import NodeAccessStatus
+from backends.access.swarm_link import RelayStatus, Route
+from backends.api import (
+    Capability,
+    Completed,
+    EngineStream,
+    ExecRequest,
+    ExecSession,
+    LinkListener,
+    NodeLink,
+    StreamUse,
+    TcpPipe,
+)
+from backends.errors import BackendError, Unreachable
+from backends.model import EngineInfo, Node, Snapshot
+from backends.relay.planning import RelayFailed, RouteFailed
+
+if TYPE_CHECKING:
+    from backends.relay.link import RelayNodeLink
+
+#: Seconds before a failed start is retried: doubles from the first value to the second. Each try creates a service.
+_FIRST_WAIT, _MAX_WAIT = 2.0, 120.0
+
+
+class Relays(Protocol):
+    """The provider, as its links see it."""
+
+    def covers(self, node_id: str) -> bool:
+        """Returns whether the user's consent covers a node."""
+
+    async def image_for(self, node_id: str) -> str | None:
+        """Returns the image to borrow; ``None`` if that needs new consent. Raises ``BackendError``."""
+
+    async def connect(self, node_id: str, image: str, route: Route) -> tuple[RelayNodeLink, RelayStatus]:
+        """Starts a relay task. Raises ``BackendError``."""
+
+
+class SwitchingLink(NodeLink):
+    """Passes each call to the link in use. It is also the ``LinkListener`` of its SSH link.
+
+    While the Swarm link has failed, SSH is tried as well, so that the user can still make that work.
+    """
+
+    access_status: NodeAccessStatus
+
+    def __init__(
+        self, node: Node, cluster: LinkListener, relays: Relays, ssh: Callable[[Node, LinkListener], NodeLink]
+    ) -> None:
+        self._node_id, self._cluster, self._relays = node.id, cluster, relays
+        self._ssh = ssh(node, self)
+        self._login: asyncio.Task[None] | None = None
+        self._relay: RelayNodeLink | None = None
+        self._status: RelayStatus | None = None
+        self._failure: BackendError | None = None
+        self._chosen = False
+        """True while the Swarm link is wanted whatever SSH's status is."""
+        self._routes = tuple(Route)
+        self._retry_at, self._wait = 0.0, _FIRST_WAIT
+        self._changed = asyncio.Event()
+        self._update()
+
+    # -- for the provider -------------------------------------------------------------------------------
+
+    def choose_swarm(self) -> None:
+        """Uses the Swarm link from the next ``open`` on, or from the one in progress."""
+        self._chosen = True
+        if not self._is_relayed:
+            self._show(RelayStatus())
+        self.retry_now()
+
+    def retry_now(self) -> None:
+        """Ends the wait after a failed start."""
+        self._retry_at, self._wait = 0.0, _FIRST_WAIT
+        self._changed.set()
+
+    @property
+    def is_waiting(self) -> bool:
+        """True if a failed start will be retried automatically."""
+        return 0 < self._retry_at < math.inf
+
+    # -- LinkListener -----------------------------------------------------------------------------------
+
+    @property
+    def snapshot(self) -> Snapshot:
+        return self._cluster.snapshot
+
+    def on_access_change(self) -> None:
+        self._update()
+        self._changed.set()
+        self._cluster.on_access_change()
+
+    def feed_retry(self, node_id: str) -> None:
+        self._cluster.feed_retry(node_id)
+
+    # -- NodeLink ---------------------------------------------------------------------------------------
+
+    async def open(self) -> None:
+        while not self._is_relayed:
+            if self._relay is not None:
+                relay, self._relay = self._relay, None
+                await relay.close()
+            if self._seconds_until_start() == 0:
+                await self._start_relay()
+            elif self._login is None:
+                self._login = asyncio.create_task(self._ssh.open(), name=f"open {self._ssh.endpoint}")
+                self._login.add_done_callback(lambda _: self._changed.set())
+            elif not self._login.done():
+                self._changed.clear()
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(self._seconds_until_start()):
+                        await self._changed.wait()
+            else:
+                login, self._login = self._login, None
+                if (error := login.exception()) is not None:
+                    raise (self._failure or error).with_traceback(None)
+                self._chosen, self._retry_at = False, 0.0
+                self._show(None)
+                return
+
+    async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
+        return await self._link.dial(use)
+
+    def lacks(self, capability: Capability, engine: EngineInfo | None = None) -> Unreachable | None:
+        return self._link.lacks(capability, engine)
+
+    async def run(self, command: str, *, limit: float = 30.0) -> Completed:
+        return await self._link.run(command, limit=limit)
+
+    async def shell(self, request: ExecRequest) -> ExecSession:
+        return await self._link.shell(request)
+
+    async def connect(self, host: str, port: int) -> TcpPipe:
+        return await self._link.connect(host, port)
+
+    async def allow(self) -> None:
+        if not self._is_relayed:
+            await self._ssh.allow()
+            self.retry_now()
+
+    async def close(self) -> None:
+        await self._close_ssh()
+        if self._relay is not None:
+            await self._relay.close()
+
+    # -- internals --------------------------------------------------------------------------------------
+
+    @property
+    def _link(self) -> NodeLink:
+        return self._relay or self._ssh
+
+    @property
+    def _is_relayed(self) -> bool:
+        return self._relay is not None and self._relay.is_up
+
+    def _seconds_until_start(self) -> float | None:
+        """Returns when the Swarm link is due to start; ``None`` if it is not wanted."""
+        ssh = self._ssh.access_status
+        is_needed = self._chosen or (ssh is not None and ssh.obstacle is not None)
+        if not is_needed or not self._relays.covers(self._node_id) or self._retry_at == math.inf:
+            return None
+        return max(0.0, self._retry_at - asyncio.get_running_loop().time())
+
+    async def _start_relay(self) -> None:
+        try:
+            if self._failure is None:
+                self._show(RelayStatus())
+            if (image := await self._relays.image_for(self._node_id)) is None:
+                self._back_off()
+                self._show(None)
+                return
+            await self._close_ssh()
+            await self._try_routes(image)
+        except BackendError as error:
+            known = error if isinstance(error, RelayFailed) else None
+            self._back_off(for_good=known is not None and known.lasting)
+            self._show(RelayStatus("failed", reason=known.reason if known else "got no link"), error)
+            raise
+
+    async def _try_routes(self, image: str) -> None:
+        for route in self._routes:
+            self._show(RelayStatus(route=route, image=image))
+            try:
+                self._relay, status = await self._relays.connect(self._node_id, image, route)
+            except RouteFailed:
+                if route is self._routes[-1]:
+                    raise
+            else:
+                self._routes = (route, *(other for other in Route if other is not route))
+                self._chosen = True
+                # A link that breaks at once must not create services without a pause.
+                self._retry_at, self._wait = asyncio.get_running_loop().time() + _FIRST_WAIT, _FIRST_WAIT
+                self._show(status)
+                return
+
+    def _back_off(self, *, for_good: bool = False) -> None:
+        self._retry_at = math.inf if for_good else asyncio.get_running_loop().time() + self._wait
+        self._wait = min(2 * self._wait, _MAX_WAIT)
+
+    async def _close_ssh(self) -> None:
+        login, self._login = self._login, None
+        if login is not None:
+            login.cancel()
+            await asyncio.gather(login, return_exceptions=True)
+        await self._ssh.close()
+
+    def _show(self, status: RelayStatus | None, failure: BackendError | None = None) -> None:
+        self._status, self._failure = status, failure
+        self.on_access_change()
+
+    def _update(self) -> None:
+        link, status = self._link, self._ssh.access_status or NodeAccessStatus()
+        if self._status is not None:
+            method = "swarm" if self._status.phase == "up" else ""
+            status = replace(status, relay=self._status, problem=self._failure, access_method=method, link=None)
+            status = replace(status, note="", steps=())
+        self.endpoint, self.shared, self.sudo, self.access_status = link.endpoint, link.shared, link.sudo, status
