@@ -17,6 +17,7 @@ from backends.api import (
     ExecSession,
     Interest,
     Json,
+    LinkListener,
     LinkProvider,
     LogBatch,
     LogOptions,
@@ -115,6 +116,9 @@ class Logins(LinkProvider, Protocol):
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
         """See ``Nodes.waiting``."""
+
+    def link(self, node: Node, cluster: LinkListener) -> NodeLink:
+        """Returns an unopened link to ``node``."""
 
     def map(self, mappings: Mapping[str, NodeMapping]) -> None:
         """See ``Nodes.map``."""

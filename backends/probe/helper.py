@@ -156,7 +156,7 @@ async def run(
     }
     # The name identifies the owner to users of the docker CLI.
     name = name or f"dnet-tui-helper-{secrets.token_hex(3)}"
-    sweeping = asyncio.create_task(_sweep(engine, info.system_time))
+    sweeping = asyncio.create_task(sweep(engine, info.system_time))
     try:
         async with _imported(engine) if image == IMAGE else contextlib.nullcontext(image) as reference:
             created = await engine.call(
@@ -191,13 +191,15 @@ async def _imported(engine: Engine) -> AsyncIterator[str]:
             await engine.call("DELETE", f"/images/{id}", params={"force": "1"})
 
 
-async def _sweep(engine: Engine, now: float) -> None:
+async def sweep(engine: Engine, now: float | None = None) -> None:
     """Removes the containers and images that are left if dnet-tui is killed while it starts a helper container.
 
-    Containers that did start are removed by the engine when they exit. ``now`` is the engine's time.
+    Containers that did start are removed by the engine when they exit. ``now`` is the engine's time, if known.
+    Never raises ``BackendError``.
     """
     for collection, more in (("containers", {"status": ["created"]}), ("images", {})):
         with contextlib.suppress(BackendError):
+            now = now or (await engine.info()).system_time or 0.0
             params = {"all": "1", "filters": json.dumps({"label": [HELPER], **more})}
             items = await engine.call("GET", f"/{collection}/json", params=params)
             for item in items if isinstance(items, list) else ():
