@@ -34,6 +34,8 @@ class HostBlocks:
     def __init__(self, home: Path, file: Path | None) -> None:
         """Reads the SSH config files. If ``file`` is given, only that file is read, as with ``ssh -F``."""
         self._pattern_lists: list[tuple[str, ...]] = []
+        self._user_patterns: list[tuple[str, ...]] = []
+        """The patterns of the blocks that set ``User``."""
         self._reliable = True
         self._hostnames: set[str] = set()
         """All ``HostName`` values in the SSH config. Hosts with these names never share cached settings with other
@@ -53,6 +55,10 @@ class HostBlocks:
             return None
         return tuple(matches_patterns(patterns, host) for patterns in self._pattern_lists)
 
+    def sets_user(self, host: str) -> bool:
+        """Returns whether a ``User`` line applies to ``host``. One in a ``Match`` block is assumed to."""
+        return any(matches_patterns(patterns, host) for patterns in self._user_patterns)
+
     def hosts(self) -> tuple[str, ...]:
         """Returns the host names on the SSH config's ``Host`` lines, in order.
 
@@ -61,7 +67,7 @@ class HostBlocks:
         """
         return tuple(dict.fromkeys(word for words in self._pattern_lists for word in words if names.is_host(word)))
 
-    def _read(self, path: Path, base: Path, depth: int) -> None:
+    def _read(self, path: Path, base: Path, depth: int, block: tuple[str, ...] = ("*",)) -> None:
         try:
             text = path.read_text("utf-8", "surrogateescape")
         except FileNotFoundError:
@@ -73,22 +79,27 @@ class HostBlocks:
             self._reliable = False
             return
         for name, args in _lines(text):
+            if name == "match":
+                block = ("*",)
             if name == "host":
-                self._pattern_lists.append(tuple(args))
+                block = tuple(args)
+                self._pattern_lists.append(block)
+            elif name == "user":
+                self._user_patterns.append(block)
             elif name == "hostname":
                 self._hostnames.update(word.lower() for word in args)
             elif name in _UNCONDITIONAL:
                 self._reliable = self._reliable and [word.lower() for word in args] == [_UNCONDITIONAL[name]]
             elif name == "include":
                 for word in args:
-                    self._include(word, base, depth)
+                    self._include(word, base, depth, block)
 
-    def _include(self, pattern: str, base: Path, depth: int) -> None:
+    def _include(self, pattern: str, base: Path, depth: int, block: tuple[str, ...]) -> None:
         if "%" in pattern or "$" in pattern:
             self._reliable = False
             return
         for path in sorted(glob.glob(str(base / folders.expand(pattern)))):
-            self._read(Path(path), base, depth + 1)
+            self._read(Path(path), base, depth + 1, block)
 
 
 def configured_hosts() -> tuple[str, ...]:

@@ -104,10 +104,17 @@ class SshConfig:
                     self._cache[key] = await self._read(host, user, port)
         return self._cache[key]
 
-    async def _from_ssh(self, program: str, host: str, user: str, port: int) -> SshSettings:
+    def sets_user(self, host: str) -> bool:
+        """Returns whether the SSH config names a user for ``host``; ``ssh -G`` prints one in any case."""
+        return self._host_blocks().sets_user(host)
+
+    def _host_blocks(self) -> HostBlocks:
         if self._blocks is None:
-            self._blocks = HostBlocks(_ssh_home(self.home), self._file)
-        blocks = self._blocks.signature(host)
+            self._blocks = HostBlocks(self.home if self._program == "" else _ssh_home(self.home), self._file)
+        return self._blocks
+
+    async def _from_ssh(self, program: str, host: str, user: str, port: int) -> SshSettings:
+        blocks = self._host_blocks().signature(host)
         if blocks is None:
             return await self._run_ssh(program, host, user, port)
         if (shared := self._by_signature.get((blocks, user, port))) is not None:

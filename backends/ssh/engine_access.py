@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from backends.access.status import LoginStep
 from backends.api import StreamUse
 from backends.contexts import DEFAULT_SOCKET
-from backends.errors import BackendError, PermissionRefused, Unreachable
-from backends.quoting import command_line
+from backends.errors import BackendError, Unreachable
+from backends.ssh import obstacles
 from backends.ssh.pool import SshLink
 from backends.ssh.shell import Collector, run, run_collecting
 from backends.ssh.streams import ChannelStream, open_stream
@@ -158,12 +158,11 @@ class EngineAccessFinder:
             hint = f"{owned}{groups}".strip()
             if sudo_reason:
                 hint += f" sudo failed: {sudo_reason}."
-            elif not self._sudo:
-                hint += " If this user has passwordless sudo, turn on sudo in dnet-tui's SSH settings."
-            hint += f" To join the docker group (equivalent to root): {command_line('sudo usermod -aG docker', user)}"
-            return PermissionRefused(
+            obstacle = obstacles.of_socket(user, sudo_reason)
+            return obstacles.EngineRefused(
                 f"The login works, but {user} has no permission to use the engine on {where}.",
-                hint=hint.strip(),
+                obstacle,
+                hint=f"{hint} {obstacle.fix}".strip(),
                 original=original,
             )
         if "command not found" in reason or "not found" in reason:

@@ -147,6 +147,14 @@ class KnownHosts:
                 raise Unreachable(_cannot_verify_message(target, unread), hint=_UNREADABLE_HINT)
         return Trust(tuple(keys), tuple(authorities), tuple(revoked), tuple(own), tuple(unread))
 
+    def lists(self, target: SshTarget) -> bool:
+        """Returns whether the known_hosts files have an entry for ``target``; also true if they cannot be read."""
+        try:
+            trust = self.trust(target)
+        except (HostKeyRefused, Unreachable):
+            return True
+        return bool(trust.keys or trust.authorities or trust.own)
+
     def rejection_error(
         self, target: SshTarget, trust: Trust, server_key: SSHKey, original: str = ""
     ) -> HostKeyRefused:
@@ -182,7 +190,10 @@ class KnownHosts:
             )
         if trust.unread:
             return HostKeyRefused(_cannot_verify_message(target, trust.unread), hint=_UNREADABLE_HINT, **details)
-        compare = "Check the fingerprint on that machine: ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub"
+        compare = (
+            "To accept it, log in once with ssh. "
+            "Check the fingerprint on that machine: ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub"
+        )
         return HostKeyUnknown(
             f"The host key of {target.key_name} is unknown: {details['fingerprint']}.",
             hint=f"{own_container.hint(own_container.HostResource.SSH)} {compare}".lstrip(),

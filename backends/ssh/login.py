@@ -182,10 +182,11 @@ class Login(SSHClient):
             return None
         if self._target.batch or self._answers.declined(question.key):
             self.record.withheld.append(f"No password was entered for {self._target}.")
+            self.record.unanswered = True
             return None
         password = self._answers.cached(question.key)
         if password is None:
-            raise InputRequired(f"the password of {self._target}", lambda: self._answers.get(question))
+            raise InputRequired(question.kind, lambda: self._answers.get(question))
         self._password_tried = True
         self.record.used = "password"
         self.record.tried.append("password")
@@ -196,10 +197,11 @@ class Login(SSHClient):
         question = replace(question, instruction=instruction, echo=echo)
         if self._target.batch or self._answers.declined(question.key):
             self.record.withheld.append(f"The prompt from {self._target} was not answered.")
+            self.record.unanswered = True
             return None
         answer_future = asyncio.ensure_future(self._answers.get(question))
         # If the server disconnects in the meantime, the prompt stays open and the next attempt uses the answer.
-        self.pending = InputRequired(f"the prompt from {self._target}", lambda: answer_future)
+        self.pending = InputRequired(question.kind, lambda: answer_future)
         self._prompt_future = answer_future
         async with self._pause():
             await asyncio.wait([answer_future], timeout=PROMPT_TIMEOUT)
@@ -208,6 +210,7 @@ class Login(SSHClient):
         self.pending = None
         answer = answer_future.result()
         self._answers.drop(question.key)  # a code works only once
+        self.record.unanswered = answer is None
         self.record.used = "keyboard-interactive"
         self.record.tried.append("keyboard-interactive")
         return answer

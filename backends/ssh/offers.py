@@ -6,6 +6,7 @@ A key is used for signing only after the server has accepted its public key.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import copy
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
@@ -13,6 +14,7 @@ from dataclasses import dataclass, field
 import asyncssh
 from asyncssh import SSHAgentClient, SSHCertificate, SSHKey, SSHKeyPair
 
+from backends.access.questions import QuestionKind
 from backends.access.target import SshTarget
 from backends.ssh.keys import Identity, KeyRing
 
@@ -23,9 +25,9 @@ _AGENT_TIMEOUT = 5.0
 class InputRequired(Exception):
     """Raised if the login needs user input before it can continue."""
 
-    def __init__(self, what: str, wait_for_answer: Callable[[], Awaitable[object]]) -> None:
-        super().__init__(what)
-        self._wait_for_answer = wait_for_answer
+    def __init__(self, kind: QuestionKind, wait_for_answer: Callable[[], Awaitable[object]]) -> None:
+        super().__init__(kind)
+        self.kind, self._wait_for_answer = kind, wait_for_answer
 
     async def wait(self) -> bool:
         """Waits until the user answers or declines the SSH login prompt; returns whether it was answered."""
@@ -46,6 +48,12 @@ class LoginRecord:
     """
     locked: list[str] = field(default_factory=list)
     """Paths of keys whose passphrase was not given."""
+    ignored: list[str] = field(default_factory=list)
+    """The part of ``withheld`` that is about key files."""
+    agent_keys: int | None = None
+    """Number of keys in the agent; ``None`` if no agent responded."""
+    unanswered: bool = False
+    """True if the server asked for a password or code, and got none."""
 
 
 class _DeferredKeyPair(SSHKeyPair):
@@ -106,6 +114,7 @@ class KeyOffers:
         except (OSError, ValueError, TimeoutError, asyncssh.Error):
             self._record.withheld.append(f"The agent at {self._target.agent} does not respond.")
             return []
+        self._record.agent_keys = len(agent_keys)
         configured = [identity.public.public_data for identity in identities if identity.public]
         if self._target.keys_only:
             agent_keys = [pair for pair in agent_keys if pair.key_public_data in configured]
@@ -144,6 +153,7 @@ class KeyOffers:
     async def _file_pairs(self, identity: Identity) -> list[SSHKeyPair]:
         if identity.skip_reason:
             self._record.withheld.append(f"{identity.skip_reason}.")
+            self._record.ignored.append(f"{identity.skip_reason}.")
             return []
         if self._keyring.unlocked(identity) is None:
             if not identity.encrypted:
@@ -177,4 +187,16 @@ class KeyOffers:
         return [*pairs, _DeferredKeyPair(public, None, sign)]
 
     def _passphrase_required(self, identity: Identity) -> InputRequired:
-        return InputRequired(f"the passphrase of {identity.path}", lambda: self._keyring.unlock(identity, self._target))
+        return InputRequired(QuestionKind.PASSPHRASE, lambda: self._keyring.unlock(identity, self._target))
+
+
+async def survey(target: SshTarget, keyring: KeyRing) -> LoginRecord:
+    """Returns a record of the keys that a login to ``target`` would offer, without connecting or prompting."""
+    record = LoginRecord()
+    if "publickey" in target.methods:
+        with contextlib.closing(KeyOffers(target, keyring, record)) as offers:
+            try:
+                await offers.pairs()
+            except InputRequired:
+                record.tried.append("an encrypted key")
+    return record

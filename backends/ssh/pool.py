@@ -10,13 +10,14 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from backends.access.questions import Answers, Questions
+from backends.access.questions import Answers, QuestionKind, Questions
 from backends.access.status import LinkPhase, LinkReport, LoginStep
 from backends.access.target import SshTarget, hop_target
 from backends.errors import BackendError, Disconnected, HostKeyUnknown, Unreachable
 from backends.ssh import dial, library, problems
 from backends.ssh.hostkeys import KnownHosts
 from backends.ssh.keys import KeyRing
+from backends.ssh.obstacles import Prompt
 from backends.ssh.refusals import HostKeyPrompter, Refusals
 from backends.ssh.sessions import Sessions
 
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
     from backends.ssh.attempt import Attempt
     from backends.ssh.dial import Proxy
     from backends.ssh.login import Login
+    from backends.ssh.offers import LoginRecord
 
 
 #: Seconds between reconnect attempts; the last value repeats. Since an attempt takes at most 2.5 s, a restored link
@@ -54,6 +56,8 @@ class SshLink:
         self.addresses: tuple[str, ...] = ()
         """Addresses that the host's name resolved to."""
         self.report = LinkReport(target, since=time.time())
+        self.prompt: Prompt | None = None
+        """The prompt at which the login, or that of a jump host, has stopped. It stays set if the user declines."""
         self.abort_reason: Exception | None = None
         """Why the last connection was aborted locally; asyncssh does not pass this on to the channels."""
 
@@ -166,11 +170,15 @@ class SshLink:
                 # Connect to the jump host before acquiring the semaphore, or the attempts that wait for it could block
                 # it.
                 hop = await stack.enter_async_context(self._pool.lease(hop_target(self.target)))
+                unsubscribe = hop.on_change(lambda: self._set_prompt(hop.prompt))
                 try:
+                    self._set_prompt(hop.prompt)
                     tunnel = await hop.connect()
                 except BackendError as error:
                     self._on_failed(error, hop.report.steps, of_hop=True)
                     raise
+                finally:
+                    unsubscribe()
             while True:
                 attempt = self._attempt(quick)
                 try:
@@ -178,8 +186,9 @@ class SshLink:
                     connection = await attempt.connect(tunnel)
                     break
                 except InputRequired as required:
-                    self._update_report(phase=LinkPhase.ASKING)
-                    await required.wait()
+                    self._on_prompt(required.kind, attempt.login)
+                    if await required.wait():
+                        self._set_prompt(None)
                 except BackendError as error:
                     self.addresses = attempt.addresses or self.addresses
                     if attempt.login.server:
@@ -196,6 +205,12 @@ class SshLink:
     def _attempt(self, quick: bool) -> Attempt:
         from backends.ssh.attempt import Attempt
 
+        def on_prompt(asking: bool) -> None:
+            if asking:
+                self._on_prompt(QuestionKind.PROMPT, attempt.login)
+            else:
+                self._update_report(phase=LinkPhase.OPENING)
+
         attempt = Attempt(
             self.target,
             answers=self._pool.answers,
@@ -203,11 +218,20 @@ class SshLink:
             known_hosts=self._pool.known_hosts,
             lookups=self._pool.lookups,
             gate=self._pool.gate,
-            on_prompt=lambda asking: self._update_report(phase=LinkPhase.ASKING if asking else LinkPhase.OPENING),
+            on_prompt=on_prompt,
             quick=quick,
         )
         attempt.login.on_lost = lambda error: self._on_lost(attempt.login, error)
         return attempt
+
+    def _on_prompt(self, kind: QuestionKind, login: Login) -> None:
+        self.prompt = Prompt(kind, self.target, login.record, tuple(login.offered))
+        self._update_report(phase=LinkPhase.ASKING)
+
+    def _set_prompt(self, prompt: Prompt | None) -> None:
+        if prompt is not self.prompt:
+            self.prompt = prompt
+            self._update_report()
 
     def _on_open_done(self, task: asyncio.Task[SSHClientConnection]) -> None:
         self._opening = None
@@ -216,7 +240,7 @@ class SshLink:
 
     def _on_connected(self, connection: SSHClientConnection, attempt: Attempt) -> None:
         self._connection, self._login, self._proxy = connection, attempt.login, attempt.proxy
-        self._was_connected, self.abort_reason = True, None
+        self._was_connected, self.abort_reason, self.prompt = True, None, None
         self._pool.refusals.allow_through(self.target)
         self._pool.schedule_check()
         self.sessions.reset()
@@ -242,6 +266,7 @@ class SshLink:
         Re-raises the error ``unknown`` if the user declines.
         """
         assert isinstance(unknown, HostKeyUnknown)
+        self.prompt = Prompt(QuestionKind.HOST_KEY, self.target)
         self._update_report(phase=LinkPhase.ASKING, problem=unknown)
         try:
             trusted = await self._pool.host_key_prompter.ask(self.target, unknown, self.report.server)
@@ -254,6 +279,7 @@ class SshLink:
         if not trusted:
             raise unknown.with_traceback(None)
         self._pool.refusals.pop(self.target, None)
+        self._set_prompt(None)
 
     def _on_lost(self, login: Login, error: Exception | None) -> None:
         """Called by asyncssh when a connection ends. Ignores connections that were never established."""
@@ -327,6 +353,7 @@ class SshPool:
         self.host_key_prompter = HostKeyPrompter(self.answers, self.known_hosts)
         self.refusals = Refusals()
         self._links: dict[SshTarget, SshLink] = {}
+        self._surveys: dict[object, asyncio.Task[LoginRecord]] = {}
         self._check_timer: asyncio.TimerHandle | None = None
 
     @contextlib.asynccontextmanager
@@ -346,6 +373,17 @@ class SshPool:
             if link.holders == 0 and self._links.get(target) is link:
                 del self._links[target]
                 await link.close()
+
+    async def survey(self, target: SshTarget) -> LoginRecord:
+        """See ``offers.survey``. Concurrent calls share one, since hundreds of connections would swamp the agent."""
+        await library.load()
+        from backends.ssh.offers import survey
+
+        key = (target.agent, target.keys, target.keys_only, target.methods)
+        if key not in self._surveys:
+            self._surveys[key] = asyncio.create_task(survey(target, self.keyring), name="ssh keys")
+            self._surveys[key].add_done_callback(lambda _: self._surveys.pop(key))
+        return await asyncio.shield(self._surveys[key])
 
     def allow(self, target: SshTarget) -> None:
         """Allows new SSH connection attempts after a rejected login or host key. Called when the user retries.
@@ -384,4 +422,6 @@ class SshPool:
             self._check_timer.cancel()
         links, self._links = tuple(self._links.values()), {}
         self.lookups.close()
-        await asyncio.gather(*(link.close() for link in links), return_exceptions=True)
+        for survey in self._surveys.values():
+            survey.cancel()
+        await asyncio.gather(*self._surveys.values(), *(link.close() for link in links), return_exceptions=True)

@@ -7,11 +7,9 @@ import socket
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from backends import own_container, quoting
-from backends.access.names import format_address
 from backends.access.target import SshTarget
 from backends.errors import AuthRefused, BackendError, Disconnected, HostKeyRefused, TimedOut, Unreachable, last_address
-from backends.quoting import command_line
+from backends.ssh import obstacles
 
 if TYPE_CHECKING:
     from backends.ssh.login import Login
@@ -88,7 +86,8 @@ def explain(
         hint = "Is sshd listening on that port? Check its log."
     else:
         message, hint = f"The connection to {where} failed: {original}.", ""
-    return Unreachable(message, hint=hint, original=original)
+    no_server = isinstance(error, (OSError, asyncssh.ChannelOpenError, asyncssh.ConnectionLost))
+    return (obstacles.NoServer if no_server else Unreachable)(message, hint=hint, original=original)
 
 
 def lost(target: SshTarget, error: BaseException | None) -> Disconnected:
@@ -106,48 +105,34 @@ def lost(target: SshTarget, error: BaseException | None) -> Disconnected:
 
 
 def _auth_error(target: SshTarget, login: Login | None, original: str) -> AuthRefused:
-    tried = ", ".join(dict.fromkeys(login.record.tried)) if login else ""
-    offered = ", ".join(login.offered) if login else ""
-    message = f"SSH login as {target.user} on {target.host} failed"
-    hints = list(login.record.withheld) if login else []
-    if container_hint := own_container.hint(own_container.HostResource.SSH):
-        hints.insert(0, container_hint)
-    locked = list(dict.fromkeys(login.record.locked)) if login else []
-    for key in locked:
-        hints.append(
-            f"No passphrase was entered for {key}; if an agent is running, "
-            f"ssh-add {quoting.quote_path(key)} unlocks it."
-        )
+    from backends.ssh.offers import LoginRecord
+
+    record, offered = (login.record, tuple(login.offered)) if login else (LoginRecord(), ())
+    obstacle = obstacles.of_login(target, record, obstacles.Environment.current(), offered)
+    tried, locked = ", ".join(dict.fromkeys(record.tried)), list(dict.fromkeys(record.locked))
+    notes = list(dict.fromkeys(record.withheld))
     if _TOO_MANY in original.lower():
         # The server disconnected before all keys were tried; which key it saw last is unknown.
-        hints.append(
-            "Servers end a login after a few tries (MaxAuthTries). To offer only the right key, set it in the "
-            "SSH settings, or use IdentityFile with IdentitiesOnly in ~/.ssh/config. Not retried automatically, "
-            "so that the server does not block your address."
-        )
+        obstacle = obstacles.TOO_MANY_KEYS
+        notes.append("Servers end a login after a few tries (MaxAuthTries).")
         reason = f": too many tries (offered: {tried})." if tried else " after too many tries."
-        return AuthRefused(message + reason, hint=" ".join(dict.fromkeys(hints)), original=original)
-    if tried:
-        message += f" (tried {tried})."
+    elif tried:
+        reason = f" (tried {tried})."
     elif locked:
         keys = "the key" if len(locked) == 1 else "the keys"
-        message += f": {keys} {', '.join(locked)} {'needs' if len(locked) == 1 else 'need'} a passphrase."
+        reason = f": {keys} {', '.join(locked)} {'needs' if len(locked) == 1 else 'need'} a passphrase."
     else:
-        message += ": no key available."
-    if offered and not tried and not locked:
-        hints.append(f"Login methods that the server allows: {offered}.")
-    if "publickey" in (login.offered if login else ()) and not any(
-        "passphrase" in hint or "chmod" in hint for hint in hints
-    ):
-        hints.append(f"{command_line('ssh-copy-id', *_ssh_args(target))} would install a key there.")
+        reason = ": no key available."
+        if offered:
+            notes.append(f"Login methods that the server allows: {', '.join(offered)}.")
     if tried or not locked:
-        hints.append("Not retried automatically, so that the server does not block your address.")
-    return AuthRefused(message, hint=" ".join(dict.fromkeys(hints)), original=original)
-
-
-def _ssh_args(target: SshTarget) -> list[str]:
-    port = ["-p", str(target.port)] if target.port != 22 else []
-    return [*port, format_address(target.host, 22, target.user)]
+        notes.append("Not retried automatically, so that the server does not block your address.")
+    fix = obstacle.fix.replace("@NODE", f"@{target.host}")
+    hints = [fix, *(note for note in notes if note not in fix)]
+    if not fix.endswith("."):  # it ends with a command, which nothing may follow
+        hints.append(hints.pop(0))
+    message = f"SSH login as {target.user} on {target.host} failed{reason}"
+    return obstacles.LoginRefused(message, obstacle, hint=" ".join(hints), original=original)
 
 
 def _timed_out(target: SshTarget, original: str, login: Login | None, limit: float) -> tuple[str, str]:

@@ -18,6 +18,8 @@ from backends.ssh.config import BrokenConfig, SshConfig, SshSettings, local_user
 
 #: Display name of the source of a mapping's values.
 MAPPED = "your SSH settings"
+#: Display name of the source of values that come from the login to the manager.
+_FROM_SWARM = "the swarm's SSH address"
 #: Maximum length of a jump chain; a longer one is taken to be a loop.
 _MAX_HOPS = 8
 _TOKEN = re.compile(r"%(.)")
@@ -80,7 +82,7 @@ class TargetResolver:
     ) -> Resolution:
         """Returns the SSH destinations to try for a swarm node, best first. Raises ``Unreachable`` on failure.
 
-        ``via`` is a jump host to use as a last resort.
+        ``via`` is the login to the manager. It is the jump host of last resort, and its user is the default.
         """
         name, mapping = mapping_of(self.mappings, hostname, node_id)
         overrides = mapping or NodeMapping()
@@ -102,17 +104,17 @@ class TargetResolver:
                 raise Unreachable(
                     f"The SSH settings of {name} specify {overrides.host!r}, which is not a valid host name or address."
                 )
-            targets.append(await self._target(overrides.host, overrides, MAPPED, MAPPED))
+            targets.append(await self._target(overrides.host, overrides, MAPPED, MAPPED, via))
         else:
             usable = names.reachable_address(address) or names.reachable_address(manager_address)
             if (address or manager_address) and not usable:
                 skipped.append(f"Its address {address or manager_address} is not reachable from other machines.")
             if names.is_host(hostname):
-                await add(self._target(hostname, overrides, MAPPED if name else "", "the node's host name"))
+                await add(self._target(hostname, overrides, MAPPED if name else "", "the node's host name", via))
             elif hostname:
                 skipped.append(f"Its name {hostname!r} is not a valid host name.")
             if usable:
-                await add(self._from_address(usable, targets[0] if targets else None, overrides, name))
+                await add(self._from_address(usable, targets[0] if targets else None, overrides, name, via))
             if duplicate_name and len(targets) > 1:
                 skipped.append(f"Another node is also named {hostname}, so SSH tries this node's IP address first.")
                 targets.reverse()
@@ -133,24 +135,28 @@ class TargetResolver:
 
     async def host(self, address: names.LoginAddress, via: SshTarget | None) -> Resolution:
         """Returns the SSH destinations to try for a host that the user typed. See ``node``."""
-        target = await self.login(address.host, address.user, address.port, "the host you entered")
+        target = await self.login(address.host, address.user, address.port, "the host you entered", via)
         if via is None or target.jump or target.proxy_command or target.host != address.host:
             return Resolution((target,))
         # The swarm is reached over SSH, so machines on its network may only be reachable through a jump host.
         return Resolution((target, _through(via, target)))
 
-    async def login(self, host: str, user: str = "", port: int = 0, origin: str = "") -> SshTarget:
+    async def login(
+        self, host: str, user: str = "", port: int = 0, origin: str = "", via: SshTarget | None = None
+    ) -> SshTarget:
         """Returns the settings for an SSH login to ``host``. Raises ``Unreachable`` for an invalid host or user.
 
         If ``user`` or ``port`` is not given, it comes from the SSH config. ``origin`` is display text that says where
-        ``host`` came from.
+        ``host`` came from. The user of ``via`` is the default.
         """
         if not names.is_host(host):
             raise Unreachable(f"{host!r} is not a valid host name or address.")
         origin = origin or "the address you entered"
-        return await self._target(host, NodeMapping(host=host, user=user, port=port), origin, origin)
+        return await self._target(host, NodeMapping(host=host, user=user, port=port), origin, origin, via)
 
-    async def _from_address(self, address: str, named: SshTarget | None, mapping: NodeMapping, name: str) -> SshTarget:
+    async def _from_address(
+        self, address: str, named: SshTarget | None, mapping: NodeMapping, name: str, via: SshTarget | None
+    ) -> SshTarget:
         """Returns the SSH destination for connecting to a node by its IP address.
 
         If a ``Host`` block in the SSH config matches the node's host name, that block's user, port and keys are used.
@@ -160,10 +166,10 @@ class TargetResolver:
                 SettingSource("host", address, "the node's address") if f.field == "host" else f for f in named.facts
             )
             return replace(named, host=address, facts=facts)
-        return await self._target(address, mapping, MAPPED if name else "", "the node's address")
+        return await self._target(address, mapping, MAPPED if name else "", "the node's address", via)
 
     async def _target(
-        self, host: str, mapping: NodeMapping, mapped_by: str, host_source: str, depth: int = 0
+        self, host: str, mapping: NodeMapping, mapped_by: str, host_source: str, via: SshTarget | None, depth: int = 0
     ) -> SshTarget:
         if mapping.user and not names.is_user(mapping.user):
             raise Unreachable(f"{mapping.user!r} is not a valid user name.")
@@ -181,7 +187,12 @@ class TargetResolver:
 
         real = settings.get("hostname", host)
         facts.append(SettingSource("host", real, settings.origin if real != host else host_source))
-        user = choose("user", mapping.user, settings.get("user") or local_user())
+        user = settings.get("user") or local_user()
+        if via and not mapping.user and user == local_user() != via.user and not self._config.sets_user(host):
+            user = via.user
+            facts.append(SettingSource("user", user, _FROM_SWARM))
+        else:
+            user = choose("user", mapping.user, user)
         port = int(choose("port", str(mapping.port or ""), settings.get("port", "22")))
         if not names.is_host(real) or not names.is_user(user):
             raise Unreachable(f"{user}@{real} from {settings.origin} is not a valid login.")
@@ -240,7 +251,7 @@ class TargetResolver:
         resolved: list[SshTarget] = []
         for number, hop in enumerate(chain):
             requested = NodeMapping(user=hop.user, port=hop.port, jump=None if number == 0 else "")
-            target = await self._target(hop.host, requested, "the jump host", "the jump host", depth + 1)
+            target = await self._target(hop.host, requested, "the jump host", "the jump host", None, depth + 1)
             resolved += [*target.jump, replace(target, jump=())]
         return tuple(resolved)
 
@@ -334,5 +345,5 @@ def _through(via: SshTarget, target: SshTarget) -> SshTarget:
     facts = tuple(fact for fact in target.facts if fact.field != "jump")
     hops = (replace(via, jump=()), *target.jump)
     also = ", ".join(str(hop) for hop in target.jump) or "directly"
-    jump_fact = SettingSource("jump", ", ".join(str(hop) for hop in hops), "the swarm's SSH address", also)
+    jump_fact = SettingSource("jump", ", ".join(str(hop) for hop in hops), _FROM_SWARM, also)
     return replace(target, jump=(*via.jump, *hops), facts=(*facts, jump_fact))

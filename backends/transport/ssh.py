@@ -10,12 +10,21 @@ from weakref import WeakSet
 
 from msgspec.structs import replace
 
-from backends.access.status import LinkPhase, NodeAccessStatus
+from backends.access.status import LinkPhase, NodeAccessStatus, SshObstacle
 from backends.access.target import SshTarget
 from backends.api import Capability, Completed, EngineStream, ExecRequest, ExecSession, NodeLink, StreamUse, TcpPipe
 from backends.contexts import EndpointSpec
-from backends.errors import BackendError, BadAddress, Disconnected, HostKeyUnknown, TimedOut, Unreachable
+from backends.errors import (
+    BackendError,
+    BadAddress,
+    Disconnected,
+    HostKeyUnknown,
+    PermissionRefused,
+    TimedOut,
+    Unreachable,
+)
 from backends.model import EngineInfo
+from backends.ssh import library, obstacles
 from backends.ssh.channels import open_tcp
 from backends.ssh.engine_access import EngineAccess, EngineAccessFinder
 from backends.ssh.pool import SshLink, SshPool
@@ -61,6 +70,11 @@ class SshNodeLink(NodeLink):
         """The stream with which ``open`` tested the engine's socket. It serves the first request."""
         self._opening = asyncio.Lock()
         self._was_up = False
+        self._has_worked = False
+        """True once the engine has responded. From then on, only a refusal is an obstacle; an outage is not."""
+        self._keyless: SshObstacle | None = None
+        """Set if the user has no key, and no target's host key is known."""
+        self._prompt: obstacles.Prompt | None = None
         self.access_status = NodeAccessStatus()
 
     @property
@@ -74,12 +88,13 @@ class SshNodeLink(NodeLink):
         Waits for the user to answer any login prompts. Raises ``PermissionRefused``, ``Unreachable`` or ``TimedOut``.
 
         A refused login or host key is remembered. Later calls raise the same error until ``self.allow()`` clears it.
+        Cancelling the call ends the attempt and withdraws its prompt; ``access_status.obstacle`` stays.
         """
         async with self._opening:
             try:
                 await self._open()
             except BackendError as error:
-                self._update_reach(problem=error)
+                self._on_error(error)
                 raise
 
     async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
@@ -135,18 +150,30 @@ class SshNodeLink(NodeLink):
         for target in self.access_status.targets:
             self._pool.allow(target)
         self._resolution, self.sudo = None, self._sudo
-        if self._link is None or self._link.report.phase is not LinkPhase.UP or self._single_session:
-            await self._release_link()  # also where the server's session limit may have changed
+        # Only a new login gets the user's new groups, or the server's new session limit.
+        outdated = self._single_session or isinstance(self.access_status.problem, obstacles.EngineRefused)
+        self._update_reach(obstacle=None)
+        if self._link is None or self._link.report.phase is not LinkPhase.UP or outdated:
+            self._has_worked = False
+            await self._release_link()
+        if self._prompt is not None:  # the attempt is still waiting for an answer
+            await self._check_keys(self.access_status.targets)
+            if self._prompt is not None:
+                self._on_prompt(self._prompt)
 
     async def _open(self) -> None:
-        if self._resolution is None:
-            self._resolution = await self._resolve()
-            self.sudo = self._sudo if self._resolution.sudo is None else self._resolution.sudo
-            self._update_reach(targets=self._resolution.targets, skipped=self._resolution.skipped)
-            if self._link is not None and self._link.target not in self._resolution.targets:
+        resolution = self._resolution  # a retry may clear the attribute at any time
+        if resolution is None:
+            resolution = self._resolution = await self._resolve()
+            self.sudo = self._sudo if resolution.sudo is None else resolution.sudo
+            self._update_reach(targets=resolution.targets, skipped=resolution.skipped)
+            if self._link is not None and self._link.target not in resolution.targets:
                 await self._release_link()  # the target has changed
         if self._link is None:
-            self._link = await self._connect(self._resolution.targets)
+            await self._check_keys(resolution.targets)
+            if self._keyless is not None and self.access_status.obstacle is None:
+                self._update_reach(obstacle=self._keyless)
+            self._link = await self._connect(resolution.targets)
             self.endpoint = self._link.target.url
         link = self._link
         await link.connect()
@@ -154,14 +181,43 @@ class SshNodeLink(NodeLink):
         if self._single_session:
             raise _single_session_error(link)
         finder = EngineAccessFinder(
-            link, socket=self._resolution.socket, sudo=self.sudo, use_remote_context=self._resolution.use_remote_context
+            link, socket=resolution.socket, sudo=self.sudo, use_remote_context=resolution.use_remote_context
         )
         try:
             self._access = await finder.find()
             self._set_unused(finder.stream)
         finally:
             self._update_reach(link=link.report, steps=(*link.report.steps, *finder.steps))
-        self._update_reach(access_method=self._access.access_method, note=self._access.note, problem=None)
+        self._has_worked = True
+        self._update_reach(
+            access_method=self._access.access_method, note=self._access.note, problem=None, obstacle=None
+        )
+
+    async def _check_keys(self, targets: tuple[SshTarget, ...]) -> None:
+        """Finds out, without using the network, whether the user lacks both a key and the host's key."""
+        await library.load()
+        keyless = None
+        if not any(self._pool.known_hosts.lists(target) for target in targets):
+            for target in reversed(targets):
+                record = await self._pool.survey(target)
+                if not (keyless := obstacles.without_keys(target, record, obstacles.Environment.current())):
+                    break
+        self._keyless = keyless
+
+    def _on_prompt(self, prompt: obstacles.Prompt | None) -> None:
+        self._prompt = prompt
+        obstacle = obstacles.at_prompt(prompt, self._keyless, obstacles.Environment.current()) if prompt else None
+        self._update_reach(obstacle=obstacle)
+
+    def _on_error(self, error: BackendError) -> None:
+        obstacle = None
+        if not self._has_worked or isinstance(error, PermissionRefused):
+            logged_in = self._link is not None and self._link.is_connected
+            obstacle = obstacles.of_error(error, self._keyless, logged_in=logged_in)
+        if isinstance(error, HostKeyUnknown) and self._keyless is not None and self._keyless.fix not in error.hint:
+            # Accepting the host key would only lead to the next error.
+            error.hint = f"{error.hint}. There is no SSH key to log in with either. {self._keyless.fix}"
+        self._update_reach(problem=error, obstacle=obstacle)
 
     def _set_unused(self, stream: ChannelStream | None) -> None:
         if self._unused is not None:
@@ -206,15 +262,26 @@ class SshNodeLink(NodeLink):
         """
         async with contextlib.AsyncExitStack() as stack:
             link = await stack.enter_async_context(self._pool.lease(target))
-            unsubscribe = link.on_change(lambda: self._update_reach(link=link.report))
+
+            def follow() -> None:
+                self._update_reach(link=link.report)
+                if link.prompt is not self._prompt:
+                    self._on_prompt(link.prompt)
+
+            unsubscribe = link.on_change(follow)
             try:
+                if link.prompt is not None:
+                    follow()  # the connection is shared, and already waits
                 await link.connect(ask_host_key=ask_host_key)
             except _NO_CONNECTION:
                 dead.update(link.addresses)
                 raise
             finally:
                 unsubscribe()
-                self._update_reach(link=link.report, steps=link.report.steps)
+                report, self._prompt = link.report, None
+                if report.phase in (LinkPhase.OPENING, LinkPhase.ASKING):  # the attempt was cancelled
+                    report = replace(report, phase=LinkPhase.IDLE)
+                self._update_reach(link=report, steps=report.steps)
             self._hold_link(stack, link)
             return link
 
