@@ -191,7 +191,7 @@ class KnownHosts:
         if trust.unread:
             return HostKeyRefused(_cannot_verify_message(target, trust.unread), hint=_UNREADABLE_HINT, **details)
         compare = (
-            "To accept it, log in once with ssh. "
+            "To accept the host key, log in there once with ssh. "
             "Check the fingerprint on that machine: ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub"
         )
         return HostKeyUnknown(

@@ -213,7 +213,7 @@ def _agent_fix(target: SshTarget, record: LoginRecord, environment: Environment)
         return f"Your SSH agent has no keys: run ssh-add{where}."
     if environment.has_agent and not target.agent:
         return "IdentityAgent in ~/.ssh/config turns off your SSH agent: remove that line."
-    forward = "Log in to this machine with ssh -A (after ssh-add on your own)"
+    forward = "Log in to this machine with ssh -A (after ssh-add on your computer)"
     if environment.container:
         options = '-v "$SSH_AUTH_SOCK:$SSH_AUTH_SOCK" -e SSH_AUTH_SOCK'
         fix = f"{forward}, and start dnet-tui with its wrapper script, or add {options} to docker run."
@@ -223,7 +223,8 @@ def _agent_fix(target: SshTarget, record: LoginRecord, environment: Environment)
         return f"sudo drops your SSH agent. {forward}, and run sudo --preserve-env=SSH_AUTH_SOCK dnet-tui.{user}"
     dead = "Your SSH agent does not respond. " if target.agent else ""
     if environment.over_ssh and environment.tmux:
-        return f'{dead}{forward}, attach, run eval "$(tmux showenv -s SSH_AUTH_SOCK)", and start dnet-tui again.'
+        update = 'eval "$(tmux showenv -s SSH_AUTH_SOCK)"'
+        return f"{dead}{forward}, attach to tmux, run {update}, and start dnet-tui again."
     if environment.over_ssh:
         return f"{dead}{forward}, and start dnet-tui again."
     return dead and f'{dead}Run eval "$(ssh-agent)" and ssh-add, and start dnet-tui again.'

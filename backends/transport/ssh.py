@@ -216,7 +216,7 @@ class SshNodeLink(NodeLink):
             obstacle = obstacles.of_error(error, self._keyless, logged_in=logged_in)
         if isinstance(error, HostKeyUnknown) and self._keyless is not None and self._keyless.fix not in error.hint:
             # Accepting the host key would only lead to the next error.
-            error.hint = f"{error.hint}. There is no SSH key to log in with either. {self._keyless.fix}"
+            error.hint = f"There is also no SSH key to log in with. {self._keyless.fix} {error.hint}"
         self._update_reach(problem=error, obstacle=obstacle)
 
     def _set_unused(self, stream: ChannelStream | None) -> None:

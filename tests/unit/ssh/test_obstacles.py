@@ -33,7 +33,7 @@ __all__ = ["engine"]
 def on_a_manager(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("SSH_AUTH_SOCK", "SUDO_USER", "TMUX", "DNET_TUI_CONTAINER"):
         monkeypatch.delenv(name, raising=False)
-    monkeypatch.setattr(Environment, "current", lambda: Environment(over_ssh=True))
+    monkeypatch.setenv("SSH_CONNECTION", "192.0.2.1 50000 192.0.2.2 22")
 
 
 def steps_of(link: SshNodeLink) -> list[SshStep | None]:
