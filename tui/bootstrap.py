@@ -5,14 +5,18 @@ This module is imported only after the startup screen has been drawn.
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import logging
 import os
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
 from backends import docker_config, folders, own_container
+from backends.access.swarm_link import RelayPolicy, ViaSwarm
 from backends.contexts import EndpointSpec, engine_label, list_contexts, resolve
 from backends.errors import BackendError
 from tui import logfile
@@ -23,6 +27,7 @@ from tui.options import StartOptions, UsageError
 from tui.start.first_requests import FirstRequests, first_kinds
 from tui.start.settings import banner_of, choose_theme
 from tui.start.startup import Startup
+from tui.start.swarm_link import journal_recorder, relay_policy
 
 if TYPE_CHECKING:
     from backends.api import Interest
@@ -51,6 +56,9 @@ class Composition:
         self._config = config
         self._home = Path(folders.home())
         self.tools_image, self.columns, self.alarms = config.tools_image, config.columns, config.alarms
+        self._journal = Path(folders.state(), "journal.jsonl")
+        self.warn: Callable[[str], object] = _log.warning
+        """Tells the user about a problem."""
 
     @functools.cached_property
     def mappings(self) -> NodeMappings:
@@ -68,22 +76,29 @@ class Composition:
         return CommandHistory(None if demo else Path(folders.state(), "history"))
 
     def initial_session(self, responses: FirstRequests | None = None) -> tuple[Session, bool]:
-        """Returns the session to start with, and whether to fall back to the demo if Docker does not respond."""
+        """Returns the session to start with, and whether to fall back to the demo if Docker does not respond.
+
+        Raises ``UsageError`` if a guard forbids ``--via-swarm`` for a context on the command line.
+        """
         options = self._options
         if options.demo or options.scene:
             return self.demo(), False
+        for name in options.other_contexts if options.via_swarm else ():
+            with contextlib.suppress(BackendError):  # reported when the context is opened
+                self._relay(resolve(None, name, os.environ, self._home), named=True)
         if responses is not None:
-            return self._session(*responses), options.demo_if_none
+            return self._session(*responses, named=True), options.demo_if_none
         try:
             spec = resolve(options.host or None, options.context or None, os.environ, self._home)
         except BackendError as error:
             name = options.host or options.context or os.environ.get("DOCKER_HOST", "") or "the engine"
             return self._failed_session(name, error, options.context or "none"), options.demo_if_none
-        return self._session(spec, None), options.demo_if_none
+        return self._session(spec, None, named=True), options.demo_if_none
 
     def context(self, name: str) -> Session:
         """Returns a session for a docker context; raises ``Unreachable`` if the context is invalid."""
-        return self._session(resolve(None, name, os.environ, self._home), None)
+        named = name in (self._options.context, *self._options.other_contexts)
+        return self._session(resolve(None, name, os.environ, self._home), None, named=named)
 
     def contexts(self) -> Sequence[ContextRow]:
         return [
@@ -112,10 +127,11 @@ class Composition:
         """Returns the colour mode to use for the theme ``name`` on this terminal."""
         return choose_theme(name, self._config, self._options)
 
-    def _session(self, spec: EndpointSpec, prefetch: Prefetch | None) -> Session:
+    def _session(self, spec: EndpointSpec, prefetch: Prefetch | None, *, named: bool) -> Session:
+        """``named`` is true for an engine that the command line selects, which ``--via-swarm`` applies to."""
         questions = QuestionQueue()
         try:
-            cluster = self._swarm(spec, prefetch, questions)
+            cluster = self._swarm(spec, prefetch, questions, self._relay(spec, named=named))
         except BackendError as error:
             return self._failed_session(spec.url, error, spec.context)
         banner = banner_of(spec, self._config, self._options)
@@ -129,16 +145,37 @@ class Composition:
             name=engine_label(spec.context, spec.url),
             endpoint=spec.url,
             mark=banner.mark,
-            journal=Path(folders.state(), "journal.jsonl"),
+            journal=self._journal,
             readonly=banner.readonly,
         )
 
-    def _swarm(self, spec: EndpointSpec, prefetch: Prefetch | None, questions: QuestionQueue) -> SwarmCluster:
+    def _relay(self, spec: EndpointSpec, *, named: bool) -> RelayPolicy:
+        policy = relay_policy(
+            self._config,
+            spec,
+            readonly=self._options.readonly,
+            config_missing=own_container.config_missing(),
+            requested=named and self._options.via_swarm,
+        )
+        if policy.mode is ViaSwarm.ALWAYS:
+            from backends.change.run.journal import Journal
+
+            try:
+                Journal(self._journal).require_writable()
+            except OSError:  # nothing goes unrecorded without a question
+                return replace(policy, mode=ViaSwarm.ASK)
+        return policy
+
+    def _swarm(
+        self, spec: EndpointSpec, prefetch: Prefetch | None, questions: QuestionQueue, relay: RelayPolicy
+    ) -> SwarmCluster:
         """Connects to the engine at ``spec``. The swarm's other nodes are connected over SSH when first needed."""
         from backends.engine.client import SdkEngine
         from backends.swarm import open_swarm
 
-        return open_swarm(
+        context = engine_label(spec.context, spec.url)
+        record = journal_recorder(self._journal, context, lambda: cluster.snapshot, lambda text: self.warn(text))
+        cluster: SwarmCluster = open_swarm(
             spec,
             engine_for=SdkEngine,
             first=functools.partial(SdkEngine, prefetch=prefetch),
@@ -147,7 +184,9 @@ class Composition:
             sudo=self._config.ssh_sudo,
             connect_nodes=self._config.ssh,
             interest=_first_interest(self._options.view),
+            relay=replace(relay, record=record),
         )
+        return cluster
 
     def _failed_session(self, name: str, error: BackendError, context: str) -> Session:
         from backends.cluster import EngineCluster
@@ -229,6 +268,7 @@ def run(options: StartOptions, startup: Startup) -> int:
         problems=_startup_warnings(warnings),
         takeover=Takeover(startup),
     )
+    composition.warn = lambda text: app.main.toast.add(text) if app.is_running else _log.warning(text)
     deadline = install_exit_deadline(app, skeleton, options)
     app.run(mouse=config.mouse)
     deadline.cancel()

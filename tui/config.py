@@ -27,6 +27,8 @@ Theme = Literal["auto", "dark", "light", "ansi"]
 Color = Literal["auto", "truecolor", "256", "16", "none"]
 Switch = Literal["auto", "yes", "no"]
 Mark = Literal["", "production", "staging"]
+#: Strictest first.
+ViaSwarmSetting = Literal["never", "ask", "always"]
 
 if TYPE_CHECKING:
     from backends.access.target import NodeMapping
@@ -41,6 +43,7 @@ GUARDS = {
         {"ro", "rdonly", "rw", "writable", "writeable", "protected"},
     ),
     "mark": ('"mark" in [contexts.NAME] to label a context', {"production", "prod", "staging"}),
+    "via_swarm": ('"via_swarm" at the top level or in [contexts.NAME]', {"swarmlink", "useswarm", "relay", "viarelay"}),
 }
 #: Clearer messages for the most common errors, by the TOML parser's message.
 _CAUSES = {
@@ -70,6 +73,9 @@ class ContextSettings(Struct, frozen=True, kw_only=True):
     readonly: bool = False
     label: str = ""
     """Shown instead of the context's name; empty shows the name."""
+    via_swarm: ViaSwarmSetting | Literal[""] = ""
+    """Empty follows the general setting, as does ``relay_image``."""
+    relay_image: str = ""
 
 
 class AlarmSettings(Struct, frozen=True, kw_only=True):
@@ -103,9 +109,15 @@ class Settings:
     """Whether to connect to the other nodes' engines over SSH."""
     ssh_sudo: bool = False
     """Whether to try ``sudo -n docker`` on nodes where the SSH user has no access to the engine's socket."""
+    via_swarm: ViaSwarmSetting = "ask"
+    """Whether the Swarm link may be started for nodes that SSH does not reach."""
+    relay_image: str = ""
+    """The image that the Swarm link borrows on nodes without a task."""
     tools_image: str = ""
     """The image that provides the tools for a debug shell; empty uses the node's own programs."""
     contexts: Mapping[str, ContextSettings] = field(default_factory=dict)
+    never_at: tuple[str, ...] = ()
+    """Addresses of the docker contexts that have ``via_swarm = "never"``, which also holds if ``-H`` names them."""
     nodes: Mapping[str, NodeMapping] = field(default_factory=dict)
     """SSH settings by node hostname, ID or name pattern."""
     aliases: Mapping[str, str] = field(default_factory=dict)
@@ -116,7 +128,7 @@ class Settings:
     """Custom commands, by name."""
     alarms: AlarmSettings = field(default_factory=AlarmSettings)
     readonly_reason: str = ""
-    """Error message for an invalid setting that may be a mistyped ``readonly`` or ``mark``. If set, all changes are
+    """Error message for an invalid setting that may be one of the ``GUARDS``, mistyped. If set, all changes are
     refused.
     """
 
@@ -136,11 +148,16 @@ class Settings:
         names = [spec.context] if spec.context in names else names
         # A different login at the same address is the same engine.
         addresses = [name for name in self.contexts if is_address(name) and spec.is_at(name)]
+        never = any(self.contexts[name].via_swarm == "never" for name in addresses)
+        never = never or any(map(spec.is_at, self.never_at))
         addresses = [name for name in addresses if name.rstrip("/") == spec.url] or addresses
         if addresses and spec.context == "default":
             names = []
         entries = [self.contexts[name] for name in (*names, *addresses)]
+        modes = {"never" if never else "", *(one.via_swarm for one in entries)}
         return ContextSettings(
+            via_swarm=next((mode for mode in get_args(ViaSwarmSetting) if mode in modes), ""),
+            relay_image=next((one.relay_image for one in entries if one.relay_image), ""),
             mark=next((one.mark for one in entries if one.mark), ""),
             readonly=any(one.readonly for one in entries),
             label=next((one.label for one in entries if one.label), ""),
@@ -157,7 +174,7 @@ class SettingsProblem(Struct, frozen=True):
     text: str
     """The message, including how to fix it."""
     guard: bool = False
-    """True if the setting may be a mistyped ``readonly`` or ``mark``, in which case all changes are refused."""
+    """True if the setting may be one of the ``GUARDS``, mistyped, in which case all changes are refused."""
 
     def __str__(self) -> str:
         return f"{self.where}: {self.text}"
@@ -173,10 +190,14 @@ def load_user_config() -> tuple[Settings, tuple[SettingsProblem, ...]]:
     from backends.contexts import list_contexts
 
     config, problems = load(Path(folders.config_file()), os.environ)
-    marked = [name for name, one in config.contexts.items() if (one.mark or one.readonly) and not is_address(name)]
+    named = {name: one for name, one in config.contexts.items() if not is_address(name)}
+    marked = [name for name, one in named.items() if one.mark or one.readonly or one.via_swarm in ("never", "ask")]
     if not marked:
         return config, problems
-    local = {entry.name.casefold(): entry.name for entry in list_contexts(os.environ, Path(folders.home()))}
+    entries = list_contexts(os.environ, Path(folders.home()))
+    never = {name.casefold() for name, one in named.items() if one.via_swarm == "never"} - {"default"}
+    config = replace(config, never_at=tuple(e.url for e in entries if e.name.casefold() in never and not e.problem))
+    local = {entry.name.casefold(): entry.name for entry in entries}
     unconfigured = [name for folded, name in local.items() if folded not in {one.casefold() for one in config.contexts}]
     for name in marked:
         near = next((one for one in unconfigured if _same_name(_letters(name), _letters(one))), "")
@@ -285,8 +306,10 @@ def _guard(name: str, value: Any) -> str:
     letters = _letters(name)
     if "readonly" in letters or (isinstance(value, str) and "readonly" in _letters(value)):
         return "readonly"
+    if "viaswarm" in letters:
+        return "via_swarm"
     for guard, (_, others) in GUARDS.items():
-        if _is_typo(letters, guard) or (letters in others and not isinstance(value, dict)):
+        if _is_typo(letters, _letters(guard)) or (letters in others and not isinstance(value, dict)):
             return guard
     if isinstance(value, str):
         return "mark" if value.casefold() in GUARDS["mark"][1] else ""
@@ -352,6 +375,8 @@ class _SettingsReader:
             "keys": self._keys,
             "ssh": self._bool,
             "ssh_sudo": self._bool,
+            "via_swarm": self._one_of(get_args(ViaSwarmSetting)),
+            "relay_image": self._image,
             "tools_image": lambda value, at: self._word(value, at) if value != "" else "",
             "contexts": self._named(self._context),
             "nodes": self._named(self._node),
@@ -376,6 +401,7 @@ class _SettingsReader:
             except BadAddress as error:
                 raise ValueError(f"{error} {error.hint}".strip()) from error
         readers = {"mark": self._one_of(get_args(Mark)), "readonly": self._bool, "label": self._text}
+        readers |= {"via_swarm": self._one_of(get_args(ViaSwarmSetting)), "relay_image": self._image}
         return ContextSettings(**self._read(table, at, readers))
 
     def _node(self, table: Mapping[str, Any], at: _SettingPath) -> NodeMapping:
@@ -388,7 +414,9 @@ class _SettingsReader:
     def _aliases(self, value: Any, at: _SettingPath) -> dict[str, str]:
         aliases = {}
         for name, line in _table(value, "[aliases]").items():
-            if not _WORD.fullmatch(name) or not isinstance(line, str) or not line.strip() or not line.isprintable():
+            if line == "never":  # not a command, but a line that was appended to the file
+                self._unknown((*at, name), line, {})
+            elif not _WORD.fullmatch(name) or not isinstance(line, str) or not line.strip() or not line.isprintable():
                 self._add_fault(
                     (*at, name), 'Expected an alias for a dnet-tui command, such as shop = "services stack=shop".'
                 )
@@ -532,6 +560,8 @@ class _SettingsReader:
         # A node's user or host may be named prod. A context's only boolean is a guard, however it is spelled.
         guard = _guard(at[-1], "" if at[0] == "nodes" and isinstance(value, str) else value)
         guard = guard or ("readonly" if at[0] == "contexts" and isinstance(value, bool) else "")
+        if not guard and value == "never" and not nearest(at[-1], ("color", "ascii", "mouse")):
+            guard = "via_swarm"  # the only setting with this value, though users try it for the display too
         if len(at) > 2 and isinstance(value, dict):
             text = f'A name with a dot needs quotes: [{at[0]}."{".".join(at[1:])}"].'
         elif guard and not isinstance(value, dict | list):
@@ -541,7 +571,8 @@ class _SettingsReader:
         self._add_fault(at, text, guard)
 
     def _add_fault(self, at: _SettingPath, text: str, guard: str = "") -> None:
-        self.faults.append(_Fault(at, text, bool(guard)))
+        misplaced = at[-1] == "readonly" or _guard(at[-1], None) == "via_swarm"  # in whichever table
+        self.faults.append(_Fault(at, text, bool(guard) or misplaced))
 
     def _named(
         self, read: Callable[[Mapping[str, Any], _SettingPath], Any]
@@ -625,6 +656,15 @@ class _SettingsReader:
             raise ValueError(f"Expected a single word, not {_format_value(value)}.")
         return value
 
+    def _image(self, value: Any, at: _SettingPath) -> str:
+        if value == "":
+            return ""
+        from backends.change.cli.image_reference import reference_error
+
+        if error := reference_error(self._word(value, at)):
+            raise ValueError(f'Expected an image such as "busybox:1.37", not {_format_value(value)}: {error}.')
+        return cast(str, value)
+
     def _jump(self, value: Any, at: _SettingPath) -> str:
         """Reads jump hosts as for ``ssh -J``; ``none`` connects directly."""
         text = self._word(value, at) if value != "" else "none"
@@ -652,6 +692,9 @@ def _with_environment(config: Settings, environ: Mapping[str, str], problems: li
         for name, given in environ.items()
         if name.upper().startswith("DNET_TUI_") and name not in known and _guard(name[9:], given)
     }
+    if table.get("via_swarm", "never") != "never":  # a variable must not lift the guard, or give consent
+        del table["via_swarm"]
+        problems.append(SettingsProblem("DNET_TUI_VIA_SWARM", 'Only "never" is accepted; see --via-swarm.', True))
     reader = _SettingsReader()
     overrides = reader.config(table)
     invalid = {fault.at[0] for fault in reader.faults}

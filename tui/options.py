@@ -34,6 +34,12 @@ OPTIONS: tuple[Option, ...] = (
     ("--scene", "", "NAME", ""),
     ("--view", "-v", "NAME", "view to start in: " + ", ".join(tabs.names())),
     ("--readonly", "", "", "refuse every change"),
+    (
+        "--via-swarm",
+        "",
+        "",
+        "reach nodes without SSH through the Swarm: starts a temporary service with root rights on them",
+    ),
     ("--theme", "", "NAME", "auto, dark, light or ansi (16 colours of the terminal)"),
     ("--ascii", "", "", "draw with ASCII only"),
     ("--no-color", "", "", "no colours, as with NO_COLOR set"),
@@ -90,7 +96,7 @@ NOTES = (
 #: Options that subcommands also accept, before or after their name.
 SHARED = frozenset(
     {"--host", "--context", "--demo", "--scene", "--readonly", "--ascii", "--no-color", "--log-file", "--debug"}
-    | {"--help", "--version"}
+    | {"--via-swarm", "--help", "--version"}
 )
 
 
@@ -111,6 +117,7 @@ class StartOptions:
         self.scene = ""
         self.view = ""
         self.readonly = False
+        self.via_swarm = False
         self.theme = ""
         self.ascii = False
         self.no_color = False

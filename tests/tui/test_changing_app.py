@@ -13,15 +13,17 @@ from typing import Any
 import pytest
 from textual.pilot import Pilot
 
+from backends.access.swarm_link import RelayRecord
 from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal, JournalEntry
+from backends.change.run.link_journal import LinkJournal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
-from backends.model import Kind
+from backends.model import EMPTY, Kind
 from backends.transport.base import transport_for
 from tests.fake import FakeServer
 from tests.tui.stage import FakeSessionFactory, screen_text
@@ -605,6 +607,21 @@ async def test_journal_entry_is_copied_undone_and_repeated(tmp_path: Path) -> No
         # WHEN it is repeated
         await s.pilot.press("G", "R")
         await s.until(lambda: s.replicas("webapp1") == 5, "the repeat")
+
+
+async def test_journal_entry_of_the_swarm_link_is_shown_but_never_run(tmp_path: Path) -> None:
+    path = tmp_path / "journal.jsonl"
+    LinkJournal(Journal(path), "lab").add(RelayRecord("start", ("w1", "w2")), EMPTY, time.time())
+    async with stage(journal=path) as s:
+        await s.line("journal")
+        for text in ("Swarm link: start", "w1 and w2", "requested"):
+            await s.see(text)
+        for key in ("R", "u", "enter"):
+            await s.pilot.press(key)
+            await s.see("not a docker command")
+        await s.pilot.press("c")
+        await s.see("There is no docker command for this.")
+        assert s.outcomes == ["requested"]
 
 
 async def test_unwritable_journal_requires_confirmation(tmp_path: Path) -> None:

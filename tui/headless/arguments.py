@@ -15,6 +15,8 @@ _YES: Option = (
     "",
     "when dnet-tui runs in a container: continue even if your configuration is not mounted",
 )
+#: Default of ``--timeout`` if the Swarm link may start: SSH must fail first, and a node may pull an image.
+LINK_TIMEOUT = 30.0
 _TIMEOUT: Option = ("--timeout", "", "SECONDS", "how long to wait for responses; 10 by default")
 _ONE_JSON: Option = ("--json", "", "", "one JSON object with every problem; see docs/headless.md for the fields")
 _JSON: Option = ("--json", "", "", "one JSON object per line; see docs/headless.md for the fields")
@@ -95,7 +97,7 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
         ),
         _ALLOW_HELPER,
         ("--all", "", "", "on all replicas of a service; identical output is shown once"),
-        ("--nodes", "", "", "on the nodes themselves over SSH, not in containers; add --node to select one"),
+        ("--nodes", "", "", "on the nodes themselves, not in containers; add --node to select one"),
         ("--json", "", "", "with --all and --nodes: one JSON object per replica or node"),
         _TIMEOUT,
     ),
@@ -157,6 +159,16 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
         _JSON,
         _TIMEOUT,
     ),
+}
+#: What ``--via-swarm`` may need. Commands that make changes describe these options themselves.
+_FOR_LINK: tuple[Option, ...] = (
+    ("--confirm", "", "NAME", "the context's name; required for --via-swarm in a context marked production"),
+    ("--without-journal", "", "", "start the Swarm link even if dnet-tui cannot record it in its journal"),
+)
+OPTIONS |= {
+    command: (*rows, *(row for row in _FOR_LINK if row[0] not in {own[0] for own in rows}))
+    for command, rows in OPTIONS.items()
+    if _TIMEOUT in rows
 }
 
 _USAGE = {
@@ -257,8 +269,8 @@ _NOTES = {
     ),
     "doctor": (
         "Sends small packets between all nodes and queries the containers' DNS servers; changes nothing. Needs "
-        "root\non the nodes: through SSH, sudo (if the configuration allows it) or --allow-helper.\nExit code: "
-        "0 healthy, 1 findings, 2 usage, 3 no response, or no findings but some nodes were not checked.\n"
+        "root\non the nodes: through SSH, sudo (if the configuration allows it), --allow-helper or --via-swarm.\n"
+        "Exit code: 0 healthy, 1 findings, 2 usage, 3 no response, or no findings but some nodes were not checked.\n"
     ),
     "events": "Without --since: the last hour, as far as the engines still have it; with --follow only new events.\n",
 }
@@ -281,6 +293,7 @@ class Arguments:
     filter: str = ""
     """All filters, joined by spaces."""
     timeout: float = 10.0
+    timeout_given: bool = False
     since: str = ""
     follow: bool = False
     tasks: bool = False
@@ -312,6 +325,8 @@ class Arguments:
     """
     yes: bool = False
     confirm: str = ""
+    confirmations: tuple[str, ...] = ()
+    """Every ``--confirm``: in production, the Swarm link and the command may each need one."""
     sample: bool = False
     line: bool = False
     tools: bool = False
@@ -407,13 +422,15 @@ def _set(args: Arguments, row: Option, value: str | None, rest: list[str]) -> No
     elif field == "filter":
         args.filter = f"{args.filter} {value}".strip()
     elif field == "timeout":
-        args.timeout = _seconds(value, name)
+        args.timeout, args.timeout_given = _seconds(value, name), True
         if not args.timeout:
             raise UsageError(f"{name} cannot be 0")
     elif args.command == "forward" and field in ("port", "local") and getattr(args, field):
         raise UsageError(f"{name} is given twice; for several ports, give one PORT:LOCAL argument for each")
     elif not value:
         raise UsageError(f"{name} needs a value: {name} {metavar}")
+    elif field == "confirm":
+        args.confirm, args.confirmations = value, (*args.confirmations, value)
     else:
         setattr(args, field, value)
 

@@ -16,7 +16,7 @@ from backends.state.wording import listing
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.load import wait_for_metrics
-from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for_change
+from tui.headless.settle import ConnectedCluster, RequiredData, settle, starting_links, wait_for_change
 from tui.options import UsageError
 from tui.tables.interest import MAX_SERVICES
 from tui.text.ago import stamp
@@ -47,6 +47,8 @@ CODES = {"OK": 0, "WARNING": 1, "CRITICAL": 2, "UNKNOWN": 3}
 #: Seconds of the timeout that are not spent waiting for other nodes, unless a per-node check was named. The managers
 #: have most of the data, and monitoring agents wait only ten seconds.
 _RESERVE = 7.0
+#: The same while a Swarm link is starting; it is left for the metrics and for removing the link.
+_LINK_RESERVE = 3.0
 #: Maximum number of problems in the status line; JSON has all of them.
 _MAX_PROBLEMS = 20
 #: Maximum line length; monitoring agents truncate or reject longer lines.
@@ -86,6 +88,8 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         left = max(0.0, deadline - time.monotonic())
         limit = left if _ON_NODES.intersection(args.positionals) else min(left, node_timeout)
         result = await settle(cluster, replace(need, everywhere=True), limit)
+        if starting_links(cluster) and (left := deadline - _LINK_RESERVE - time.monotonic()) > 0:
+            result = await settle(cluster, replace(need, everywhere=True), left)
     skipped = result.skipped
     if needs_metrics:
         left = max(0.0, deadline - time.monotonic())

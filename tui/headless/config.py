@@ -31,6 +31,9 @@ def run(settings: Settings, problems: Sequence[SettingsProblem], *, sample: bool
         plain.write(f"{clean(text)}\n")
     if settings.readonly_reason:
         plain.write("All changes are refused until this is fixed.\n")
+    if settings.via_swarm == "never":
+        for name in (name for name, one in settings.contexts.items() if one.via_swarm in ("ask", "always")):
+            plain.print_message(f'contexts.{name}.via_swarm has no effect: via_swarm = "never" applies to all contexts')
     context_names = {entry.name.casefold() for entry in list_contexts(os.environ, Path(folders.home()))}
     for name in settings.contexts:
         reported = any(f"contexts.{name}:" in text for text in errors)

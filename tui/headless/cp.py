@@ -22,7 +22,6 @@ from tui.headless.find_container import Finder
 from tui.headless.settle import ConnectedCluster
 from tui.options import UsageError
 from tui.text.ago import size
-from tui.text.clean import clean
 
 _CLEAR_ROW = "\r\x1b[K"
 
@@ -98,22 +97,9 @@ async def _confirm(overwrite: Overwrite, name: str, args: Arguments, production:
             need = f"{why}; it needs --confirm {name}" if production else "Cannot ask without a terminal; use --yes"
             raise Declined(f"{loss} {need}.")
         plain.note(loss)
-        reply = await _prompt(f"{why}. Type {name}: " if production else "Overwrite in place? [y/N] ")
+        reply = await plain.prompt(f"{why}. Type {name}: " if production else "Overwrite in place? [y/N] ")
         if not (reply == name if production else reply.lower() in ("y", "yes")):
             raise Declined("cancelled; nothing was changed")
-
-
-async def _prompt(question: str) -> str:
-    """Reads a line from the terminal without blocking the event loop, so that ctrl-c works."""
-    sys.stderr.write(clean(question))
-    sys.stderr.flush()
-    loop, typed = asyncio.get_running_loop(), asyncio.Event()
-    loop.add_reader(0, typed.set)
-    try:
-        await typed.wait()
-    finally:
-        loop.remove_reader(0)
-    return os.fsdecode(os.read(0, 4096)).strip()
 
 
 async def _show_progress(progress: CopyProgress, terminal: asyncio.Lock) -> None:

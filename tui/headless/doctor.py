@@ -39,7 +39,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     # Nodes that are down are already reported as findings.
     reported = {fault.where.node for fault in report.faults if fault.cause is FaultCause.NODE_DOWN}
     missing = inaccessible_nodes((one for name, one in report.nodes.items() if name not in reported), cluster.snapshot)
-    plain.print_skipped(missing, args.json)
+    plain.print_skipped(missing, args.json, cluster)
     if not report.faults and not missing and not args.json:
         plain.write(f"healthy: {len(report.passed)} checks in {report.seconds:.1f} s\n")
     return 1 if report.faults else 3 if missing else 0

@@ -79,7 +79,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     result = await settle(cluster, _NEED, args.timeout)
     if args.follow:
         # Report now, because following never ends.
-        plain.print_skipped(result.skipped, args.json)
+        plain.print_skipped(result.skipped, args.json, cluster)
         plain.flush()
     await _wait_for_replay(cluster)
     seen = cluster.events.total
@@ -90,7 +90,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         new = cluster.events.after(seen)
         seen = cluster.events.total
         printer.show([e for e in new if e.at >= since], cluster.snapshot)
-    plain.print_skipped(result.skipped, args.json)
+    plain.print_skipped(result.skipped, args.json, cluster)
     plain.flush()
     return 3 if result.skipped else 0
 

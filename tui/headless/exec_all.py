@@ -49,7 +49,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     results, stopped = await gather_results(
         tasks, [interrupted(ExecResult(n, node, c.id, c.node_id)) for c, n, node in named]
     )
-    return report(results, replicas.unreachable, args, connection.style, stopped=stopped)
+    return report(results, replicas.unreachable, args, connection, stopped=stopped)
 
 
 async def gather_results(tasks: Sequence[asyncio.Task[_T]], fallbacks: Sequence[_T]) -> tuple[list[_T], bool]:
@@ -74,7 +74,12 @@ def interrupted(blank: ExecResult) -> ExecResult:
 
 
 def report(
-    results: Sequence[ExecResult], skipped: Sequence[SkippedNode], args: Arguments, style: plain.Style, *, stopped: bool
+    results: Sequence[ExecResult],
+    skipped: Sequence[SkippedNode],
+    args: Arguments,
+    connection: ConnectedCluster,
+    *,
+    stopped: bool,
 ) -> int:
     """Prints the results, with identical output only once, and returns the exit code.
 
@@ -86,9 +91,9 @@ def report(
             plain.record(_record(result, next(g.differs for g in groups if result in g.results)))
     else:
         for group in groups:
-            _show(group, groups[0].result, style)
+            _show(group, groups[0].result, connection.style)
     plain.flush()
-    plain.print_skipped(skipped, args.json)
+    plain.print_skipped(skipped, args.json, connection.cluster)
     plain.flush()
     if stopped:
         raise asyncio.CancelledError

@@ -29,7 +29,7 @@ def line_of(argv: Sequence[str]) -> str:
 
 
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
-    """Runs a shell command over SSH on all nodes, or only on ``args.node``, and prints the results.
+    """Runs a shell command on all nodes, or only on ``args.node``, and prints the results.
 
     Returns the exit code. Raises ``UsageError`` and ``BackendError``.
     """
@@ -48,7 +48,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     outcomes, stopped = await exec_all.gather_results(tasks, fallbacks)
     results = [one for one in outcomes if isinstance(one, ExecResult)]
     missing = [one for one in outcomes if isinstance(one, SkippedNode)]
-    return exec_all.report(results, missing, args, connection.style, stopped=stopped)
+    return exec_all.report(results, missing, args, connection, stopped=stopped)
 
 
 def _chosen(snapshot: Snapshot, name: str) -> list[Node]:

@@ -67,7 +67,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     missing = [SkippedNode(snapshot.node_name(id), id, reason) for id, reason in traffic.missing]
     missing.sort(key=lambda one: one.node)
     missing += [one for one in result.skipped if not one.node]  # a worker does not know the others
-    plain.print_skipped(missing, args.json)
+    plain.print_skipped(missing, args.json, cluster)
     return 3 if missing else 0
 
 

@@ -139,9 +139,21 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         for row in command.table.rows(ctx.snapshot, Location(command.table.id))
         if (every or command.current(row)) and (not filter or filter.predicate(row, ctx))
     ]
-    write(ordered(command.table, rows, ctx), command.table.cli_columns, args, connection.style, ctx.now)
-    plain.print_skipped(result.skipped, args.json)
+    records = ordered(command.table, rows, ctx)
+    if args.command == "nodes":
+        records = [_with_route(record, ctx.access_status.get(str(record["id"]))) for record in records]
+    write(records, command.table.cli_columns, args, connection.style, ctx.now)
+    plain.print_skipped(result.skipped, args.json, cluster)
     return 3 if result.skipped else 0
+
+
+def _with_route(record: Record, status: NodeAccessStatus | None) -> Record:
+    """Adds to a node's record whether it is reached over SSH or the Swarm link, and the link's route."""
+    if status is None or record["reached"] != "live":
+        return {**record, "reached_via": "", "route": ""}
+    route, how = str(status.relay.route or "") if status.relay else "", str(record["reached_how"])
+    how = how if route in how else f"{how} ({route})"
+    return {**record, "reached_how": how, "reached_via": "swarm" if status.relay else "ssh", "route": route}
 
 
 def _access_statuses(cluster: Cluster, snapshot: Snapshot) -> dict[str, NodeAccessStatus]:

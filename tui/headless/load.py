@@ -61,7 +61,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
             if hidden:
                 plain.print_message(f"Network metrics are unavailable on {listing(sorted(hidden))}: {HIDDEN}.")
         if reported != (reported := (*missing, *late)):
-            plain.print_skipped(reported, args.json)
+            plain.print_skipped(reported, args.json, cluster)
         if not args.follow:
             return 3 if reported else 0
         seen = ctx.now

@@ -9,13 +9,19 @@ from tui.options import COMMANDS, NOTES, OPTIONS, PURPOSE, VERSION, Option
 
 _ABOUT = (
     "Shows a whole Docker Swarm live, changes it, opens a shell in any container on any node, and finds out why A "
-    "cannot reach B. Start it on a manager; other nodes need only SSH. With a COMMAND it runs non-interactively, "
-    "for scripts."
+    "cannot reach B. Start it on a manager; other nodes are reached over SSH or through the Swarm. With a COMMAND it "
+    "runs non-interactively, for scripts."
+)
+_VIA_SWARM = (
+    "With --via-swarm, commands may also use a helper container, as with --allow-helper, and --timeout is "
+    f"{arguments.LINK_TIMEOUT:g} by default, except for check. In a context marked production it needs --confirm with "
+    'the context\'s name; --confirm can be repeated. It is refused if the session is read-only or via_swarm is "never".'
 )
 _ENVIRONMENT = (
     ("DOCKER_HOST, DOCKER_CONTEXT, DOCKER_TLS_VERIFY, DOCKER_CERT_PATH", "the engine, as for the docker CLI"),
     ("DNET_TUI_CONFIG", "path of the configuration file"),
     ("DNET_TUI_READONLY", "set to true to refuse every change"),
+    ("DNET_TUI_VIA_SWARM", "set to never to forbid the Swarm link"),
     ("DNET_TUI_NO_CONFIG", "in a container, set to 1 to skip the missing-configuration warning"),
     ("XDG_CONFIG_HOME, XDG_STATE_HOME, XDG_CACHE_HOME", "base directories for the files below"),
 )
@@ -43,6 +49,7 @@ def _lines() -> Iterator[str]:
     yield from _options(OPTIONS)
     shared = ", ".join(row[0] for row in arguments.SHARED_ROWS if row[3])
     yield from (".SH COMMANDS", _text(f"All commands accept {shared}."))
+    yield from _paragraphs(_VIA_SWARM)
     for command, about in COMMANDS:
         yield f".SS {command}"
         for usage in f"dnet-tui {command} {arguments.usage(command)}".splitlines():

@@ -5,11 +5,14 @@ Rows are aligned and sanitised. They are coloured only on a terminal.
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
+import re
 import sys
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
 
 from backends.api import Json
 from backends.errors import BackendError
@@ -18,11 +21,15 @@ from tui.text.clean import clean
 from tui.text.fit import cut_line, width
 from tui.text.span import Line, Span, plain
 
+if TYPE_CHECKING:
+    from backends.access.status import SshObstacle
+    from backends.cluster_api import Cluster
+
 #: ANSI codes for the theme's tokens.
 _COLOURS = {"ok": "32", "chg": "36", "warn": "33", "err": "31", "muted": "2", "faint": "2", "bold": "1"}
 _END = "\x1b[0m"
 #: Maximum number of nodes named in one message; the JSON has all of them.
-_MAX_NAMES = 12
+MAX_NAMES = 12
 #: Gap between columns, and the maximum width that a column is padded to.
 _GAP, _MAX_COLUMN_WIDTH = 3, 72
 
@@ -137,6 +144,19 @@ def ask(question: str) -> str:
     return sys.stdin.readline().strip()
 
 
+async def prompt(question: str) -> str:
+    """Reads a line from the terminal without blocking the event loop, so that ctrl-c works."""
+    sys.stderr.write(clean(question))
+    sys.stderr.flush()
+    loop, typed = asyncio.get_running_loop(), asyncio.Event()
+    loop.add_reader(0, typed.set)
+    try:
+        await typed.wait()
+    finally:
+        loop.remove_reader(0)
+    return os.fsdecode(os.read(0, 4096)).strip()
+
+
 def agrees(question: str) -> bool:
     return ask(f"{question} [y/N] ").lower() in ("y", "yes")
 
@@ -146,18 +166,54 @@ def print_error(error: BackendError) -> None:
     print_message(f"{error} {error.hint}".strip())
 
 
-def print_skipped(nodes: Sequence[SkippedNode], as_json: bool) -> None:
-    """Prints to stderr which nodes could not be queried, and why.
+def print_skipped(nodes: Sequence[SkippedNode], as_json: bool, cluster: Cluster) -> None:
+    """Prints to stderr which nodes could not be queried, why, and how else they can be reached.
 
     With ``as_json``, also writes a JSON object that lists them to stdout. It is meant to be the last object of the
     output.
     """
-    by_reason: dict[tuple[str, str], list[str]] = {}
-    for node in nodes:
-        by_reason.setdefault((node.reason.rstrip("."), node.hint), []).append(node.node)
-    for (reason, hint), names in by_reason.items():
-        who = f"{listing(names, _MAX_NAMES)} could not be queried: " if names[0] else ""
-        print_message(f"{who}{reason}. {hint}".rstrip())
+    for text in _skipped_messages(nodes, cluster):
+        print_message(text)
     if as_json and nodes:
         skipped: Json = [{"node": n.node, "node_id": n.node_id, "reason": n.reason} for n in nodes]
         record({"unasked": skipped, "skipped": skipped})
+
+
+def access_hint(cluster: Cluster, message: str) -> str:
+    """Returns how to reach the nodes that ``message`` names; empty unless SSH to one of them needs the user's help."""
+    words = {word.rstrip(".") for word in re.findall(r"[\w.-]+", message)}
+    named = (node for node in cluster.snapshot.nodes.values() if node.name in words and _obstacle(cluster, node.id))
+    nodes = [SkippedNode(node.name, node.id, "") for node in sorted(named, key=lambda node: node.name)]
+    return " ".join(_skipped_messages(nodes, cluster))
+
+
+def _skipped_messages(nodes: Sequence[SkippedNode], cluster: Cluster) -> list[str]:
+    """Returns one message for each reason, and one with the alternatives to SSH if it is in the way."""
+    by_reason: dict[tuple[str, str], dict[str, None]] = {}
+    blocked = False
+    for node in nodes:
+        if obstacle := _obstacle(cluster, node.node_id):
+            node, blocked = replace(node, reason=obstacle.reason, hint=obstacle.fix), True
+        by_reason.setdefault((node.reason.rstrip("."), node.hint), {})[node.node] = None
+    messages = []
+    for (reason, hint), names in by_reason.items():
+        who = f"{listing([*names], MAX_NAMES)} could not be queried: " if any(names) else ""
+        messages.append(f"{who}{reason}. {hint}".rstrip())
+    if blocked and cluster.nodes is not None:
+        link, ways = cluster.nodes.swarm_link, []
+        if not link.refusal and not link.automatic:
+            ways.append("add --via-swarm, which starts a temporary service with root rights on these nodes")
+        if cluster.nodes.local:
+            manager = cluster.snapshot.node_name(cluster.snapshot.node_id)
+            ways.append(f"run dnet-tui on a machine that has your SSH keys, with -H ssh://USER@{manager}")
+        messages += [f"Or {'; or '.join(ways)}."] if ways else []
+    return messages
+
+
+def _obstacle(cluster: Cluster, node_id: str) -> SshObstacle | None:
+    """Returns what keeps SSH from a node, unless the node is down or the Swarm link has taken over."""
+    node = cluster.snapshot.nodes.get(node_id)
+    if cluster.nodes is None or node is None or node.state != "ready":
+        return None
+    status = cluster.nodes.access_status(node_id)
+    return status.obstacle if status is not None and status.relay is None else None

@@ -83,6 +83,8 @@ async def prepare(connection: ConnectedCluster, args: Arguments, journal: Journa
         changer = await changer.for_request(request)
     except BadCommand as refused:
         _print_errors(refused.errors, args.positionals)
+        if hint := plain.access_hint(connection.cluster, str(refused)):
+            plain.print_message(hint)
         return None
     prepared = await changer.prepare(request, environment, expected=())
     if not isinstance(prepared, Prepared):

@@ -19,7 +19,7 @@ async def start_probes(cluster: Cluster, node_ids: Iterable[str]) -> tuple[NodeA
     Returns, for each node, whether the script could be started. Failures are also printed to stderr.
     """
     results = await cluster.inside.check_access(node_ids)
-    plain.print_skipped(inaccessible_nodes(results, cluster.snapshot), as_json=False)
+    plain.print_skipped(inaccessible_nodes(results, cluster.snapshot), as_json=False, cluster=cluster)
     return results
 
 

@@ -31,6 +31,7 @@ from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.failure import report_failure
 from tui.headless.settle import ConnectedCluster
+from tui.headless.swarm_link import script_policy
 from tui.options import StartOptions, UsageError
 from tui.text.clean import clean
 
@@ -138,7 +139,11 @@ async def _run(options: StartOptions, config: Settings, args: Arguments) -> int:
     async with _connected(options, config, args) as connection:
         # Each module is imported only when its command runs, to keep start-up fast.
         run_command: _Command = import_module(f"tui.headless.{_module(args)}").run
-        return await run_command(connection, args)
+        try:
+            return await run_command(connection, args)
+        except BackendError as error:
+            error.hint = plain.access_hint(connection.cluster, f"{error} {error.hint}") or error.hint
+            raise
 
 
 def _module(args: Arguments) -> str:
@@ -176,6 +181,7 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
         if demo:
             cluster: EngineCluster = _demo(options.scene, interest)
         else:
+            relay = await script_policy(options, config, spec, args, lambda: cluster.snapshot)
             cluster = open_swarm(
                 spec,
                 engine_for=SdkEngine,
@@ -183,11 +189,12 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
                 sudo=config.ssh_sudo,
                 interest=interest,
                 connect_nodes=config.ssh,
+                relay=relay,
             )
         cluster.watch(interest)
         stack.push_async_callback(cluster.aclose)
         await cluster.start()
-        if args.allow_helper:
+        if args.allow_helper or (options.via_swarm and not readonly):
             cluster.inside.helpers = True
         style = plain.Style.detect(os.environ, no_color=options.no_color or config.color == "none", wide=args.wide)
         production = marks.mark == "production"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from backends import folders
@@ -190,6 +190,15 @@ async def wait_for_change(cluster: Cluster, seconds: float | None = None) -> boo
         unsubscribe()
 
 
+def starting_links(cluster: Cluster) -> frozenset[str]:
+    """Returns the IDs of the nodes whose Swarm link is starting. Their engines may still count as unreachable."""
+    nodes = cluster.nodes
+    if nodes is None:
+        return frozenset()
+    statuses = ((id, nodes.access_status(id)) for id in nodes.swarm_link.served)
+    return frozenset(id for id, one in statuses if one and one.relay and one.relay.phase == "starting")
+
+
 async def settle(cluster: Cluster, need: RequiredData, limit: float) -> Settled:
     """Waits until the cluster data described by ``need`` has loaded.
 
@@ -202,6 +211,9 @@ async def settle(cluster: Cluster, need: RequiredData, limit: float) -> Settled:
         progress = settle_progress(snapshot, need)
         if progress.failed is not None:
             raise progress.failed
+        if need.everywhere:
+            starting = {id for id in starting_links(cluster) if need.only in ("", id)}
+            progress = replace(progress, pending=progress.pending | starting)
         if progress.complete or expired:
             break
         left = deadline - time.monotonic()

@@ -53,12 +53,13 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     except LookupError as error:
         raise UsageError(str(error.args[0])) from None
     except NotFound as error:
+        error.hint = plain.access_hint(cluster, error.hint) or error.hint
         plain.print_error(error)
         return 3 if error.hint else 2  # a hint means that it may exist on a node that was not searched
     except BackendError as error:
         plain.print_error(error)
         return 3
-    plain.print_skipped(inaccessible_nodes(report.nodes, cluster.snapshot), as_json=False)
+    plain.print_skipped(inaccessible_nodes(report.nodes, cluster.snapshot), as_json=False, cluster=cluster)
     if args.json:
         plain.record(report.record())
     else:

@@ -12,7 +12,7 @@ from tui.render import Detail, RenderContext
 from tui.tables.cells import name_column, text_column, time_column
 from tui.tables.spec import Column, TableSpec
 from tui.text.ago import clock
-from tui.text.fit import cut_line
+from tui.text.fit import cut_line, wrapped
 from tui.text.span import Line, line, muted
 from tui.text.symbols import sym
 
@@ -31,6 +31,7 @@ _OUTCOMES = {
     "cancelled": ("ended", "muted", "cancelled"),
     "unknown": ("unknown", "warn", "unknown"),
     "dry run": ("ended", "muted", "dry run"),
+    "requested": ("changing", "muted", "requested"),
 }
 
 
@@ -58,8 +59,19 @@ def _detail(entry: JournalEntry, ctx: RenderContext, cells: int) -> Detail:
     sent = entry.outcome not in ("cancelled", "dry run")
     sheet = Sheet(ctx, cells)
     sheet.fact("outcome", outcome_line(entry), f"   {_took(entry)}" if _took(entry) else "")
-    sheet.fact("sent", clock(entry.time, ctx.now))
+    sheet.fact("sent" if entry.is_command else "time", clock(entry.time, ctx.now))
     sheet.fact("context", entry.context, f"   Swarm {entry.swarm[:12]}" if entry.swarm else "")
+    if not entry.is_command:
+        sheet.fact("user", entry.user)
+        sheet.quote("Outcome", entry.detail, "")
+        sheet.section("Nodes", *entry.nodes)
+        head = f"   {clock(entry.time, ctx.now)}   {entry.context}   {entry.user}"
+        rows = (
+            cut_line(line(outcome_line(entry), (head, "muted")), cells),
+            *([one_row("nodes", ", ".join(entry.nodes), cells=cells)] if entry.nodes else []),
+            *wrapped(entry.detail, cells),
+        )
+        return sheet.detail(entry.line, rows, "")
     sheet.fact("object", entry.what)
     sheet.quote("Outcome", entry.detail if sent else "", "err" if entry.outcome in ("failing", "refused") else "")
     sheet.section("Warnings", *(line((text, "warn")) for text in entry.warnings))
@@ -126,7 +138,7 @@ def journal_table(entries: Callable[[], Iterable[JournalEntry]], where: str) -> 
             "context": lambda e, ctx: e.context,
             "name": lambda e, ctx: e.what,
         },
-        haystack=lambda e, ctx: f"{e.line}\n{e.context}\n{e.outcome}\n{e.detail}\n{e.what}",
+        haystack=lambda e, ctx: f"{e.line}\n{e.context}\n{e.outcome}\n{e.detail}\n{e.what}\n{' '.join(e.nodes)}",
         fault=lambda e, ctx: e.outcome in ("failing", "refused", "conflict", "unknown", "sent"),
         style=lambda e, ctx: "faint" if e.outcome in ("cancelled", "dry run") else "",
         detail=_detail,

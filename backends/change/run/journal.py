@@ -29,6 +29,8 @@ from backends.redaction import redacted_text
 
 #: Format version in each line. Format 1 lines have neither this nor the swarm ID.
 FORMAT = 2
+#: Start of ``JournalEntry.line`` in the entries of the Swarm link; its action follows.
+SWARM_LINK = "Swarm link: "
 #: Bytes read from the end to show the last entries.
 _TAIL = 1 << 20
 #: Size in bytes at which the file is rotated.
@@ -64,6 +66,8 @@ class ChangeStatus(StrEnum):
     """The change was sent, but the engine did not respond."""
     DRY = "dry run"
     """The change was planned but not sent."""
+    REQUESTED = "requested"
+    """The Swarm link was about to start. Its end is a separate entry."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,6 +110,14 @@ class JournalEntry:
     """Warnings from the change's plan and from the engine."""
     partial: bool = False
     """True if some requests were applied before a refusal or a conflict."""
+    user: str = ""
+    """The local user. Only entries of the Swarm link have this field and ``nodes``."""
+    nodes: tuple[str, ...] = ()
+
+    @property
+    def is_command(self) -> bool:
+        """False for an entry of the Swarm link, whose ``line`` cannot be run."""
+        return not self.line.startswith(SWARM_LINK)
 
     @property
     def keys(self) -> tuple[Key, ...]:
@@ -173,13 +185,22 @@ class Journal:
         if self.path is None:
             self._entries.append(entry)
             return
-        data = json.dumps({"format": FORMAT, **asdict(entry)}, ensure_ascii=True, separators=(",", ":")).encode()
+        fields = {name: value for name, value in asdict(entry).items() if value or name not in ("user", "nodes")}
+        self._write(json.dumps({"format": FORMAT, **fields}, ensure_ascii=True, separators=(",", ":")).encode() + b"\n")
+
+    def require_writable(self) -> None:
+        """Raises ``JournalWriteError`` if the file cannot be opened for writing. A full disk may go unnoticed."""
+        self._write(b"")
+
+    def _write(self, data: bytes) -> None:
+        if self.path is None:
+            return
         try:
             self.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             with _write_lock(self.path.with_suffix(".lock")) as locked:
                 if locked:
                     self._rotate()
-                _add(self.path, data + b"\n")
+                _add(self.path, data)
         except OSError as error:
             raise JournalWriteError(error.errno, error.strerror, str(self.path)) from error
 

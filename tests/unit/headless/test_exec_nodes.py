@@ -28,6 +28,9 @@ class Machines:
     def __init__(self, results: dict[str, Completed | Exception]) -> None:
         self.results, self.lines = results, list[str]()
 
+    def access_status(self, node_id: str) -> None:
+        return None
+
     async def run(self, node_id: str, command: str, *, limit: float = 30.0) -> Completed:
         self.lines.append(command)
         result = self.results[node_id]

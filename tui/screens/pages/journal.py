@@ -81,12 +81,20 @@ class JournalPage(ListPage):
         self._stamp, self._entries = stamp, entries
         return changed
 
+    def _selected_command(self) -> JournalEntry | None:
+        """Returns the selected entry if it is a docker command."""
+        entry: JournalEntry | None = self.one_row()
+        if entry is not None and not entry.is_command:
+            self.ui.hint("not a docker command: the Swarm link is started and ended in the Nodes view")
+            return None
+        return entry
+
     def _repeat(self) -> None:
         """Previews the docker command of the selected history entry, so that the user can run it again.
 
         A ``cp`` command, or one with redacted secrets, opens at the ``:`` prompt for editing instead.
         """
-        entry: JournalEntry | None = self.one_row()
+        entry = self._selected_command()
         if entry is None:
             return
         line, ui = entry.line, self.ui
@@ -104,7 +112,7 @@ class JournalPage(ListPage):
         self._run_if_same_cluster(entry, line, "repeat it", edit)
 
     def _undo(self) -> None:
-        entry: JournalEntry | None = self.one_row()
+        entry = self._selected_command()
         if entry is None:
             return
         if entry.partial:

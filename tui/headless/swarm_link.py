@@ -1,0 +1,112 @@
+"""The Swarm link in scripts: the consent to it, and what is printed and journaled when it starts and ends."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+from collections.abc import Callable
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from backends import folders, own_container
+from backends.access.swarm_link import RelayPolicy, RelayRecord, ViaSwarm
+from backends.contexts import EndpointSpec, engine_label
+from backends.errors import BackendError
+from backends.model import Snapshot
+from backends.state.wording import listing
+from tui.config import Settings
+from tui.headless import plain
+from tui.headless.arguments import LINK_TIMEOUT, Arguments
+from tui.options import StartOptions, UsageError
+from tui.start.swarm_link import journal_recorder, relay_policy
+
+_WHAT = "a temporary service with root rights"
+
+
+async def script_policy(
+    options: StartOptions, config: Settings, spec: EndpointSpec, args: Arguments, snapshot: Callable[[], Snapshot]
+) -> RelayPolicy:
+    """Returns what the Swarm link may do for a command, and adjusts ``args`` if the link may start.
+
+    Raises ``UsageError`` if ``--via-swarm`` is forbidden or not confirmed, and ``BackendError`` if it cannot be
+    recorded.
+    """
+    decide = functools.partial(
+        relay_policy,
+        config,
+        spec,
+        readonly=options.readonly,
+        config_missing=own_container.config_missing(),
+        requested=options.via_swarm,
+    )
+    names = (config.marks(spec).label or spec.context, spec.context)
+    policy = decide()
+    if policy.mode is ViaSwarm.ASK and decide(confirmed=True).mode is ViaSwarm.ALWAYS:  # production
+        confirmed = any(name in args.confirmations for name in names)
+        if options.via_swarm and not confirmed:
+            await _confirm_by_name(names, args)
+        policy = decide(confirmed=confirmed or options.via_swarm)
+        # The command itself may need another word.
+        args.confirm = next((word for word in reversed(args.confirmations) if word not in names), args.confirm)
+    path = Path(folders.state(), "journal.jsonl")
+    if policy.mode is ViaSwarm.ALWAYS and not await _journal_allows(path, args, requested=options.via_swarm):
+        policy = replace(policy, mode=ViaSwarm.ASK)
+    if policy.mode is ViaSwarm.ALWAYS and not args.timeout_given and args.command != "check":
+        args.timeout = LINK_TIMEOUT
+    announce = options.via_swarm and args.command != "check"
+    return replace(policy, record=_recorder(path, engine_label(spec.context, spec.url), snapshot, announce))
+
+
+async def _confirm_by_name(names: tuple[str, ...], args: Arguments) -> None:
+    """Asks for one of the context's ``names``. Raises ``UsageError`` unless the user types it."""
+    if not plain.can_ask():
+        also = " too" if args.confirm else ""
+        raise UsageError(f"--via-swarm: this context is marked production; it needs --confirm {names[0]}{also}")
+    plain.note(f"--via-swarm starts {_WHAT} on each node that SSH does not reach.")
+    plain.note("It bypasses their SSH rules and login records.")
+    if await plain.prompt(f"This context is marked production. Type {names[0]}: ") not in names:
+        raise UsageError("cancelled; nothing was started")
+
+
+async def _journal_allows(path: Path, args: Arguments, *, requested: bool) -> bool:
+    """Returns whether the link can be recorded, or the user does without. Raises ``BackendError`` if ``requested``."""
+    from backends.change.run.journal import Journal
+
+    try:
+        Journal(path).require_writable()
+    except OSError as error:
+        if args.without_journal:
+            return True
+        text = f"{error} The Swarm link is not started; --without-journal starts it anyway."
+        if not requested:
+            plain.print_message(text)
+            return False
+        question = f"{error} Start the Swarm link without a journal entry? [y/N] "
+        if not plain.can_ask() or (await plain.prompt(question)).lower() not in ("y", "yes"):
+            raise BackendError(text) from None
+    return True
+
+
+def _recorder(
+    path: Path, context: str, snapshot: Callable[[], Snapshot], announce: bool
+) -> Callable[[RelayRecord], None]:
+    def say(text: str) -> None:
+        with contextlib.suppress(OSError):  # the terminal may be gone, but the clean-up must continue
+            plain.print_message(text)
+
+    write = journal_recorder(path, context, snapshot, say)
+    first = True
+
+    def record(record: RelayRecord) -> None:
+        nonlocal first
+        if record.action == "start" and announce:
+            nodes = listing(sorted(record.names), plain.MAX_NAMES)
+            full = f"starting the Swarm link on {nodes}: {_WHAT}, removed when this command ends"
+            say(full if first else f"also on {nodes}")
+            first = False
+        if record.problem:
+            say(f"the Swarm link may have left something: {record.problem}")
+        write(record)
+
+    return record

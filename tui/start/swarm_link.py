@@ -1,0 +1,87 @@
+"""Decides from the configuration and the command line what the Swarm link may do, for the UI and for scripts."""
+
+from __future__ import annotations
+
+import functools
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from backends import own_container
+from backends.access.swarm_link import RelayPolicy, RelayRecord, ViaSwarm
+from backends.contexts import EndpointSpec
+from tui.config import Settings
+from tui.options import UsageError
+
+if TYPE_CHECKING:
+    from backends.change.run.link_journal import LinkJournal
+    from backends.model import Snapshot
+
+
+def relay_policy(
+    config: Settings,
+    spec: EndpointSpec,
+    *,
+    readonly: bool,
+    config_missing: bool,
+    requested: bool = False,
+    confirmed: bool = False,
+) -> RelayPolicy:
+    """Returns the policy for the engine at ``spec``, without a journal.
+
+    ``readonly`` and ``requested`` are the flags ``--readonly`` and ``--via-swarm``. ``config_missing`` is true in a
+    container that cannot see the user's configuration. In production, nothing starts without a question unless the
+    user has ``confirmed`` by name. Raises ``UsageError`` if a guard forbids a ``requested`` link.
+    """
+    marks = config.marks(spec)
+    locked = config.effective_readonly(readonly or marks.readonly)
+    if isinstance(locked, str):
+        refusal = f"The Swarm link is off because the configuration is invalid. {locked}"
+    elif locked:
+        guard = "--readonly" if readonly else "the setting readonly"
+        refusal = f"The Swarm link is off because this session is read-only ({guard})."
+    elif config_missing:
+        refusal = (
+            "The Swarm link is off because dnet-tui runs in a container that cannot see your configuration. "
+            + own_container.CONFIG_HINT
+        )
+    elif "never" in (config.via_swarm, marks.via_swarm):
+        where = "" if config.via_swarm == "never" else " for this context"
+        refusal = f'The Swarm link is off because the configuration has via_swarm = "never"{where}.'
+    elif not config.ssh:
+        refusal = "The Swarm link is off because ssh = false or DNET_TUI_SSH forbids connections to other nodes."
+    else:
+        refusal = ""
+    if refusal and requested:
+        raise UsageError(f"--via-swarm is refused. {refusal}")
+    wanted = requested or (marks.via_swarm or config.via_swarm) == "always"
+    automatic = wanted and (confirmed or marks.mark != "production")
+    return RelayPolicy(
+        mode=ViaSwarm.NEVER if refusal else ViaSwarm.ALWAYS if automatic else ViaSwarm.ASK,
+        refusal=refusal,
+        image=marks.relay_image or config.relay_image,
+        sweep=not locked and not config_missing,
+    )
+
+
+def journal_recorder(
+    path: Path, context: str, snapshot: Callable[[], Snapshot], warn: Callable[[str], object]
+) -> Callable[[RelayRecord], None]:
+    """Returns a ``RelayPolicy.record`` that writes to the journal at ``path``, and calls ``warn`` if that fails."""
+
+    @functools.cache
+    def journal() -> LinkJournal:
+        # Imported on first use, to keep startup fast.
+        from backends.change.run.journal import Journal
+        from backends.change.run.link_journal import LinkJournal
+
+        return LinkJournal(Journal(path), context)
+
+    def record(record: RelayRecord) -> None:
+        try:
+            journal().add(record, snapshot(), time.time())
+        except OSError as error:
+            warn(f"{error} The Swarm link's {record.action} is not recorded in the journal.")
+
+    return record
