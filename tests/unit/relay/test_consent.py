@@ -1,0 +1,166 @@
+"""Which nodes switch from SSH to the Swarm link, and when. The tasks themselves are tested in the lab."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+
+import pytest
+from msgspec.structs import replace
+
+from backends.access.status import NodeAccessStatus, SshObstacle, SshStep
+from backends.access.swarm_link import RelayPlan, RelayPolicy, RelayStatus, Route, ViaSwarm
+from backends.api import Interest
+from backends.contexts import EndpointSpec
+from backends.engine.client import SdkEngine
+from backends.errors import BackendError, PermissionRefused
+from backends.model import Kind, LinkState
+from backends.relay.planning import RelayFailed, RouteFailed
+from backends.swarm import SwarmCluster
+from backends.transport.base import transport_for
+from backends.transport.local import SocketLink
+from tests.fake import FakeServer
+from tests.unit.ssh.ssh_double import until
+
+
+class Link(SocketLink):
+    """Stands in for both kinds of link. Without a key, it waits at a prompt."""
+
+    endpoint, is_up = "test://", True
+
+    def __init__(self, world, node, listener=None):
+        self._world, self._node, self._listener = world, node, listener
+        self.access_status = NodeAccessStatus()
+
+    async def open(self):
+        if self._listener is not None and self._node.name not in self._world.with_key:
+            self.access_status = NodeAccessStatus(obstacle=SshObstacle(SshStep.KEY, "no key"))
+            self._listener.on_access_change()
+            self._world.prompts.add(self._node.name)
+            try:
+                await asyncio.Future()
+            finally:
+                self._world.prompts.discard(self._node.name)
+        self.socket_path = await self._world.server.engine_of(self._node.name)
+
+
+class World:
+    """Stands in for SSH logins, and for the start of relay tasks."""
+
+    sudo, waiting = False, ()
+
+    def __init__(self, server, mode):
+        self.server, self.with_key, self.prompts = server, {"worker-1"}, set()
+        self.started, self.failures = [], {}
+        engine = SdkEngine(transport_for(EndpointSpec(f"unix://{server.socket_path}")))
+        policy, interest = RelayPolicy(mode, "Forbidden."), Interest(kinds=frozenset({Kind.NODE}))
+        self.cluster = SwarmCluster(engine, logins=self, engine_for=SdkEngine, relay=policy, interest=interest)
+        self.swarm_link = self.cluster.swarm_link
+        self.swarm_link.connect = self._connect
+
+    def link(self, node, cluster):
+        return Link(self, node, cluster)
+
+    async def aclose(self):
+        pass
+
+    async def _connect(self, node_id, image, route):
+        node = self.cluster.snapshot.nodes[node_id]
+        self.started.append((node.name, route))
+        if failure := self.failures.get(route):
+            raise failure
+        await (link := Link(self, node)).open()
+        return link, RelayStatus("up", route)
+
+    def id(self, name):
+        return next(node.id for node in self.cluster.snapshot.nodes.values() if node.name == name)
+
+    async def agree(self, *names):
+        self.swarm_link.start(await self.swarm_link.plan(map(self.id, names)))
+
+    def relay(self, name):
+        return self.cluster.access_status(self.id(name)).relay
+
+
+@contextlib.asynccontextmanager
+async def world(mode=ViaSwarm.ASK):
+    async with FakeServer("demo") as server, asyncio.timeout(60):
+        made = World(server, mode)
+        try:
+            await made.cluster.start()
+            made.cluster.connect_all()
+            await until(lambda: len(made.cluster.snapshot.links) > 3)
+            await made.cluster.engine_at(made.id("worker-1"))
+            if mode is not ViaSwarm.ALWAYS:
+                await until(lambda: {"worker-2", "worker-3"} <= made.prompts)
+            yield made
+        finally:
+            await made.cluster.aclose()
+
+
+async def test_consent_covers_only_the_named_nodes_and_withdraws_their_prompts():
+    async with world() as w:
+        assert w.started == []
+        await w.agree("worker-1", "worker-2")
+        await w.cluster.engine_at(w.id("worker-2"))
+        assert w.started == [("worker-2", Route.HOST)]
+        assert w.swarm_link.served == {w.id("worker-2")}
+        assert "worker-2" not in w.prompts
+        assert "worker-3" in w.prompts
+        assert w.swarm_link.covers("a node that joins later")
+
+
+async def test_always_serves_the_nodes_without_ssh_until_it_is_ended():
+    async with world(ViaSwarm.ALWAYS) as w:
+        await w.cluster.engine_at(w.id("worker-2"))
+        assert w.relay("worker-2").phase == "up"
+        assert w.relay("worker-1") is None
+        await w.swarm_link.end()
+        await until(lambda: "worker-2" in w.prompts)
+        assert (w.swarm_link.served, w.swarm_link.automatic) == (frozenset(), False)
+        assert w.cluster.snapshot.links[w.id("worker-1")].state is LinkState.LIVE
+
+
+async def test_never_refuses_even_a_yes():
+    async with world(ViaSwarm.NEVER) as w:
+        with pytest.raises(PermissionRefused, match="Forbidden"):
+            await w.agree("worker-2")
+        with pytest.raises(BackendError):
+            await w.swarm_link.run_for(w.id("worker-2"))
+        assert w.started == []
+
+
+async def test_the_overlay_follows_the_host_network():
+    async with world() as w:
+        w.failures[Route.HOST] = RouteFailed()
+        await w.agree("worker-2")
+        await w.cluster.engine_at(w.id("worker-2"))
+        assert [route for _, route in w.started] == [Route.HOST, Route.OVERLAY]
+
+
+async def test_after_a_lasting_failure_ssh_is_possible_and_only_the_user_retries():
+    async with world() as w:
+        w.failures[Route.HOST] = RelayFailed("has no sshd", lasting=True)
+        await w.agree("worker-2")
+        with pytest.raises(BackendError, match="has no sshd"):
+            await w.cluster.engine_at(w.id("worker-2"))
+        await until(lambda: "worker-2" in w.prompts)
+        assert (len(w.started), w.relay("worker-2").reason) == (1, "has no sshd")
+        w.failures.clear()
+        await w.cluster.try_again(w.id("worker-2"))
+        await until(lambda: w.relay("worker-2").phase == "up")
+
+
+async def test_no_image_is_pulled_that_the_dialog_did_not_name():
+    async with world() as w:
+        id = w.id("worker-2")
+        told = RelayPlan(id, "pinned@sha256:0")
+
+        async def plan(ids, prefer):
+            return (replace(told, image="other:latest", may_pull=True),)
+
+        w.swarm_link._plan = plan
+        w.swarm_link.start([told])
+        await until(lambda: w.relay("worker-2") is None)
+        assert w.started == []
+        assert "worker-2" in w.prompts
