@@ -21,11 +21,10 @@ import zlib
 from collections.abc import AsyncGenerator, AsyncIterator, Callable
 from dataclasses import dataclass
 from importlib.resources import files
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal, Protocol, TypeVar
 
 import msgspec
 
-from backends.api import ExecSession
 from backends.errors import BackendError, BadResponse, Disconnected, TimedOut, Unreachable
 from backends.model.node_reports import Hello
 
@@ -36,7 +35,7 @@ _START_TIMEOUT = 12.0
 #: Command that the node's shell runs; everything else arrives on standard input.
 SHELL_LINE = 'read -r line; eval "$line"'
 #: Candidate interpreters; the last is our own, for the local machine.
-_PYTHONS = 'python3 /usr/bin/python3 /usr/libexec/platform-python "${DNET_TUI_PYTHON:-false}"'
+PYTHONS = 'python3 /usr/bin/python3 /usr/libexec/platform-python "${DNET_TUI_PYTHON:-false}"'
 #: Shell code that gives up unless the user is root or ``$sudo`` works.
 _REQUIRE_ROOT = (
     """[ "$(id -u)" = 0 ] || { [ "$sudo" ] && $sudo true 2>/dev/null; } || """
@@ -105,7 +104,7 @@ class Part:
         if self.root == "required":
             shell += _REQUIRE_ROOT
         shell += (
-            f'for python in {_PYTHONS}; do if "$python" -ISc "import {self.imports}" </dev/null 2>/dev/null; then '
+            f'for python in {PYTHONS}; do if "$python" -ISc "import {self.imports}" </dev/null 2>/dev/null; then '
             'exec $sudo "$python" -ISc "import sys; exec(sys.stdin.buffer.raw.readline())" "$0" $sudo; fi; done; '
         )
         return f"{shell}{_AWK if self.awk else _NO_INTERPRETER}\n".encode() + _packed(self)
@@ -137,8 +136,18 @@ def _packed(part: Part) -> bytes:
     return b'import binascii, zlib; exec(zlib.decompress(binascii.a2b_base64("%s")))\n%s' % (python, awk)
 
 
+class Channel(Protocol):
+    """The standard streams of the program, such as an ``ExecSession``."""
+
+    async def read(self) -> bytes: ...
+
+    async def write(self, data: bytes) -> None: ...
+
+    async def close(self) -> None: ...
+
+
 async def messages(
-    session: ExecSession, timeout: Callable[[], float | None] = lambda: None, max_line: float = math.inf
+    session: Channel, timeout: Callable[[], float | None] = lambda: None, max_line: float = math.inf
 ) -> AsyncIterator[bytes]:
     """Yields the program's messages as undecoded JSON. Other output, such as a login banner, is skipped.
 
@@ -189,8 +198,9 @@ class RequestFailed(BackendError):
 class NodeProgram:
     """Sends requests to a part of the program. ``session`` runs its command, and ``name`` is the node's name."""
 
-    def __init__(self, session: ExecSession, name: str, part: Part) -> None:
-        self._session, self._name, self._part = session, name, part
+    def __init__(self, session: Channel, name: str, part: Part, *, delay: float = 0.0) -> None:
+        """``delay`` is the number of seconds that ``session`` may add to each response."""
+        self._session, self._name, self._part, self._delay = session, name, part, delay
         self._waiting: dict[int, asyncio.Queue[tuple[_Envelope, bytes] | None]] = {}
         self._number = 0
         self._hello: asyncio.Future[Hello | None] = asyncio.get_running_loop().create_future()
@@ -223,18 +233,27 @@ class NodeProgram:
         return self._reader.done()
 
     async def request(
-        self, kind: type[_Response], do: str, *, started: asyncio.Event | None = None, **values: Any
+        self,
+        kind: type[_Response],
+        do: str,
+        *,
+        started: asyncio.Event | None = None,
+        until: Callable[[_Response], bool] | None = None,
+        **values: Any,
     ) -> _Response:
         """Has dnet-tui's script on the node run an operation, such as ``do="ping"``, and returns the response.
 
-        Sets ``started`` when the first part of the response arrives. ``values`` are passed to ``stream_request``.
+        Sets ``started`` when the first part of the response arrives. Returns early with a part for which ``until`` is
+        true. ``values`` are passed to ``stream_request``.
         """
-        async with contextlib.aclosing(self.stream_request(do, **values)) as parts:
-            async for line in parts:
-                last = line
-                if started is not None:
-                    started.set()
         try:
+            async with contextlib.aclosing(self.stream_request(do, **values)) as parts:
+                async for line in parts:
+                    last = line
+                    if started is not None:
+                        started.set()
+                    if until is not None and until(msgspec.json.decode(line, type=kind, strict=False)):
+                        break
             return msgspec.json.decode(last, type=kind, strict=False)
         except msgspec.DecodeError as error:
             raise BadResponse(f"{self._name} sent an invalid response: {error}.") from error
@@ -257,7 +276,7 @@ class NodeProgram:
             await self._session.write(msgspec.json.encode(request) + b"\n")
             while True:
                 try:
-                    async with asyncio.timeout(4 * limit + 6):
+                    async with asyncio.timeout(4 * limit + 6 + self._delay):
                         received = await lines.get()
                 except TimeoutError as error:
                     raise TimedOut(f"{self._name} did not respond while its networks were being inspected.") from error

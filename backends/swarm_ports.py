@@ -6,7 +6,9 @@ TCP is tested by connecting. UDP and ESP (IPsec) are tested by sending packets a
 from __future__ import annotations
 
 import asyncio
+import math
 import secrets
+import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, TypeVar
 
@@ -22,6 +24,8 @@ MANAGER_PORT, GOSSIP_PORT = 2377, 7946
 GOSSIP_TCP, GOSSIP_UDP, ESP = f"{GOSSIP_PORT} tcp", f"{GOSSIP_PORT} udp", "ESP"
 #: Seconds that a packet may take.
 PACKET_TIMEOUT = 1.2
+#: If requests are slow: the most seconds that a target waits for packets, and seconds between its reports.
+SLOW_LISTEN, _REPORT_INTERVAL = 45.0, 0.3
 #: Source node, target node and the name of a port.
 PortCheck = tuple[str, str, str]
 
@@ -93,13 +97,17 @@ async def run_checks(
     *,
     retry: bool,
     limit: float = PACKET_TIMEOUT,
+    slow: bool = False,
 ) -> tuple[dict[PortCheck, str], dict[PortCheck, str]]:
     """Runs ``checks`` concurrently. Returns the results, and the reason for each check that could not run.
 
     A result is ``ok``, ``lost``, ``filtered`` (the packet reached the target's interface but not its sockets),
     ``refused``, or a kernel error. With ``retry``, each packet is sent three times. Never raises ``BackendError``.
+
+    Set ``slow`` if a request may take seconds to arrive. A packet then counts as missing only if its target has
+    provably listened until after it was sent.
     """
-    marker, results, have_sent = f"dnet{secrets.token_hex(4)}", dict[PortCheck, str](), set[str]()
+    marker, results, sent_at = f"dnet{secrets.token_hex(4)}", dict[PortCheck, str](), dict[str, float]()
     unsent: dict[PortCheck, str] = {}
     skipped = {check: "its address is unknown" for check in checks if not addresses[check[1]]}
     connecting, sending, receiving = (dict[str, list[PortCheck]]() for _ in range(3))
@@ -125,16 +133,32 @@ async def run_checks(
 
     async def send(node: str, own: list[PortCheck]) -> None:
         await asyncio.gather(*(event.wait() for event in started.values()))
-        for attempt in range(3 if retry else 1):
+        packets, copies = [(*destination(check), text(check)) for check in own], 3 if retry else 1
+        for attempt, batch in enumerate([packets * copies] if slow else [packets] * copies):
             await asyncio.sleep(PACKET_TIMEOUT / 4 if attempt else 0)
-            problems = await testers[node].send([(*destination(check), text(check)) for check in own])
-            have_sent.add(node)
+            problems = await testers[node].send(batch)
+            sent_at[node] = time.monotonic()
         unsent.update((check, problem) for check, problem in zip(own, problems, strict=False) if problem)
 
     async def receive(node: str, own: list[PortCheck]) -> None:
         ports = sorted({destination(check)[1] for check in own})
         seconds = max(limit, PACKET_TIMEOUT * (2 if retry else 1))
-        values = {"port": 0, "ports": ports, "marker": marker, "marks": len(own), "limit": seconds}
+        values: dict[str, object] = {"port": 0, "ports": ports, "marker": marker, "marks": len(own), "limit": seconds}
+        asked = time.monotonic()
+
+        def is_decided(check: PortCheck, seen: responses.SniffResult) -> bool:
+            # The node began to listen after it was asked, and the packet left before its sender confirmed that.
+            return (
+                asked + seen.seconds > sent_at.get(check[0], math.inf) + _REPORT_INTERVAL
+                if slow
+                else check[0] in sent_at
+            )
+
+        def is_complete(seen: responses.SniffResult) -> bool:
+            return all(check in skipped or is_decided(check, seen) for check in own)
+
+        if slow:
+            values |= {"limit": SLOW_LISTEN, "interval": _REPORT_INTERVAL, "until": is_complete}
         try:
             seen = await testers[node].request(responses.SniffResult, "sniff", started=started[node], **values)
         finally:
@@ -145,7 +169,7 @@ async def run_checks(
                 results[check] = "ok"
             elif problem := seen.problems.get(destination(check)[1]):
                 skipped[check] = problem
-            elif check[0] in have_sent:
+            elif is_decided(check, seen):
                 results[check] = "filtered" if "arrived" in stages else "lost"
             else:
                 skipped.setdefault(check, "a node responded too slowly")

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from backends.cluster_api import Cluster
 from backends.doctor import connectivity, names
@@ -18,7 +18,9 @@ from backends.faults import rules
 from backends.faults.fault import FaultCause, NetworkFault
 from backends.faults.view import NetworkState, read
 from backends.model import NetworkCheckFault
-from backends.probe.probes import NodeAccess
+from backends.probe.one_shot import OneShotProbes
+from backends.probe.probes import NodeAccess, PrivilegeMethod
+from backends.state.wording import listing
 from backends.swarm_ports import ESP, PortCheck
 
 #: Causes that affect only some traffic.
@@ -60,7 +62,7 @@ _CHECKS: dict[str, tuple[str, *tuple[FaultCause, ...]]] = {
     "VXLAN between nodes": ("pings", FaultCause.VXLAN_BLOCKED),
     "MTU between nodes": ("pings", FaultCause.MTU),
     "encrypted networks": ("encrypted", FaultCause.ENCRYPTION),
-    "gossip peer lists": ("overlays", FaultCause.GOSSIP_BLOCKED),
+    "gossip peer lists": ("peers", FaultCause.GOSSIP_BLOCKED),
     "ARP and MAC tables": ("overlays", FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR),
     "kernel modules": ("nodes", FaultCause.KERNEL_MODULE),
     "IP forwarding": ("nodes", FaultCause.FORWARDING_OFF),
@@ -101,6 +103,17 @@ class DoctorReport:
     at: float = 0.0
     seconds: float = 0.0
 
+    @property
+    def one_shot_note(self) -> str:
+        """Says which nodes were examined by one-shot tasks; empty if none was."""
+        names = [name for name, one in self.nodes.items() if one.method is PrivilegeMethod.ONE_SHOT]
+        if not names:
+            return ""
+        return (
+            f"{listing(names, 4)} {'was' if len(names) == 1 else 'were'} examined by one-shot tasks, because the Swarm "
+            "link finds no route. Gossip peer lists there are unknown."
+        )
+
 
 def is_minor(fault: NetworkFault) -> bool:
     """Returns whether a network problem is a warning rather than an error."""
@@ -114,13 +127,14 @@ async def examine(cluster: Cluster) -> DoctorReport:
     tasks and networks. Never raises ``BackendError``.
     """
     started, at = time.monotonic(), time.time()
-    view, measured = await _collect(cluster, ())
+    probes = OneShotProbes(cluster.inside, cluster.snapshot.node_name)
+    view, measured = await _collect(cluster, probes, ())
     faults = _faults(view, measured)
     if any(fault.cause not in _PERSISTENT for fault in faults):
         # A starting or stopping task briefly looks like a fault.
         await asyncio.sleep(_RECHECK_DELAY)
         pairs = {frozenset(path[:2]) for path in measured.pings}
-        view, measured = await _collect(cluster, pairs)
+        view, measured = await _collect(cluster, probes, pairs)
         before = {fault.message for fault in faults}
         faults = [fault for fault in _faults(view, measured) if fault.message in before]
     order = list(FaultCause)
@@ -135,10 +149,11 @@ async def examine(cluster: Cluster) -> DoctorReport:
     )
     cluster.set_findings(tuple(findings))
     port_checks = {(view.name(a), view.name(b), port): result for (a, b, port), result in measured.port_checks.items()}
+    accesses = (_outcome(probes.outcome(one), measured) for one in view.access.values())
     return DoctorReport(
         tuple(faults),
         tuple(_passed_checks(view, measured, {fault.cause for fault in faults})),
-        {view.name(one.node_id): one for one in sorted(view.access.values(), key=lambda one: view.name(one.node_id))},
+        {view.name(one.node_id): one for one in sorted(accesses, key=lambda one: view.name(one.node_id))},
         port_checks,
         view.snapshot.manager_problem,
         at,
@@ -146,12 +161,20 @@ async def examine(cluster: Cluster) -> DoctorReport:
     )
 
 
+def _outcome(access: NodeAccess, measured: Measurements) -> NodeAccess:
+    """Returns ``access``, or a problem if one-shot tasks did not finish the node's port tests."""
+    if access.method is PrivilegeMethod.ONE_SHOT and any(access.node_id in check[:2] for check in measured.untested):
+        return replace(access, method=None, problem="one-shot tasks did not finish its port tests", hint="Try again.")
+    return access
+
+
 def _passed_checks(view: NetworkState, measured: Measurements, causes: set[FaultCause]) -> Iterator[str]:
     """Returns the names of the swarm network checks that ran and found no problem."""
     available = {
-        "ports": measured.port_checks,
-        "pings": measured.pings,
-        "encrypted": [check for check in measured.port_checks if check[2] == ESP],
+        "ports": not measured.untested and measured.port_checks,
+        "pings": not measured.untested and measured.pings,
+        "encrypted": not measured.untested and [check for check in measured.port_checks if check[2] == ESP],
+        "peers": not view.one_shot and view.overlays and view.snapshot.nodes,
         "overlays": view.overlays and view.snapshot.nodes,
         "nodes": view.nodes,
         "balancers": [one for one in view.balancers.values() if one.has_ipvs],
@@ -161,10 +184,14 @@ def _passed_checks(view: NetworkState, measured: Measurements, causes: set[Fault
     return (name for name, (needs, *bad) in _CHECKS.items() if available[needs] and causes.isdisjoint(bad))
 
 
-async def _collect(cluster: Cluster, pairs: Collection[frozenset[str]]) -> tuple[NetworkState, Measurements]:
+async def _collect(
+    cluster: Cluster, probes: OneShotProbes, pairs: Collection[frozenset[str]]
+) -> tuple[NetworkState, Measurements]:
     snapshot = cluster.snapshot
-    view = await read(cluster, tuple(snapshot.nodes) or (snapshot.node_id,), tuple(snapshot.networks.values()))
-    return view, await measure(cluster, view, pairs)
+    view = await read(
+        cluster, tuple(snapshot.nodes) or (snapshot.node_id,), tuple(snapshot.networks.values()), inside=probes
+    )
+    return view, await measure(probes, view, pairs)
 
 
 def _faults(view: NetworkState, measurements: Measurements) -> list[NetworkFault]:
@@ -181,6 +208,15 @@ def _faults(view: NetworkState, measurements: Measurements) -> list[NetworkFault
             and {fault.where.source, fault.where.target}.isdisjoint(nodes)
         )
     ]
+    if not _BREAKS_DISCOVERY.isdisjoint(one.cause for one in connectivity_faults):
+        # Missing entries are a symptom of lost gossip, but the peer lists that would show this are unknown.
+        unknown = set(map(view.name, view.one_shot))
+        stale = (FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR)
+        all_faults = [
+            one
+            for one in all_faults
+            if one.cause not in stale or unknown.isdisjoint((one.where.source, one.where.target))
+        ]
     all_faults += [*connectivity_faults, *names.missing_network_faults(view)]
     if _BREAKS_DISCOVERY.isdisjoint(one.cause for one in all_faults):
         reported = {(one.cause, one.where.target) for one in all_faults}

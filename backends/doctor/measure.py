@@ -12,12 +12,13 @@ from functools import partial
 from ipaddress import ip_interface, ip_network
 
 from backends.cluster_api import Cluster
-from backends.faults.view import NetworkState, balancer_of
+from backends.faults.view import NetworkState, Probes, balancer_of
 from backends.model import Network, Service
 from backends.probe import responses
 from backends.swarm_ports import (
     ESP,
     PACKET_TIMEOUT,
+    SLOW_LISTEN,
     PortCheck,
     PortTester,
     manager_port,
@@ -44,24 +45,38 @@ class Measurements:
     """Ping results through an overlay, keyed by the two node IDs and the network ID."""
     names: Mapping[tuple[str, str], tuple[responses.LookupResult, ...]] = field(default_factory=dict)
     """DNS answers from a task's resolver, by node ID and task ID."""
+    untested: frozenset[PortCheck] = frozenset()
+    """The port tests that one-shot tasks could not finish. There is no result at all for their two nodes."""
 
 
-async def measure(cluster: Cluster, view: NetworkState, pairs: Collection[frozenset[str]] = ()) -> Measurements:
+async def measure(inside: Probes, view: NetworkState, pairs: Collection[frozenset[str]] = ()) -> Measurements:
     """Tests Swarm's ports, overlay networks and DNS on the nodes. Never raises ``BackendError``.
 
     ``pairs`` lists the pairs of node IDs between which to measure the MTU too.
     """
-    port_checks, pings, names = await asyncio.gather(
-        ports_between(cluster, view, retry=bool(pairs)), _overlays(cluster, view, pairs), _names(cluster, view)
+    (port_checks, skipped), pings, names = await asyncio.gather(
+        _ports(inside, view, retry=bool(pairs)), _overlays(inside, view, pairs), _names(inside, view)
     )
-    return Measurements(port_checks, pings, names)
+    untested = frozenset(skipped.keys() - port_checks.keys() if view.one_shot else ())
+    # The other results for such a pair would be misread as "all ports are blocked" or "the ports are open".
+    unknown = {frozenset(check[:2]) for check in untested}
+    port_checks = {check: result for check, result in port_checks.items() if frozenset(check[:2]) not in unknown}
+    pings = {path: results for path, results in pings.items() if frozenset(path[:2]) not in unknown}
+    return Measurements(port_checks, pings, names, untested)
 
 
 async def ports_between(cluster: Cluster, view: NetworkState, *, retry: bool) -> dict[PortCheck, str]:
     """Tests whether the nodes can reach each other on the ports that Swarm needs. See ``run_checks``."""
+    return (await _ports(cluster.inside, view, retry=retry))[0]
+
+
+async def _ports(
+    inside: Probes, view: NetworkState, *, retry: bool
+) -> tuple[dict[PortCheck, str], dict[PortCheck, str]]:
+    slow = not view.one_shot.isdisjoint(view.nodes)
     nodes = {id: node for id, node in view.snapshot.nodes.items() if node.state == "ready"}
     addresses = {id: address for id in nodes if (address := view.address(id)) and ":" not in address}
-    request = partial(cluster.inside.request, timeout=_REQUEST_TIMEOUT)
+    request = partial(inside.request, timeout=_REQUEST_TIMEOUT + (SLOW_LISTEN if slow else 0))
     testers = {id: PortTester(partial(request, id)) for id in addresses if id in view.nodes}
     ports = udp_ports(view.data_port)
     if any(network.encrypted and network.driver == "overlay" for network in view.snapshot.networks.values()):
@@ -69,7 +84,7 @@ async def ports_between(cluster: Cluster, view: NetworkState, *, retry: bool) ->
     tcp = {id: tcp_ports(manager_port(node) if node.manager is not None else 0) for id, node in nodes.items()}
     checks = [(a, b, port) for a in testers for port in ports for b in testers if a != b]
     checks += [(a, b, port) for a in testers for b in addresses if a != b for port in tcp[b]]
-    return (await run_checks(checks, testers, addresses, retry=retry))[0]
+    return await run_checks(checks, testers, addresses, retry=retry, slow=slow)
 
 
 def balancer_address(view: NetworkState, node_id: str, network: Network) -> tuple[str, int]:
@@ -107,7 +122,7 @@ def _ping_targets(view: NetworkState) -> dict[tuple[str, str], dict[str, str]]:
 
 
 async def _overlays(
-    cluster: Cluster, view: NetworkState, pairs: Collection[frozenset[str]]
+    inside: Probes, view: NetworkState, pairs: Collection[frozenset[str]]
 ) -> dict[tuple[str, str, str], tuple[responses.PingResult, ...]]:
     """Pings between nodes over each overlay network. Returns results by (source node, target node, network).
 
@@ -118,7 +133,7 @@ async def _overlays(
         full = balancer_address(view, node, network)[1]
         smaller = [full - step for step in _STEPS] if any(frozenset((node, id)) in pairs for id in to.values()) else []
         values = {"at": balancer_of(network), "to": list(to), "sizes": [SMALL, full, *smaller], "limit": PACKET_TIMEOUT}
-        done = await cluster.inside.request(node, responses.PingResults, "ping", timeout=_REQUEST_TIMEOUT, **values)
+        done = await inside.request(node, responses.PingResults, "ping", timeout=_REQUEST_TIMEOUT, **values)
         return ((to[ping.host], ping) for ping in (done.pinged if done is not None else ()))
 
     work = {
@@ -140,7 +155,7 @@ def resolvable_services(view: NetworkState, network: Network) -> dict[str, Servi
     return {s.name: s for task, _ in view.settled_tasks(network) if (s := services.get(task.service_id)) is not None}
 
 
-async def _names(cluster: Cluster, view: NetworkState) -> dict[tuple[str, str], tuple[responses.LookupResult, ...]]:
+async def _names(inside: Probes, view: NetworkState) -> dict[tuple[str, str], tuple[responses.LookupResult, ...]]:
     """Looks up the service names of each overlay network in Docker's DNS.
 
     On each node, the lookups run inside one task that is attached to the network. Returns the results by (node ID, task
@@ -161,9 +176,7 @@ async def _names(cluster: Cluster, view: NetworkState) -> dict[tuple[str, str], 
     async def resolve_in(node: str, task_id: str) -> tuple[responses.LookupResult, ...]:
         names = sorted(queries[node, task_id])
         values = {"at": at[node, task_id], "names": names, "server": "127.0.0.11"}
-        done = await cluster.inside.request(
-            node, responses.LookupResults, "resolve", timeout=_REQUEST_TIMEOUT, **values
-        )
+        done = await inside.request(node, responses.LookupResults, "resolve", timeout=_REQUEST_TIMEOUT, **values)
         return done.named if done is not None else ()
 
     return dict(zip(queries, await asyncio.gather(*(resolve_in(*key) for key in queries)), strict=True))

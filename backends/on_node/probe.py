@@ -46,7 +46,11 @@ HANDLERS: "dict[str, Callable[[dict[str, Any]], dict[str, Any]]]" = {
     "capture": lambda request: capturing.capture(request, lambda part: write_part(request, **part)),
     "hold": lambda request: capturing.hold(request["name"], request["seconds"]),
     "sniff": lambda request: sniffing.sniff(
-        request["port"], request["limit"], lambda: write_part(request), request.get("marks", 0)
+        request["port"],
+        request["limit"],
+        lambda **part: write_part(request, **part),
+        request.get("marks", 0),
+        request.get("interval", 0),
     ),
     "mark": ports.mark,
 }

@@ -99,22 +99,35 @@ def connect_attempts(seconds: float) -> "dict[str, Any]":
     return {"dialled": [list(key) + counts for key, counts in attempts.items()]}
 
 
-def sniff(port: int, seconds: float, ready: "Callable[[], None]", marks: int = 0) -> "dict[str, Any]":
+def sniff(
+    port: int, seconds: float, report: "Callable[..., None]", marks: int = 0, interval: float = 0
+) -> "dict[str, Any]":
     """Counts overlay network packets before and after this node's firewall, to show whether it drops them.
 
     ``marks`` is the number of distinct test packets to wait for. With 0, ordinary traffic is counted instead.
+    ``report`` gets the result so far: at the start, and then every ``interval`` seconds unless that is 0.
     """
     packet_socket = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ALL))
     attach(packet_socket, _MARKED if marks else overlay_filter(port))
     raw_sockets = [socket.socket(socket.AF_INET, socket.SOCK_RAW, kind) for kind in (socket.IPPROTO_UDP, _ESP)]
     for sock in raw_sockets if marks else ():
         attach(sock, _MARKED)
-    end = time.monotonic() + seconds
+    start = time.monotonic()
+    end, due = start + seconds, start + (interval or float("inf"))
     counts = {}  # type: dict[tuple[str, ...], int]
-    ready()
+
+    def result() -> "dict[str, Any]":
+        return {"packets": [list(key) + [count] for key, count in counts.items()], "seconds": time.monotonic() - start}
+
+    report(**result())
     try:
         while time.monotonic() < end and not (marks and sum(key[0] == "passed" for key in counts) >= marks):
-            for sock in select.select([packet_socket] + raw_sockets, [], [], max(0.0, end - time.monotonic()))[0]:
+            wait = max(0.0, min(end, due) - time.monotonic())
+            readable = select.select([packet_socket] + raw_sockets, [], [], wait)[0]
+            if not readable and time.monotonic() >= due:  # a report must not miss a packet that is queued
+                report(**result())
+                due = time.monotonic() + interval
+            for sock in readable:
                 data, sender = sock.recvfrom(256)
                 stage = "passed"
                 if sock is packet_socket:
@@ -125,7 +138,7 @@ def sniff(port: int, seconds: float, ready: "Callable[[], None]", marks: int = 0
     finally:
         for sock in [packet_socket] + raw_sockets:
             sock.close()
-    return {"packets": [list(key) + [count] for key, count in counts.items()]}
+    return result()
 
 
 def _mark(data: bytes, stage: str) -> "tuple[str, ...]":

@@ -20,6 +20,7 @@ from backends.probe import helper, responses
 
 if TYPE_CHECKING:
     from backends.api import Engine, ExecSession
+    from backends.probe.one_shot import OneShotTasks
 
 _Response = TypeVar("_Response")
 #: Seconds that a running probe has to respond before its node counts as disconnected.
@@ -32,6 +33,8 @@ class PrivilegeMethod(StrEnum):
     ROOT = "root"
     SUDO = "sudo"
     HELPER = "helper"
+    ONE_SHOT = "one-shot"
+    """In helper containers that one-shot tasks of the Swarm link start. Only the doctor uses them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,8 +81,13 @@ class NodeProbePool:
     """
 
     def __init__(
-        self, cluster: Engines, start: Callable[[str, str], Awaitable[ExecSession]], sudo: Callable[[str], bool]
+        self,
+        cluster: Engines,
+        start: Callable[[str, str], Awaitable[ExecSession]],
+        sudo: Callable[[str], bool],
+        one_shots: OneShotTasks | None = None,
     ) -> None:
+        self.one_shots = one_shots
         self._cluster, self._start, self._sudo = cluster, start, sudo
         self.helpers: bool | None = None
         """Whether helper containers may be started; ``None`` until the user has been prompted."""

@@ -1,0 +1,102 @@
+"""Runs a helper container on a node that the Swarm link cannot reach, using only the swarm's control plane.
+
+The container's whole input is in the arguments of a task, and its output is in the task's log. Neither is secret.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import contextlib
+import json
+import zlib
+from collections.abc import AsyncGenerator
+from importlib.resources import files
+
+from backends.errors import BackendError, TimedOut, Unreachable, Unsupported
+from backends.model import Node
+from backends.model.relay import HELPER
+from backends.node_program import PYTHONS, SHELL_LINE
+from backends.probe import helper
+from backends.probe.one_shot import LIFETIME, START_TIMEOUT
+from backends.relay import leftovers, specs
+from backends.relay.run import Run, Service
+
+NO_PYTHON = 6
+#: $1 is the program, and the rest are its arguments.
+_SCRIPT = f"""\
+for python in {PYTHONS}; do "$python" -ISc 'import json, zlib' 2>/dev/null && exec "$python" -ISc "$@"; done
+exit {NO_PYTHON}
+"""
+#: Linux limits one argument to 128 KiB.
+_ARGUMENT_SIZE = 100_000
+_POLL_INTERVAL = 0.5
+
+
+def command(run: Run, input: bytes) -> tuple[str, ...]:
+    """Returns the command of a task whose helper container reads shell code, and then the rest, from ``input``."""
+    job = {
+        "socket": specs.SOCKET,
+        "seconds": LIFETIME,
+        "label": HELPER,
+        "name": run.new_name(),
+        "image": base64.b64encode(helper.image_archive()).decode(),
+        "spec": helper.container_spec(("sh", "-c", SHELL_LINE), helper.ON_HOST, labels=run.labels),
+        "input": input.decode(),
+    }
+    text = base64.b64encode(zlib.compress(json.dumps(job).encode())).decode()
+    program = files("backends.on_node").joinpath("one_shot.py").read_text(encoding="utf-8")
+    return specs.command(
+        _SCRIPT, program, *(text[at : at + _ARGUMENT_SIZE] for at in range(0, len(text), _ARGUMENT_SIZE))
+    )
+
+
+async def output(run: Run, node: Node, image: str, input: bytes) -> AsyncGenerator[bytes, None]:
+    """Starts a task, and yields its helper container's output. Raises ``BackendError`` once the task has ended.
+
+    Closing the generator removes the task.
+    """
+    # SIGKILL could leave an image behind, or a container that has not started yet.
+    async with run.service(node, image, command(run, input), stop_signal="SIGTERM") as service:
+        loop, lines = asyncio.get_running_loop(), asyncio.Queue[str]()
+        reader = asyncio.create_task(_follow(run, service, lines), name=f"log of {service.name}")
+        started, count, last_line = loop.time(), 0, ""
+        try:
+            while loop.time() < started + START_TIMEOUT + (LIFETIME if count else 0):
+                try:
+                    async with asyncio.timeout(_POLL_INTERVAL):
+                        line = await lines.get()
+                except TimeoutError:
+                    await _raise_if_over(run, service, last_line)
+                    continue
+                number, _, text = line.partition(" ")
+                if number == str(count):  # a log that is opened again repeats its lines
+                    try:
+                        data = base64.b64decode(text, validate=True)
+                    except ValueError:
+                        continue
+                    count += 1
+                    yield data
+                elif not number.isdigit():
+                    last_line = line[:200]
+        finally:
+            reader.cancel()
+    raise TimedOut("its one-shot task sent no response; check that docker service logs works for this node")
+
+
+async def _follow(run: Run, service: Service, lines: asyncio.Queue[str]) -> None:
+    while True:
+        with contextlib.suppress(BackendError):
+            async for line in run.output(service):
+                lines.put_nowait(line)
+        await asyncio.sleep(_POLL_INTERVAL)
+
+
+async def _raise_if_over(run: Run, service: Service, last_line: str) -> None:
+    if run.has_ended:
+        raise Unreachable("the Swarm link has ended")
+    for task in await leftovers.tasks_of(run.engine, [service.id]):
+        if task.exit_code == NO_PYTHON:
+            raise Unsupported("it has no Python 3, which the network probe needs")
+        if task.is_over or task.desired_state != "running":
+            raise Unreachable(f"its one-shot task ended: {last_line or task.error or task.message}")

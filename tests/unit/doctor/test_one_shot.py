@@ -1,0 +1,130 @@
+"""The doctor's one-shot tasks: when they start, what they share, and that a missing response is never a result."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+
+import pytest
+
+from backends.access.swarm_link import Route, ViaSwarm
+from backends.doctor.examine import examine
+from backends.errors import BackendError, Unsupported
+from backends.faults.fault import FaultCause
+from backends.probe import responses
+from backends.probe.one_shot import OneShotProbes
+from backends.probe.probes import NodeProbePool, PrivilegeMethod
+from backends.relay.planning import RelayFailed, RouteFailed
+from backends.swarm_ports import PortTester, run_checks
+from tests.unit.relay.test_consent import world
+
+
+class Tasks:
+    """Stands in for one-shot tasks. It responds to each request with ``respond(request)``."""
+
+    def __init__(self, respond=lambda request: {}, nodes=None):
+        self.respond, self.nodes, self.batches, self.running = respond, nodes, [], 0
+
+    def needs_one_shots(self, node_id):
+        return self.nodes is None or node_id in self.nodes
+
+    async def run_once(self, node_id, input):
+        requests = [json.loads(line) for line in input.splitlines() if line.startswith(b"{")]
+        self.batches.append([request["do"] for request in requests])
+        self.running += 1
+        try:
+            for request in requests:
+                yield json.dumps({"id": request["id"], **self.respond(request)}).encode() + b"\n"
+            await asyncio.Future()
+        finally:
+            self.running -= 1
+
+
+async def _probes(tasks):
+    probes = OneShotProbes(NodeProbePool(None, None, None, tasks), str)
+    (access,) = await probes.check_access(["n"])
+    assert access.method is PrivilegeMethod.ONE_SHOT
+    return probes, access
+
+
+async def test_concurrent_requests_share_a_task_that_ends_with_the_last_response():
+    tasks = Tasks(lambda request: {"problem": "not on that network"} if request["do"] == "overlay" else {"pid": 7})
+    probes, access = await _probes(tasks)
+    results = await asyncio.gather(
+        *(probes.request("n", responses.InitProcess, do) for do in ("process", "overlay", "container"))
+    )
+    assert [result and result.pid for result in results] == [7, None, None]
+    await probes.request("n", responses.InitProcess, "process")
+    await asyncio.sleep(0)
+    # THEN a container's environment was never requested
+    assert (tasks.batches, tasks.running) == ([["process", "overlay"], ["process"]], 0)
+    assert probes.outcome(access) == access
+
+
+async def test_after_a_failed_task_the_node_is_unknown_and_gets_no_other():
+    def respond(request):
+        raise Unsupported("it has no Python 3")
+
+    probes, access = await _probes(tasks := Tasks(respond))
+    for _ in range(2):
+        assert await probes.request("n", responses.NodeNetState, "node") is None
+    assert len(tasks.batches) == 1
+    assert probes.outcome(access).method is None
+    assert "no Python 3" in probes.outcome(access).problem
+
+
+@pytest.mark.parametrize(
+    ("listened", "stage", "result"),
+    [(0.0, "", None), (0.0, "arrived", None), (0.0, "passed", "ok"), (40.0, "", "lost"), (40.0, "arrived", "filtered")],
+)
+async def test_a_packet_is_missing_only_if_its_target_listened_long_enough(listened, stage, result):
+    sent, texts = asyncio.Event(), []
+
+    async def request(kind, do, started=None, **values):
+        if do == "mark":
+            texts.append(values["to"][0][2])
+            sent.set()
+            return kind(problems=("",))
+        started.set()
+        await sent.wait()  # the response arrives after the sender's in any case
+        return kind(packets=((stage, "", "", texts[0], 1),), seconds=listened)
+
+    check, testers = ("a", "b", "4789 udp"), dict.fromkeys("ab", PortTester(request))
+    results, skipped = await run_checks([check], testers, {"b": "192.0.2.1"}, retry=False, slow=True)
+    assert (results.get(check), check in skipped) == (result, result is None)
+
+
+@pytest.mark.parametrize(("failure", "needed"), [(RouteFailed(), True), (RelayFailed("lacks the image"), False)])
+async def test_only_a_link_without_a_route_gets_tasks_and_only_while_the_consent_lasts(failure, needed):
+    async with world() as w:
+        w.failures = dict.fromkeys(Route, failure)
+        await w.agree("worker-2")
+        with pytest.raises(BackendError):
+            await w.cluster.engine_at(w.id("worker-2"))
+        assert [w.swarm_link.needs_one_shots(w.id(name)) for name in ("worker-2", "worker-3")] == [needed, False]
+        await w.swarm_link.end()
+        assert not w.swarm_link.needs_one_shots(w.id("worker-2"))
+
+
+@pytest.mark.parametrize("mode", [ViaSwarm.ASK, ViaSwarm.NEVER])
+async def test_no_task_starts_without_consent(mode):
+    async with world(mode) as w:
+        assert not w.swarm_link.needs_one_shots(w.id("worker-2"))
+        with pytest.raises(BackendError, match="has ended"):
+            await anext(w.swarm_link.run_once(w.id("worker-2"), b""))
+
+
+async def test_unfinished_port_tests_are_neither_passed_nor_failed():
+    def respond(request):
+        if request["do"] == "connect":
+            return {"connected": [{"host": host, "port": port, "result": "open"} for host, port in request["to"]]}
+        return {"forwards": True}  # a listener that ends at once
+
+    async with world() as w:
+        w.cluster.inside.one_shots = Tasks(respond)
+        report = await examine(w.cluster)
+    assert not report.port_checks
+    assert "gossip and manager ports" not in report.passed
+    assert "gossip peer lists" not in report.passed
+    assert {FaultCause.VXLAN_BLOCKED, FaultCause.ENGINE_HUNG}.isdisjoint(fault.cause for fault in report.faults)
+    assert report.nodes["worker-2"].problem == "one-shot tasks did not finish its port tests"

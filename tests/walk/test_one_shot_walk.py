@@ -1,0 +1,56 @@
+"""The doctor on a real swarm without SSH, whose firewalls leave the Swarm link no route."""
+
+from __future__ import annotations
+
+import contextlib
+import subprocess
+
+import pytest
+
+from tests.lab.engine_api import wait_for
+from tests.lab.lab import Lab
+from tests.walk.test_headless_walk import objects, run
+
+pytestmark = pytest.mark.lab
+_VXLAN = "-p udp -m udp --dport 4789 -j DROP"
+
+
+def _inventory(lab: Lab) -> list[str]:
+    """Returns everything that carries one of dnet-tui's labels."""
+    found = [lab.manager.docker(kind, "ls", "-qf", "label=dnet-tui.relay") for kind in ("service", "config", "network")]
+    for node in lab.engines:
+        found += [node.docker(kind, "ls", "-aqf", "label=dnet-tui.helper") for kind in ("container", "image")]
+    return "".join(found).split()
+
+
+def test_doctor_names_the_firewalls_by_one_shot_tasks(lab: Lab) -> None:
+    def in_front(*argv: str) -> None:
+        subprocess.run(["nsenter", "-t", str(lab.manager.wire), "-n", *argv], check=True)
+
+    # GIVEN that only the swarm's ports are open, and 4789 is dropped on worker1 and in front of worker2
+    strict = "INPUT -i eth0 -p tcp --syn -m multiport ! --dports 2377,7946 -j REJECT"
+    rules = [(node.run, strict) for node in lab.engines]
+    rules += [
+        (lab.nodes["worker1"].run, f"INPUT {_VXLAN}"),
+        (in_front, f"FORWARD -d {lab.nodes['worker2'].address} {_VXLAN}"),
+    ]
+    with contextlib.ExitStack() as stack:
+        for execute, rule in rules:
+            execute("iptables", "-I", *rule.split())
+            stack.callback(execute, "iptables", "-D", *rule.split())
+        result = run(lab, "doctor", "--json", "--via-swarm")
+
+    # THEN each worker is named with its cause; the lab's kernel lacks ip_vs
+    findings = [one for one in objects(result) if one["cause"] != "kernel-module"]
+    assert [(one["cause"], one["fix_on"]) for one in sorted(findings, key=lambda one: one["fix_on"])] == [
+        ("vxlan-blocked", "worker1"),
+        ("vxlan-blocked", "worker2"),
+    ], result.stderr
+    assert {one["fix_on"]: (one["evidence"], one["fix"]) for one in findings} == {
+        "worker1": (["4789 udp: arrived, but dropped by the target's firewall"], f"iptables -D INPUT {_VXLAN}"),
+        "worker2": (["4789 udp: sent, but did not arrive"], ""),
+    }
+    assert result.returncode == 1
+    assert b"worker1 and worker2 were examined by one-shot tasks" in result.stderr
+    assert b"could not be queried" not in result.stderr
+    wait_for(lambda: not _inventory(lab), "the removal of everything that dnet-tui created", 30)
