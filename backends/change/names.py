@@ -13,6 +13,7 @@ from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.cli.image_reference import with_tag
 from backends.change.diagnostic import Diagnostic, error
 from backends.model import Config, Container, Image, Kind, Network, Node, Secret, Service, Snapshot, Volume
+from backends.model.relay import NAME_PREFIX
 from backends.state.wording import listing
 
 #: Minimum length of an ID prefix.
@@ -140,11 +141,24 @@ def not_found(snapshot: Snapshot, kind: Kind, text: str, flag: str) -> Diagnosti
         message = f"{len(several)} {kind}s are named {text}" if named else f"{len(several)} IDs start with {text}"
         ids = " or ".join(f"{item.id[:12]} ({_distinguishing_detail(item, snapshot)})" for item in several[:4])
         return error(f"{message}.", flag, f"use the ID: {ids}")
+    if _belongs_to_link(snapshot, kind, text):
+        hint = "end the link in the dnet-tui that started it, or use the docker CLI"
+        return error(f"{kind} {text} belongs to a Swarm link, and is removed when the link ends.", flag, hint)
     objects: Sequence[Findable] = tuple(getattr(snapshot, f"{kind}s").values())
     if kind is Kind.CONTAINER:
         own = (item.name for item in objects if getattr(item, "node_id", "") in ("", snapshot.node_id))
         return error(f"No such container: {text}", flag, did_you_mean(text, own))
     return error(f"{kind} {text} not found", flag, did_you_mean(text, (item.name for item in objects)))
+
+
+def _belongs_to_link(snapshot: Snapshot, kind: Kind, text: str) -> bool:
+    """Returns whether ``text`` names one of the objects of a Swarm link, which lists leave out."""
+    relays = snapshot.relays.values()
+    if kind is Kind.SERVICE:
+        return any(text == one.name or (len(text) >= MIN_ID_PREFIX and one.id.startswith(text)) for one in relays)
+    if kind is Kind.NETWORK:
+        return bool(_named(snapshot.relay_networks.values(), text))
+    return kind in (Kind.CONFIG, Kind.CONTAINER) and any(text.startswith(NAME_PREFIX + one.run) for one in relays)
 
 
 def unknown(names: Iterable[str], snapshot: Snapshot, kind: Kind) -> Iterator[Diagnostic]:

@@ -26,6 +26,8 @@ class RelayService(Value, frozen=True, kw_only=True):
     """ID of the node that it serves."""
     hub_node_id: str = ""
     user: str = ""
+    image: str = ""
+    """The image that its task borrows."""
     created: float | None = None
 
 

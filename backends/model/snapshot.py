@@ -113,6 +113,8 @@ class Snapshot:
     """The services of all Swarm links, by ID. They are not in ``services``, and their tasks are not in ``tasks``."""
     relay_networks: Mapping[str, Network] = field(default_factory=_empty)
     """The overlays of all Swarm links, by ID. They are not in ``networks``."""
+    relay_ids: frozenset[str] = frozenset()
+    """IDs of the links' containers and images that events have named. Some later events have only the ID."""
     load: Mapping[str, NodeLoad] = field(default_factory=_empty)
     """Latest metrics of nodes and their containers, by node ID."""
     killed: Mapping[str, float] = field(default_factory=_empty)

@@ -11,7 +11,7 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from backends.model import Container, Event, EventSource
+from backends.model import Container, Event, EventSource, Node, RelayService
 from backends.state.wording import exit_text, image_change, short_image
 
 
@@ -157,6 +157,19 @@ def _service(event: Event, lookup: ContainerLookup) -> _Description:
             level, text = _ROLLOUTS.get(new, ("chg", new.replace("_", " ")))
             parts.append(text)
     return level, ", ".join(parts)
+
+
+def relay_text(event: Event, relays: Mapping[str, RelayService], nodes: Mapping[str, Node]) -> str:
+    """Describes the creation or removal of a Swarm link's service; empty for other actions.
+
+    The event has only the service's name, so the node and the user are named only if ``relays`` has the service.
+    """
+    relay = relays.get(event.id)
+    node = nodes.get(relay.node_id) if relay is not None else None
+    link = f"Swarm link to {node.name}" if node is not None else "Swarm link"
+    by = f" by {relay.user}" if relay is not None and relay.user else ""
+    ended = f"{link} ended (started{by})" if by else f"{link} ended"
+    return {"create": f"{link} started{by}", "remove": ended}.get(event.action, "")
 
 
 def _node(event: Event, lookup: ContainerLookup) -> _Description:

@@ -6,6 +6,7 @@ import base64
 
 from backends.api import Json
 from backends.model import Config, Image, Secret, Volume
+from backends.model.relay import HELPER
 from backends.wire import rfc3339
 from backends.wire.common import NameOnly, Version
 from backends.wire.lenient import ListDecoder, ObjectDecoder, StrList, StrMap, Wire
@@ -84,8 +85,9 @@ def images(data: bytes, node_id: str) -> list[Image]:
     """Decodes the images of one node (``GET /images/json?all=true``); raises ``BadResponse`` if malformed.
 
     Intermediate images, which ``docker images`` hides, appear only in the ``ancestors`` of other images.
+    The empty images of helper containers are left out, like the containers that use them.
     """
-    listed = [i for i in _IMAGES.decode(data) if i.Id]
+    listed = [i for i in _IMAGES.decode(data) if i.Id and not _is_helper(i)]
     parents = {i.Id: i.ParentId for i in listed}
     with_children = set(parents.values())
     decoded = (
@@ -103,6 +105,10 @@ def images(data: bytes, node_id: str) -> list[Image]:
         for i in listed
     )
     return [image for image in decoded if image.tags or image.digests or image.image_id not in with_children]
+
+
+def _is_helper(image: _ImageWire) -> bool:
+    return HELPER in (image.Labels or ()) and all(t.startswith(("dnet-tui/", "<none>")) for t in image.RepoTags or ())
 
 
 def _ancestors(image_id: str, parents: dict[str, str]) -> tuple[str, ...]:

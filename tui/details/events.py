@@ -6,6 +6,8 @@ from itertools import islice
 
 from backends.api import EventLog
 from backends.model import Event, EventSource, Key, Kind, Snapshot
+from backends.model.relay import NAME_PREFIX
+from backends.state.describe import relay_text
 from tui.render import RenderContext
 from tui.text.ago import clock, duration
 from tui.text.clean import clean
@@ -36,15 +38,21 @@ _KINDS = {kind.value: kind for kind in Kind if kind not in (Kind.STACK, Kind.PRO
 def event_key(event: Event) -> Key | None:
     """Returns the key of the Docker object that an event is about.
 
-    Returns ``None`` for unsupported object types, and for entries that only mark a gap or reconnect in the event
-    stream.
+    Returns ``None`` for unsupported object types, for the service of a Swarm link, which no list has, and for entries
+    that only mark a gap or reconnect in the event stream.
     """
     kind = _KINDS.get(event.type)
     if kind is None or not event.id or event.source in (EventSource.GAP, EventSource.STREAM):
         return None
+    if _is_of_link(event):
+        return None
     if kind in (Kind.VOLUME, Kind.IMAGE):
         return Key(kind, f"{event.node_id}/{event.id}")
     return Key(kind, event.id)
+
+
+def _is_of_link(event: Event) -> bool:
+    return event.type == "service" and event.name.startswith(NAME_PREFIX)
 
 
 def event_object(event: Event) -> str:
@@ -57,6 +65,13 @@ def event_object(event: Event) -> str:
     if task and name.endswith(f".{task}"):
         return name[: -len(task)] + task[:4]
     return name
+
+
+def event_text(event: Event, snapshot: Snapshot) -> str:
+    """Returns an event's message. The node and user of a new Swarm link are known only after its event."""
+    if event.action == "create" and _is_of_link(event):
+        return "" if event.id in snapshot.services else relay_text(event, snapshot.relays, snapshot.nodes)
+    return event.text
 
 
 def event_action(event: Event) -> Line:
@@ -129,7 +144,7 @@ def event_line(event: Event, ctx: RenderContext, width: int) -> Line:
         ("".join([f"{fit(text, size)}  " for text, size in origin if size]), "muted"),
         (f"{fit(event_object(event), name, truncate='m')}  ", ""),
         *fit(event_action(event), action),
-        (f"  {clean(event.text)}", ""),
+        (f"  {clean(event_text(event, ctx.snapshot))}", ""),
     )
     return cut_line(row, width)
 

@@ -11,7 +11,7 @@ from backends.cluster_api import Cluster
 from backends.model import Event, Kind, Snapshot
 from backends.state.feed.listening import HISTORY
 from backends.state.wording import duration
-from tui.details.events import event_object
+from tui.details.events import event_object, event_text
 from tui.headless import arguments, plain
 from tui.headless.arguments import Arguments
 from tui.headless.lists import filter_of, record_of
@@ -50,10 +50,10 @@ class Printer:
             if self._json:
                 plain.record(record)
             else:
-                self._line(event, str(record["time"] or "-"), str(record["node"] or "-"))
+                self._line(event, str(record["time"] or "-"), str(record["node"] or "-"), event_text(event, snapshot))
         plain.flush()
 
-    def _line(self, event: Event, at: str, node: str) -> None:
+    def _line(self, event: Event, at: str, node: str, text: str) -> None:
         name = event_object(event) or "-"
         code = event.attributes.get("exitCode", "")
         parts = (
@@ -62,7 +62,7 @@ class Printer:
             (fit(event.type or event.source.value, 9), "muted"),
             (fit(name, max(24, len(name))), ""),
             (event.action or event.source.value, event.severity),
-            (event.text or (f"exit {code}" if code else ""), ""),
+            (text or (f"exit {code}" if code else ""), ""),
         )
         row = line(*[span for number, part in enumerate(parts) for span in ((("  " if number else ""), ""), part)])
         plain.line(row, self._style)

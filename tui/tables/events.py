@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Unpack
 
 from backends.api import EventLog, Json
-from backends.model import Changes, Event, EventSource, Key, Kind, Snapshot, Value
+from backends.model import Changes, Event, EventSource, Key, Kind, RelayService, Snapshot, Value
 from backends.quoting import command_line
-from tui.details.events import event_action, event_key, event_node, event_object, format_clock_skew
+from tui.details.events import event_action, event_key, event_node, event_object, event_text, format_clock_skew
 from tui.details.sheet import Sheet, one_row, pairs
 from tui.locations import Location
 from tui.render import Detail, RenderContext
@@ -65,16 +65,17 @@ class _EventRows:
         self._log = log
         self._seen = 0
         self._batch: dict[int, Event] = {}
+        self._relays: Mapping[str, RelayService] = {}
 
     def all(self, snapshot: Snapshot, location: Location) -> Iterable[EventRow]:
         events = self._log.tail(LIMIT)
-        self._seen = self._log.total
+        self._seen, self._relays = self._log.total, snapshot.relays
         first = self._seen - len(events)
         rows = (EventRow(number=first + i, event=event) for i, event in enumerate(events))
         return [row for row in rows if _in_scope(row.event, location)]
 
     def affected(self, snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
-        if any(key.kind is Kind.NODE for key in changes.keys):
+        if snapshot.relays != self._relays or any(key.kind is Kind.NODE for key in changes.keys):
             return None
         total, seen = self._log.total, self._seen
         if total == seen:
@@ -104,13 +105,13 @@ class _EventRows:
         sheet.fact(event.type or "object", event.name or event.id)
         sheet.fact("id", event.id if event.id != event.name else "")
         sheet.fact("source", _SOURCES[event.source])
-        sheet.quote("Message", event.text, "err" if event.severity == "err" else "")
+        sheet.quote("Message", event_text(event, ctx.snapshot), "err" if event.severity == "err" else "")
         self._related_events(sheet, row)
         attributes = {key: value for key, value in event.attributes.items() if value}
         sheet.section("Attributes", *pairs(attributes), hang=2)
         command = command_line("docker events --since", round(event.time - 5), "--until", round(event.time + 5))
         compact = (
-            one_row("action", event_action(event), f"   {event.text}", cells=cells),
+            one_row("action", event_action(event), f"   {event_text(event, ctx.snapshot)}", cells=cells),
             one_row("object", f"{event.type} {event.name or event.id}", cells=cells),
             one_row("node", event_node(event, ctx.snapshot), cells=cells),
             one_row("source", _SOURCES[event.source], cells=cells),
@@ -203,7 +204,7 @@ def _action(row: EventRow, ctx: RenderContext) -> Line:
 
 def _what(row: EventRow, ctx: RenderContext) -> Line:
     if not row.is_mark:
-        return line(row.event.text)
+        return line(event_text(row.event, ctx.snapshot))
     return line((row.event.text, "warn"), (f" {sym('gap') * 12}", "warn"))
 
 
@@ -223,7 +224,7 @@ def _record(row: EventRow, ctx: RenderContext) -> Record:
         "id": event.id,
         "name": event.name,
         "severity": event.severity,
-        "text": event.text,
+        "text": event_text(event, snapshot),
         "attributes": dict[str, Json](event.attributes),
     }
 
@@ -265,8 +266,8 @@ def events_table(log: EventLog) -> TableSpec[EventRow]:
             "id": lambda r, ctx: r.event.id,
         },
         haystack=lambda r, ctx: (
-            f"{r.event.type}\n{r.event.name}\n{r.event.action}\n{r.event.text}\n{event_node(r.event, ctx.snapshot)}\n"
-            f"{r.event.id[:12]}"
+            f"{r.event.type}\n{r.event.name}\n{r.event.action}\n{event_text(r.event, ctx.snapshot)}\n"
+            f"{event_node(r.event, ctx.snapshot)}\n{r.event.id[:12]}"
         ),
         fault=lambda r, ctx: r.event.severity in ("err", "warn") or r.is_mark,
         record=_record,

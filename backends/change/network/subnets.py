@@ -62,7 +62,7 @@ def read_address(text: str) -> IPv4Address | IPv6Address | None:
 def used_subnets(snapshot: Snapshot, routes: Iterable[SubnetRoute] = ()) -> tuple[UsedSubnet, ...]:
     """Returns the subnets known to be in use, by the networks in ``snapshot`` or by the host ``routes``."""
     used: list[UsedSubnet] = []
-    for network in snapshot.networks.values():
+    for network in (*snapshot.networks.values(), *snapshot.relay_networks.values()):
         if network.config_only:
             continue
         for text in network.subnets:

@@ -94,6 +94,8 @@ class Drain:
     """Bytes of unreserved memory on the nodes that could run some of the moving tasks."""
     full_networks: tuple[str, ...] = ()
     """Networks without enough free addresses for the tasks that move."""
+    linked: tuple[str, ...] = ()
+    """Names of the nodes that a Swarm link serves; the drain stops its task."""
 
     @property
     def message(self) -> str:
@@ -157,6 +159,8 @@ class Drain:
                 yield "addresses", "enough free on every network"
         if self.standalone:
             yield "stays", f"{listing(self.standalone)}: standalone, keeps running"
+        if self.linked:
+            yield "link", f"the Swarm link to {listing(self.linked)} ends"
 
     @property
     def leaves_data(self) -> bool:
@@ -188,9 +192,9 @@ def drain(nodes: Sequence[Node], snapshot: Snapshot) -> Drain:
     destinations = {name for m in moving for name in m.destinations}
     free = sum(_free(node, without) for node in without.nodes.values() if node.name in destinations)
     tasks_listed = Kind.TASK in snapshot.listed
-    return Drain(
-        tuple(nodes), tuple(moved), tuple(sorted(standalone)), tasks_listed, memory, free, _full_networks(moving, index)
-    )
+    served = {relay.node_id for relay in snapshot.relays.values()}
+    linked, full = tuple(node.name for node in nodes if node.id in served), _full_networks(moving, index)
+    return Drain(tuple(nodes), tuple(moved), tuple(sorted(standalone)), tasks_listed, memory, free, full, linked)
 
 
 def _full_networks(moving: Sequence[DisplacedTasks], index: Relations) -> tuple[str, ...]:

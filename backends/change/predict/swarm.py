@@ -12,6 +12,7 @@ from backends.change.predict import tasks
 from backends.change.predict.quorum import QuorumChange, is_manager, promoting
 from backends.change.spec import Spec, as_object
 from backends.model import Node, Snapshot
+from backends.model.relay import RUN_LABEL
 
 _ROTATED = {
     "rotateWorkerToken": "worker join token",
@@ -72,6 +73,8 @@ def left(task_containers: list[Spec], snapshot: Snapshot) -> Iterator[PredictedE
     if node is not None and sum(map(is_manager, snapshot.nodes.values())) > snapshot.is_manager:
         yield from (replace(effect, container="") for effect in _vacated(node, snapshot))
     for container in task_containers:
+        if RUN_LABEL in as_object(container.get("Labels")):
+            continue
         id, names = str(container.get("Id")), container.get("Names") or [""]
         removal = PredictedEffect(Action.REMOVE, "container", str(names[0]).removeprefix("/"), id, name)
         # The agent removes it with its volumes, or the engine without them, whichever comes first.

@@ -50,6 +50,7 @@ from backends.change.verbs import verb_of
 from backends.cluster_api import Cluster
 from backends.errors import BackendError, NotFound, NotManager, ReadOnly
 from backends.model import Key, Kind, LinkState, Node, Service, Snapshot, Task, Value
+from backends.model.relay import is_relay
 from backends.network_survey import survey
 from backends.redaction import redacted_text
 from backends.state.feed.clock import Clock, SystemClock
@@ -218,7 +219,7 @@ class Changer:
             snapshot = replace(
                 snapshot,
                 nodes={node.id: node for node in nodes if isinstance(node, Node)},
-                services={service.id: service for service in services if isinstance(service, Service)},
+                services={s.id: s for s in services if isinstance(s, Service) and not is_relay(s.name, s.labels)},
             )
         ids = affected_services(snapshot)
         return await _with_history_limit(await _with_tasks_of(ids, snapshot, manager), manager) if ids else snapshot

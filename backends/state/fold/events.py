@@ -7,11 +7,12 @@ from collections.abc import Callable, Sequence
 from msgspec.structs import replace
 
 from backends.model import Attachment, Container, Event, EventSource, Key, Kind
+from backends.model.relay import HELPER
 from backends.state.describe import base_action, describe, exit_code
 from backends.state.event_times import leader_of, stamped_by
 from backends.state.fold.draft import TOMBSTONE_TTL, SnapshotDraft
 from backends.state.fold.inputs import Dirty
-from backends.state.fold.relays import put_relay
+from backends.state.fold.relays import as_logged, is_relay_noise, put_relay
 
 
 def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool = False) -> None:
@@ -29,8 +30,14 @@ def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool =
         if event.source is not engine:
             add(event)
             continue
+        # Checked here first, because a flood consists of the events of ordinary containers.
+        ordinary = event.type == "container" and HELPER not in event.attributes
+        if not ordinary and is_relay_noise(draft, event):
+            continue
         ahead = draft.ahead(stamped_by(event, leader)) if common_offset is None else common_offset
-        add(describe(event, draft, ahead))
+        described = describe(event, draft, ahead)
+        if (entry := described if ordinary else as_logged(draft, described)) is not None:
+            add(entry)
         # Most events are those of health checks, which change nothing.
         if not event.action.startswith("exec_") and (fold := _FOLD.get(event.type)) is not None:
             fold(draft, event)

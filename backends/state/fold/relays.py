@@ -7,11 +7,13 @@ from typing import cast
 
 from msgspec.structs import replace
 
-from backends.model import Config, Key, Kind, Network, RelayService, Service
-from backends.model.relay import HUB_LABEL, NODE_LABEL, RUN_LABEL, USER_LABEL, is_relay
+from backends.model import Config, Event, Key, Kind, Network, RelayService, Service
+from backends.model.relay import HELPER, HUB_LABEL, NAME_PREFIX, NODE_LABEL, RUN_LABEL, USER_LABEL, is_relay
+from backends.state.describe import relay_text
 from backends.state.fold.draft import SnapshotDraft
 from backends.state.fold.inputs import Listing
 
+_KINDS = (Kind.SERVICE, Kind.NETWORK, Kind.CONFIG)
 #: Field of a snapshot that holds the links' objects of each kind. Their configs are not kept.
 _FIELDS = {Kind.SERVICE: "relays", Kind.NETWORK: "relay_networks"}
 
@@ -19,7 +21,7 @@ _FIELDS = {Kind.SERVICE: "relays", Kind.NETWORK: "relay_networks"}
 def set_relays_aside(draft: SnapshotDraft, listing: Listing) -> Listing:
     """Stores the objects of Swarm links that ``listing`` has, and returns the listing without them."""
     kind = listing.kind
-    if kind not in (Kind.SERVICE, Kind.NETWORK, Kind.CONFIG):
+    if kind not in _KINDS:
         return listing
     items = cast(Sequence[Service | Network | Config], listing.items)
     found = {item.id: item for item in items if is_relay(item.name, item.labels)}
@@ -50,6 +52,7 @@ def _relay(service: Service) -> RelayService:
         node_id=labels.get(NODE_LABEL, ""),
         hub_node_id=labels.get(HUB_LABEL, ""),
         user=labels.get(USER_LABEL, ""),
+        image=service.image,
         created=service.created,
     )
 
@@ -71,3 +74,36 @@ def forget_relays(draft: SnapshotDraft) -> None:
     for kind, field in _FIELDS.items():
         for id in list(draft.field(field)):
             put_relay(draft, Key(kind, id), None)
+
+
+def is_relay_noise(draft: SnapshotDraft, event: Event) -> bool:
+    """Returns whether ``event`` is about a link's container or image, or a node's part of its overlay.
+
+    Such events are neither logged nor applied. Remembers the IDs by which later ones are recognized.
+    """
+    attributes, ids = event.attributes, draft.field("relay_ids")
+    if event.type == "container":
+        ours = HELPER in attributes and (RUN_LABEL in attributes or event.name.startswith(NAME_PREFIX))
+    elif event.type == "image":
+        ours = HELPER in attributes or event.id in ids
+    else:
+        overlay = event.scope == "local" and attributes.get("type") == "overlay"
+        return attributes.get("container") in ids or (overlay and _has_relay_name(draft, event))
+    if ours and (event.id in ids) == (event.action in ("destroy", "delete")):
+        draft.set("relay_ids", ids ^ {event.id})
+    return ours
+
+
+def as_logged(draft: SnapshotDraft, event: Event) -> Event | None:
+    """Returns the entry of the event log for a described event; ``None`` if it is a detail of a Swarm link."""
+    if not _has_relay_name(draft, event):
+        return event
+    if event.type != "service":
+        return None
+    text = relay_text(event, draft.field("relays"), draft.nodes) or event.text
+    return replace(event, text=text) if text else None
+
+
+def _has_relay_name(draft: SnapshotDraft, event: Event) -> bool:
+    """Judges by the name, since these events have no labels. An object that is listed as the user's is not a link's."""
+    return event.name.startswith(NAME_PREFIX) and event.type in _KINDS and draft.get(Kind(event.type), event.id) is None
