@@ -105,5 +105,5 @@ def as_logged(draft: SnapshotDraft, event: Event) -> Event | None:
 
 
 def _has_relay_name(draft: SnapshotDraft, event: Event) -> bool:
-    """Judges by the name, since these events have no labels. An object that is listed as the user's is not a link's."""
+    """Checks the name, since these events have no labels. An object that is listed as the user's is not a link's."""
     return event.name.startswith(NAME_PREFIX) and event.type in _KINDS and draft.get(Kind(event.type), event.id) is None
