@@ -83,6 +83,8 @@ def is_relay_noise(draft: SnapshotDraft, event: Event) -> bool:
     """
     attributes, ids = event.attributes, draft.field("relay_ids")
     if event.type == "container":
+        if HELPER in attributes and event.action.startswith("exec_"):
+            return True  # each command over a link is an exec in an ordinary helper container
         ours = HELPER in attributes and (RUN_LABEL in attributes or event.name.startswith(NAME_PREFIX))
     elif event.type == "image":
         ours = HELPER in attributes or event.id in ids

@@ -117,9 +117,10 @@ def test_details_of_the_link_are_neither_logged_nor_fetched() -> None:
     assert not folded.snapshot.relay_networks
 
 
-def test_other_helper_containers_stay_in_the_event_log() -> None:
+def test_other_helper_containers_stay_in_the_event_log_without_their_execs() -> None:
     start = event("container", "start", "c1", "dnet-tui-helper-0a", more={HELPER: "1"})
-    assert len(fold(world(), [EngineEvents([start])]).events) == 1
+    command = event("container", "exec_start: sh", "c1", start.name, more={HELPER: "1"})
+    assert [one.action for one in fold(world(), [EngineEvents([start, command])]).events] == ["start"]
 
 
 def test_decoders_skip_the_links_tasks_and_images() -> None:
