@@ -17,7 +17,7 @@ from collections.abc import AsyncIterator, Mapping
 from typing import TYPE_CHECKING, cast
 
 from backends.errors import BackendError, BadResponse
-from backends.model.relay import HELPER
+from backends.model.relay import HELPER, NAME_PREFIX
 from backends.quoting import command_line
 
 if TYPE_CHECKING:
@@ -97,7 +97,8 @@ async def hold_host(engine: Engine) -> str:
     It exits when the connection to ``engine`` ends. Raises ``BackendError``.
     """
     host: dict[str, Json] = {**_ON_HOST, "CapAdd": [*CAPABILITIES, "SYSLOG"]}  # for dmesg
-    return (await run(engine, ("cat",), host, kill=False))[0]
+    name = f"{NAME_PREFIX}helper-{secrets.token_hex(3)}"  # which keeps it out of the event log
+    return (await run(engine, ("cat",), host, name=name, kill=False))[0]
 
 
 async def run_in_network(engine: Engine, image: str, network: str, request: ExecRequest) -> ExecSession:
