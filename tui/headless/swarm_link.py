@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import functools
 from collections.abc import Callable
@@ -22,6 +23,8 @@ from tui.options import StartOptions, UsageError
 from tui.start.swarm_link import journal_recorder, relay_policy
 
 _WHAT = "a temporary service with root rights"
+#: Seconds over which nodes are gathered for one notice: SSH fails on each at a slightly different time.
+_GATHER = 0.25
 
 
 async def script_policy(
@@ -96,15 +99,20 @@ def _recorder(
             plain.print_message(text)
 
     write = journal_recorder(path, context, snapshot, say)
-    first = True
+    unannounced: list[str] = []
+
+    def say_started() -> None:
+        if unannounced:
+            nodes = listing(sorted(unannounced), plain.MAX_NAMES)
+            say(f"starting the Swarm link on {nodes}: {_WHAT}, removed when this command ends")
+            unannounced.clear()
 
     def record(record: RelayRecord) -> None:
-        nonlocal first
         if record.action == "start" and announce:
-            nodes = listing(sorted(record.names), plain.MAX_NAMES)
-            full = f"starting the Swarm link on {nodes}: {_WHAT}, removed when this command ends"
-            say(full if first else f"also on {nodes}")
-            first = False
+            unannounced.extend(record.names)
+            asyncio.get_running_loop().call_later(_GATHER, say_started)
+        elif record.action == "end":
+            say_started()
         if record.problem:
             say(f"the Swarm link may have left something: {record.problem}")
         write(record)

@@ -47,7 +47,7 @@ class LinkJournal:
             removed = f"Removed what an earlier run left: {', '.join(names)}."
         else:
             entry = replace(entry, what=f"{'node' if len(names) == 1 else 'nodes'} {listing(names)}", nodes=names)
-            removed = "Everything that the link created was removed."
+            removed = "The link was closed, and its services were removed."
         if record.action != "start":
             entry = entry.ended(
                 ChangeStatus.UNKNOWN if record.problem else ChangeStatus.DONE, record.problem or removed

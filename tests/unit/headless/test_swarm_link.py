@@ -93,7 +93,8 @@ async def test_unwritable_journal_stops_the_link(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("line", "announced"), [("ps --via-swarm", True), ("check --via-swarm", False), ("ps", False)])
 async def test_start_and_failed_end_are_reported(line: str, announced: bool, capfd: pytest.CaptureFixture[str]) -> None:
     policy, _ = await decide(line, via_swarm="always")
-    policy.record(RelayRecord("start", ("w2", "w1")))
+    policy.record(RelayRecord("start", ("w2",)))
+    policy.record(RelayRecord("start", ("w1",)))
     policy.record(RelayRecord("end", ("w1", "w2"), "No response."))
     out, err = capfd.readouterr()
     assert (out, "starting the Swarm link on w1 and w2: a temporary service" in err) == ("", announced)
