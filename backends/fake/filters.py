@@ -34,6 +34,7 @@ TESTS: dict[str, dict[str, Test]] = {
     "task": {
         "id": lambda t, v: t["ID"].startswith(v),
         "desired-state": lambda t, v: t["DesiredState"] == v,
+        "node": lambda t, v: t.get("NodeID") == v,
         "runtime": lambda t, v: t["Spec"].get("Runtime", "container") == v,
     },
     "container": {
