@@ -1,0 +1,64 @@
+"""How a one-shot task's log and ending become output and errors."""
+
+from __future__ import annotations
+
+import ast
+import base64
+import contextlib
+import json
+import os
+import zlib
+
+import pytest
+
+from backends.errors import BackendError
+from backends.relay import one_shot
+from backends.relay.run import Service
+
+
+class Run:
+    """Stands in for a run whose only task prints ``lines`` and has exited with ``code``."""
+
+    has_ended, removed = False, False
+
+    def __init__(self, lines=(), code=1):
+        self.engine, self.labels, self._lines, self._code = self, {}, lines, code
+
+    def new_name(self):
+        return "name"
+
+    @contextlib.asynccontextmanager
+    async def service(self, node, image, command, stop_signal):
+        try:
+            yield Service("id", "name")
+        finally:
+            self.removed = True
+
+    async def output(self, service):
+        for line in self._lines:
+            yield line
+
+    async def call(self, method, path, params):
+        return [{"Status": {"State": "failed", "ContainerStatus": {"ExitCode": self._code}}}]
+
+
+@pytest.mark.parametrize(("code", "message"), [(1, "ended: the disk is full"), (one_shot.NO_PYTHON, "no Python 3")])
+async def test_output_comes_once_and_in_order_and_ends_with_the_cause(code, message):
+    run, output = Run(["1 Yg==", "0 YQ==", "0 YQ==", "1 !", "1 Yg==", "the disk is full"], code), bytearray()
+
+    async def read():
+        async for data in one_shot.output(run, None, "image", b""):
+            output.extend(data)
+
+    with pytest.raises(BackendError, match=message):
+        await read()
+    assert (output, run.removed) == (b"ab", True)
+
+
+def test_large_input_fits_into_arguments_and_the_program_suits_old_python():
+    text = os.urandom(200_000).hex()
+    command = one_shot.command(Run(), text.encode())
+    program, *parts = command[command.index("dnet-tui relay") + 1 :]
+    assert max(map(len, command)) < 128 << 10
+    assert json.loads(zlib.decompress(base64.b64decode("".join(parts))))["input"] == text
+    ast.parse(program, feature_version=(3, 6))
