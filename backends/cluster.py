@@ -18,10 +18,22 @@ from typing import TYPE_CHECKING
 from backends.api import Engine, EventLog, ExecRequest, ExecSession, Interest, Json, LogBatch, LogOptions, RequestStats
 from backends.cluster_api import Cluster, Nodes
 from backends.errors import Disconnected, NotFound, TimedOut, Unreachable
-from backends.model import Changes, Key, Kind, LinkState, NetworkCheckFault, Snapshot
+from backends.model import (
+    Changes,
+    EngineInfo,
+    Event,
+    EventSource,
+    Key,
+    Kind,
+    Link,
+    LinkState,
+    NetworkCheckFault,
+    Snapshot,
+)
 from backends.state.feed.clock import Clock, SystemClock
+from backends.state.feed.failover import switched
 from backends.state.feed.feed import Feed
-from backends.state.fold.inputs import NodeLeft
+from backends.state.fold.inputs import ClockChanged, NodeLeft
 from backends.state.relations import relations
 from backends.state.store import Store
 
@@ -177,6 +189,9 @@ class EngineCluster:
         """Starts monitoring another node's engine, unless it is already monitored."""
         if self._closed or node_id in self._others or node_id == self.snapshot.node_id:
             return
+        self._follow(node_id, engine)
+
+    def _follow(self, node_id: str, engine: Engine, link: Link | None = None) -> None:
         feed = Feed(
             engine,
             self._store,
@@ -185,10 +200,34 @@ class EngineCluster:
             node_id=node_id,
             rand=self._chance,
             engine_count=lambda: len(self._others),
+            link=link,
         )
         self._others[node_id] = feed
         feed.watch(self._interest)
         feed.start()
+
+    def _make_primary(self, engine: Engine, info: EngineInfo) -> Feed | None:
+        """Reads and changes the swarm through another manager from now on. The previous one becomes an ordinary node.
+
+        The two engines only swap roles, so whoever holds one still talks to the same machine. Returns the manager's
+        previous feed if that has a different engine; the caller must close it.
+        """
+        old_id, new_id, now = self.snapshot.node_id, info.swarm.node_id, self._clock.time()
+        old, replaced = self._primary, self._others.pop(new_id, None)
+        for feed in filter(None, (old, replaced)):
+            feed.abandon()
+        link = Link(endpoint=engine.endpoint, state=LinkState.LIVE, since=now, fresh=now)
+        self._primary = Feed(engine, self._store, clock=self._clock, rand=self._chance, link=link)
+        snapshot = self._store.snapshot = switched(self.snapshot, info, link)
+        self._follow(old_id, old.engine, snapshot.links[old_id])
+        self._primary.watch(self._interest)
+        self._primary.start()
+        mark = Event.marker(EventSource.STREAM, now, new_id, snapshot.failover, type="stream", action="failover")
+        # If this manager's clock is behind, its listings must not count as older than those of the previous one.
+        self._store.apply([ClockChanged((info.system_time or now) - 1.0, new_id)])
+        keys = frozenset({Key(Kind.NODE, old_id), Key(Kind.NODE, new_id), info.key})
+        self._store.notify(Changes(keys, frozenset({Kind.NODE, Kind.ENGINE}), True, self._store.events.add([mark])))
+        return replaced if replaced is not None and replaced.engine is not engine else None
 
     async def remove(self, node_id: str) -> None:
         """Stops monitoring a node that has left the swarm, and forgets its containers and other per-node objects."""
@@ -205,7 +244,7 @@ class EngineCluster:
     def feed_retry(self, node_id: str) -> None:
         """Retries the connection to one node's Docker engine now.
 
-        For the engine that dnet-tui connected to at startup, use ``retry`` instead.
+        For the primary engine, use ``retry`` instead.
         """
         feed = self._others.get(node_id)
         if feed is not None:
@@ -272,7 +311,7 @@ class EngineCluster:
     async def engine_at(self, node_id: str) -> Engine:
         """Returns a node's engine, connecting if necessary. Raises ``Unreachable`` or ``WrongEngine``.
 
-        An empty ``node_id`` means the engine that dnet-tui connected to at startup.
+        An empty ``node_id`` means the primary engine.
         """
         await self._ensure_connected(node_id)
         return self._engine_on(node_id)
@@ -289,6 +328,8 @@ class EngineCluster:
                 link = self.snapshot.links.get(node_id)
                 if link is not None and link.state is not LinkState.CONNECTING:
                     return
+                if node_id == self.snapshot.node_id:
+                    return  # it has become the primary engine
                 changed.clear()
                 await changed.wait()
         finally:

@@ -9,8 +9,10 @@ import contextlib
 import logging
 import resource
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from functools import cached_property
 from typing import TYPE_CHECKING
+from weakref import WeakSet
 
 from backends.errors import BackendError, Unreachable
 from backends.transport.base import transport_for
@@ -35,7 +37,7 @@ _MAX_OPEN_FILES = 65_536
 class Machines:
     """Implements ``Logins`` with SSH.
 
-    If a host cannot be reached directly, the host that dnet-tui first connected to is used as a jump host.
+    If a host cannot be reached directly, the host of the primary engine is used as a jump host.
     """
 
     def __init__(
@@ -48,7 +50,9 @@ class Machines:
         self._questions, self._mappings, self.sudo = questions, mappings, sudo
         self.on_change: Callable[[], None] = lambda: None
         self._pool: SshPool | None = None
-        self._primary: SshNodeLink | None = None
+        self._first: SshNodeLink | None = None
+        self._primary: NodeLink | None = None
+        self._links: WeakSet[SshNodeLink] = WeakSet()
 
     @property
     def pool(self) -> SshPool:
@@ -76,16 +80,33 @@ class Machines:
             return transport_for(spec)
         from backends.transport.ssh import link_of
 
-        self._primary = link_of(spec, self.pool, self.resolver, sudo=self.sudo)
+        self._primary = self._first = link_of(spec, self.pool, self.resolver, sudo=self.sudo)
         return self._primary
 
-    def link(self, node: Node, cluster: LinkListener) -> SshNodeLink:
+    def set_primary(self, link: NodeLink) -> None:
+        self._primary = link
+        if self._first is not None:
+            self._first.on_change = lambda: self.on_change()  # its status is shown like any other node's
+        via = self._jump_host()
+        for other in self._links:
+            if other.link is None or other.link.target != via:
+                other.forget_route()
+
+    def quiet_link(self, node: Node, cluster: LinkListener) -> SshNodeLink:
+        return self.link(node, cluster, quiet=True)
+
+    def link(self, node: Node, cluster: LinkListener, *, quiet: bool = False) -> SshNodeLink:
         async def resolve() -> Resolution:
+            nonlocal quiet
             nodes = cluster.snapshot.nodes
             current = nodes.get(node.id, node)
             # Machines cloned from one image have the same host name.
             twin = any(other.hostname == current.hostname and other.id != node.id for other in nodes.values())
-            return await self._resolve(self.resolver, current, twin)
+            resolution = await self._resolve(self.resolver, current, twin)
+            if quiet:
+                quiet = False  # a retry that the user asks for may prompt
+                return replace(resolution, targets=tuple(replace(one, batch=True) for one in resolution.targets))
+            return resolution
 
         return self._link(
             node.name, resolve, on_change=cluster.on_access_change, on_reconnect=lambda: cluster.feed_retry(node.id)
@@ -142,7 +163,9 @@ class Machines:
         from backends.transport.ssh import SshNodeLink
 
         callbacks["on_retry"] = lambda: self.resolver.forget()
-        return SshNodeLink(resolve, self.pool, endpoint=f"ssh://{name}", sudo=self.sudo, **callbacks)
+        link = SshNodeLink(resolve, self.pool, endpoint=f"ssh://{name}", sudo=self.sudo, **callbacks)
+        self._links.add(link)
+        return link
 
     async def _resolve(self, resolver: TargetResolver, node: Node, twin: bool = False) -> Resolution:
         return await resolver.node(
@@ -155,9 +178,9 @@ class Machines:
         )
 
     def _jump_host(self) -> SshTarget | None:
-        """Returns the SSH target of the engine that dnet-tui connects to first; ``None`` if it does not use SSH."""
-        link = self._primary.link if self._primary is not None else None
-        return link.target if link is not None else None
+        """Returns the SSH target of the primary engine; ``None`` if it has not been reached over SSH."""
+        status = self._primary.access_status if self._primary is not None else None
+        return status.link.target if status is not None and status.link is not None and status.access_method else None
 
 
 def _raise_file_limit() -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import logging
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from backends.access.swarm_link import RelayPolicy
@@ -18,8 +18,9 @@ from backends.cluster import FIRST_INTEREST, EngineCluster
 from backends.contexts import EndpointSpec
 from backends.errors import BackendError, Unreachable
 from backends.machines import Machines
-from backends.model import Changes, Key, Kind, LinkState, Node
+from backends.model import Changes, EngineInfo, Key, Kind, LinkState, Node
 from backends.relay.provider import RelayProvider
+from backends.state.feed.failover import Failover
 
 if TYPE_CHECKING:
     from backends.access.questions import Question, Questions
@@ -57,11 +58,12 @@ class SwarmCluster(EngineCluster):
         connect_nodes: bool = True,
         providers: Sequence[LinkProvider] = (),
         relay: RelayPolicy | None = None,
+        failover: bool = True,
     ) -> None:
         """Creates a cluster around ``engine``. With ``connect_nodes=False``, no other node is contacted.
 
         The ``providers`` are asked for each other node's link in this order, and ``logins`` last. The Swarm link stands
-        in for ``logins`` as far as ``relay`` allows.
+        in for ``logins`` as far as ``relay`` allows. With ``failover``, another manager can replace ``engine``.
         """
         super().__init__(engine, interest=interest)
         self._logins, self._engine_for, self._connect_nodes = logins, engine_for, connect_nodes
@@ -74,6 +76,14 @@ class SwarmCluster(EngineCluster):
         self._connect_all = self._syncing = False
         self._leaving: set[asyncio.Task[None]] = set()
         self._notify_timer: asyncio.TimerHandle | None = None
+        self._first_link, self._may_switch = engine.link, failover and connect_nodes
+        self._failover = Failover(
+            self._clock,
+            connected=self._connected_manager,
+            create=self._new_manager,
+            recheck=lambda: self._primary.refresh(),
+            switch=self._switch,
+        )
         self.subscribe(self._changed)
 
     # -- interface for the screen -----------------------------------------------------------------------
@@ -159,7 +169,8 @@ class SwarmCluster(EngineCluster):
         return await self.shell(node_id, ExecRequest(command=(command,), tty=False))
 
     def _may_use_sudo(self, node_id: str) -> bool:
-        return self._links.get(node_id, self._logins).sudo
+        link = self.link(node_id)
+        return self._logins.sudo if link is None or link is self._first_link else link.sudo
 
     def _name_of(self, address: str) -> str:
         from backends.traffic.names import resolve
@@ -173,7 +184,8 @@ class SwarmCluster(EngineCluster):
         return await (await self._link_for(node_id, Capability.TCP)).connect(host, port)
 
     async def aclose(self) -> None:
-        await self.swarm_link.leave()  # first, since it needs the engines
+        await self._failover.aclose()
+        await self.swarm_link.leave()  # before the engines close, since it needs them
         await super().aclose()
         if self._notify_timer is not None:
             self._notify_timer.cancel()
@@ -208,12 +220,38 @@ class SwarmCluster(EngineCluster):
             self._connector = LinkConnector(self, self._logins, self._engine_for)
         return self._connector
 
+    # -- failover ---------------------------------------------------------------------------------------
+
+    def _connected_manager(self, node_id: str) -> Engine | None:
+        """Returns a manager's engine if it responds, and not over the Swarm link, which needs the primary engine."""
+        link, status = self.snapshot.links.get(node_id), self.access_status(node_id)
+        if link is None or link.state is not LinkState.LIVE or (status is not None and status.relay is not None):
+            return None
+        return self._others[node_id].engine if node_id in self._others else None
+
+    def _new_manager(self, node: Node) -> Engine | None:
+        """Creates a client for a manager, on a link of its own that neither prompts nor uses the Swarm link."""
+        if self._links.get(node.id) is self._first_link:
+            return None  # it is reached only through the endpoint that the user gave
+        offers = (provider.link(node, self) for provider in self._providers if provider is not self.swarm_link)
+        return self._engine_for(next(filter(None, offers), None) or self._logins.quiet_link(node, self))
+
+    def _switch(self, engine: Engine, info: EngineInfo) -> None:
+        self._links.pop(info.swarm.node_id, None)
+        self._links[self.snapshot.node_id] = self.engine.link
+        self._logins.set_primary(engine.link)
+        if (replaced := self._make_primary(engine, info)) is not None:
+            self._leave(replaced.aclose(), info.swarm.node_id)
+        self.retry()  # nodes behind the previous jump host can be reached again
+
     # -- nodes joining and leaving ----------------------------------------------------------------------
 
     def _changed(self, changes: Changes) -> None:
         self.swarm_link.on_changes(changes)
         if Kind.NODE in changes.kinds or changes.links:
             self._sync_nodes()
+            if self._may_switch:
+                self._failover.update(self.snapshot)
 
     def _sync_nodes(self) -> None:
         """Connects to new nodes, and closes the connections to those that have left the swarm."""
@@ -236,9 +274,12 @@ class SwarmCluster(EngineCluster):
                 self._syncing = False
         for node_id in self._links.keys() - others:
             del self._links[node_id]
-            task = asyncio.get_running_loop().create_task(self.remove(node_id), name=f"leave {node_id[:12]}")
-            self._leaving.add(task)
-            task.add_done_callback(self._leaving.discard)
+            self._leave(self.remove(node_id), node_id)
+
+    def _leave(self, closing: Coroutine[object, object, None], node_id: str) -> None:
+        task = asyncio.get_running_loop().create_task(closing, name=f"leave {node_id[:12]}")
+        self._leaving.add(task)
+        task.add_done_callback(self._leaving.discard)
 
     def _connect(self, node: Node) -> None:
         offers = (provider.link(node, self) for provider in self._providers)
@@ -333,6 +374,7 @@ def open_swarm(
     connect_nodes: bool = True,
     providers: Sequence[LinkProvider] = (),
     relay: RelayPolicy | None = None,
+    failover: bool = True,
 ) -> SwarmCluster:
     """Creates the ``SwarmCluster`` for the Docker endpoint ``spec``, without connecting yet.
 
@@ -349,4 +391,5 @@ def open_swarm(
         connect_nodes=connect_nodes,
         providers=providers,
         relay=relay,
+        failover=failover,
     )

@@ -47,8 +47,8 @@ async def _stop(running: Iterable[asyncio.Task[None]]) -> None:
 class Feed:
     """Keeps the cluster state in ``store`` up to date with one engine's objects and events.
 
-    ``primary`` is true for the engine that dnet-tui was pointed at. Only that engine is asked for swarm objects, such
-    as services.
+    ``primary`` is true for the engine that dnet-tui was pointed at, or the manager that has replaced it. Only that
+    engine is asked for swarm objects, such as services.
     """
 
     def __init__(
@@ -61,8 +61,12 @@ class Feed:
         node_id: str = "",
         rand: Callable[[], float] = random.random,
         engine_count: Callable[[], int] = lambda: 1,
+        link: Link | None = None,
     ) -> None:
-        """``engine_count`` returns how many engines dnet-tui monitors. The more there are, the slower it polls."""
+        """``engine_count`` returns how many engines dnet-tui monitors. The more there are, the slower it polls.
+
+        ``link`` is the state to continue from, if the engine has responded before.
+        """
         self.engine = engine
         self._store, self._clock, self._rand = store, clock, rand
         self._node_id = "" if primary else node_id
@@ -78,11 +82,14 @@ class Feed:
         self._watchdog = EngineWatchdog(
             engine, clock, self._status, self._fetcher, self._publish_problem, lambda: self.schedule.background_interval
         )
-        self._link = Link(endpoint=engine.endpoint, node_id=node_id, since=clock.time())
+        self._link = link or Link(endpoint=engine.endpoint, node_id=node_id, since=clock.time())
         self._main: asyncio.Task[None] | None = None
         self._tasks: set[asyncio.Task[None]] = set()
         self._lost_at: float | None = None
-        self._has_connected = False
+        self._has_connected = link is not None
+        if link is not None:
+            self._status.fresh = link.fresh
+            self._lost_at = None if link.state is LinkState.LIVE else link.fresh
         self._up_since: float | None = None
         self.wrong_engine: WrongEngine | None = None
         """Set while the connection reaches a different node's engine, whose data must not be attributed to this node.
@@ -110,6 +117,11 @@ class Feed:
         self.schedule.refresh(self._clock.monotonic())
         self._timer.wake()
         self._retry.wake()
+
+    def abandon(self) -> None:
+        """Stops following the engine but leaves it open, for another feed to take over."""
+        for task in filter(None, (self._main, *self._tasks)):
+            task.cancel()
 
     async def aclose(self) -> None:
         """Cancels the background asyncio tasks and closes the engine connection.

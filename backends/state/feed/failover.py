@@ -1,0 +1,146 @@
+"""Finds another manager through which to read and change the swarm, after the one in use has failed."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Callable
+from dataclasses import replace
+from types import MappingProxyType
+
+from msgspec.structs import replace as changed
+
+from backends.api import Engine
+from backends.errors import BackendError, WrongEngine
+from backends.model import EngineInfo, Link, LinkState, Node, Snapshot
+from backends.state.feed.clock import Clock
+
+_log = logging.getLogger(__name__)
+
+#: Seconds that a failure must last before other managers are contacted.
+GRACE = 2.0
+#: Seconds that the failed manager gets to recover once another is known to work. The cause may have been this machine's
+#: network or an election, which affect all managers alike.
+LAST_CHANCE = 2.0
+#: Seconds between attempts on one manager, and the timeout of an attempt.
+RETRY_DELAY, ATTEMPT_TIMEOUT = 2.0, 30.0
+
+
+def failure(snapshot: Snapshot) -> str:
+    """Returns why the swarm cannot be read through the primary engine; empty if it can, or if the swarm is unknown."""
+    if snapshot.swarm is None or snapshot.node_id not in snapshot.nodes or snapshot.link.state is LinkState.CONNECTING:
+        return ""
+    name = snapshot.node_name(snapshot.node_id)
+    if snapshot.link.state is not LinkState.LIVE:
+        return f"{name} is disconnected. {snapshot.link.problem}"
+    if not snapshot.manager_problem:
+        return ""
+    return f"{name} is cut off from the quorum." if snapshot.is_manager else f"{name} is no longer a manager."
+
+
+def switched(snapshot: Snapshot, info: EngineInfo, link: Link) -> Snapshot:
+    """Returns ``snapshot`` with the engine ``info`` as the primary one, and the previous one as an ordinary node."""
+    assert snapshot.engine is not None
+    old, new = snapshot.node_id, info.swarm.node_id
+    links = {**snapshot.links, old: changed(snapshot.link, node_id=old)}
+    engines = {**snapshot.engines, old: snapshot.engine}
+    links.pop(new, None)
+    engines.pop(new, None)
+    return replace(
+        snapshot,
+        engine=info,
+        link=link,
+        links=MappingProxyType(links),
+        engines=MappingProxyType(engines),
+        manager_problem="",
+        failover=f"Switched to {snapshot.node_name(new)}: {failure(snapshot)}",
+    )
+
+
+class Failover:
+    """Tries all other managers for as long as the primary engine is failing, and switches to the first that works."""
+
+    def __init__(
+        self,
+        clock: Clock,
+        *,
+        connected: Callable[[str], Engine | None],
+        create: Callable[[Node], Engine | None],
+        recheck: Callable[[], None],
+        switch: Callable[[Engine, EngineInfo], None],
+    ) -> None:
+        """``connected`` returns a node's engine if it is connected and usable. Otherwise ``create`` may offer another.
+
+        ``recheck`` queries the primary engine again. ``switch`` takes over the engine that it receives.
+        """
+        self._clock = clock
+        self._connected, self._create, self._recheck, self._switch = connected, create, recheck, switch
+        self._searching = self._closed = False
+        self._tasks: set[asyncio.Task[None]] = set()
+
+    def update(self, snapshot: Snapshot) -> None:
+        """Starts or ends the search. Call it whenever the state of a connection has changed."""
+        failing = not self._closed and bool(failure(snapshot))
+        if failing == self._searching:
+            return
+        self._searching = failing
+        if not failing:
+            self._cancel()
+            return
+        assert snapshot.swarm is not None
+        for node in snapshot.nodes.values():
+            if node.role == "manager" and node.id != snapshot.node_id:
+                task = asyncio.create_task(self._try(node, snapshot.swarm.id), name=f"failover {node.name}")
+                self._tasks.add(task)
+                task.add_done_callback(self._tasks.discard)
+
+    async def aclose(self) -> None:
+        self._closed = True
+        self._cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    def _cancel(self) -> None:
+        for task in self._tasks:
+            if not task.cancelling():  # otherwise it is closing its engine
+                task.cancel()
+
+    async def _try(self, node: Node, swarm_id: str) -> None:
+        """Switches to ``node`` once it works. It is cancelled by any switch, and if the primary engine recovers."""
+        await self._clock.sleep(GRACE)
+        own: Engine | None = None
+        try:
+            while True:
+                engine = self._connected(node.id)
+                if engine is None:
+                    engine = own = own or self._create(node)
+                if engine is not None and await _verified(engine, node, swarm_id, connect=engine is own):
+                    self._recheck()
+                    await self._clock.sleep(LAST_CHANCE)
+                    info = await _verified(engine, node, swarm_id, connect=False)
+                    if info is not None and engine in (own, self._connected(node.id)):
+                        own = None if engine is own else own
+                        self._switch(engine, info)
+                        return
+                await self._clock.sleep(RETRY_DELAY)
+        finally:
+            if own is not None:
+                # A switch cancels this task too, which must not interrupt the closing.
+                await asyncio.shield(own.aclose())
+
+
+async def _verified(engine: Engine, node: Node, swarm_id: str, *, connect: bool) -> EngineInfo | None:
+    """Returns the engine's info if it is the manager ``node`` of the swarm ``swarm_id``, and has quorum."""
+    try:
+        async with asyncio.timeout(ATTEMPT_TIMEOUT):
+            if connect:
+                await engine.connect()
+            info = await engine.info()
+            if info.swarm.node_id != node.id:
+                raise WrongEngine("A different node responds at its address.")
+            # Only a manager with quorum responds to this request.
+            if (await engine.swarm()).id != swarm_id:
+                raise WrongEngine("It belongs to a different swarm.")
+            return info if info.swarm.control_available and not info.swarm.error else None
+    except (BackendError, TimeoutError) as error:
+        _log.debug("no failover to %s: %s", node.name, error)
+        return None
