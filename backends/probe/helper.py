@@ -17,7 +17,7 @@ from collections.abc import AsyncIterator, Mapping
 from typing import TYPE_CHECKING, cast
 
 from backends.errors import BackendError, BadResponse
-from backends.model.relay import HELPER
+from backends.model.relay import HELPER, NAME_PREFIX
 from backends.quoting import command_line
 
 if TYPE_CHECKING:
@@ -97,7 +97,8 @@ async def hold_host(engine: Engine) -> str:
     It exits when the connection to ``engine`` ends. Raises ``BackendError``.
     """
     host: dict[str, Json] = {**_ON_HOST, "CapAdd": [*CAPABILITIES, "SYSLOG"]}  # for dmesg
-    return (await run(engine, ("cat",), host, kill=False))[0]
+    name = f"{NAME_PREFIX}helper-{secrets.token_hex(3)}"  # which keeps it out of the event log
+    return (await run(engine, ("cat",), host, name=name, kill=False))[0]
 
 
 async def run_in_network(engine: Engine, image: str, network: str, request: ExecRequest) -> ExecSession:
@@ -156,7 +157,7 @@ async def run(
     }
     # The name identifies the owner to users of the docker CLI.
     name = name or f"dnet-tui-helper-{secrets.token_hex(3)}"
-    sweeping = asyncio.create_task(_sweep(engine, info.system_time))
+    sweeping = asyncio.create_task(sweep(engine, info.system_time))
     try:
         async with _imported(engine) if image == IMAGE else contextlib.nullcontext(image) as reference:
             created = await engine.call(
@@ -191,13 +192,15 @@ async def _imported(engine: Engine) -> AsyncIterator[str]:
             await engine.call("DELETE", f"/images/{id}", params={"force": "1"})
 
 
-async def _sweep(engine: Engine, now: float) -> None:
+async def sweep(engine: Engine, now: float | None = None) -> None:
     """Removes the containers and images that are left if dnet-tui is killed while it starts a helper container.
 
-    Containers that did start are removed by the engine when they exit. ``now`` is the engine's time.
+    Containers that did start are removed by the engine when they exit. ``now`` is the engine's time, if known.
+    Never raises ``BackendError``.
     """
     for collection, more in (("containers", {"status": ["created"]}), ("images", {})):
         with contextlib.suppress(BackendError):
+            now = now or (await engine.info()).system_time or 0.0
             params = {"all": "1", "filters": json.dumps({"label": [HELPER], **more})}
             items = await engine.call("GET", f"/{collection}/json", params=params)
             for item in items if isinstance(items, list) else ():
