@@ -248,3 +248,13 @@ async def test_the_search_never_prompts(tmp_path: Path) -> None:
             await link.open()
         assert not asked
         await machines.aclose()
+
+
+async def test_the_engine_stops_reporting_no_quorum_after_an_election(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("backends.state.feed.schedule.PROBE_FIRST", 0.05)
+    async with swarm_of(failover=False) as swarm:
+        swarm.server.world.quorum = False
+        swarm.cluster.refresh()
+        await until(lambda: bool(swarm.cluster.snapshot.engine.swarm.error))
+        swarm.server.world.quorum = True
+        await until(lambda: not swarm.cluster.snapshot.engine.swarm.error, 25.0)  # sooner than the next regular poll
