@@ -126,6 +126,12 @@ class Logins(LinkProvider, Protocol):
     async def test(self, node: Node, mapping: NodeMapping) -> NodeAccessStatus:
         """See ``Nodes.test``. The login is attempted even if it was rejected earlier."""
 
+    def quiet_link(self, node: Node, cluster: LinkListener) -> NodeLink:
+        """Like ``link``, but the login fails where it would have to prompt."""
+
+    def set_primary(self, link: NodeLink) -> None:
+        """Reports that ``link`` now leads to the primary engine. Its host becomes the jump host of new connections."""
+
     def host_link(self, text: str) -> NodeLink:
         """Returns an unopened link to a host outside the swarm. See ``HostConnector.target``."""
 
@@ -150,7 +156,7 @@ class Cluster(Protocol):
     def engine(self) -> Engine:
         """The engine that dnet-tui was started on, such as the one given with ``-H``.
 
-        Commands that change the swarm are sent to this engine.
+        Commands that change the swarm are sent to this engine. After a failover, it is another manager's.
         """
 
     @property

@@ -183,6 +183,7 @@ class Composition:
             mappings=self.mappings.all,
             sudo=self._config.ssh_sudo,
             connect_nodes=self._config.ssh,
+            failover=spec.scheme != "unix",  # on a manager, "this node" must stay this machine
             interest=_first_interest(self._options.view),
             relay=replace(relay, record=record),
         )

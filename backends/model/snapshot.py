@@ -98,6 +98,11 @@ class Snapshot:
     manager_problem: str = ""
     """Why swarm objects are unavailable or stale (the node is a worker, has no quorum or is locked); empty otherwise.
     """
+    failover: str = ""
+    """Says to which manager dnet-tui last switched, and why; empty if it never has.
+
+    That manager's engine is then the primary one: ``link``, ``engine`` and ``node_id`` describe it.
+    """
     nodes: Mapping[str, Node] = field(default_factory=_empty)
     services: Mapping[str, Service] = field(default_factory=_empty)
     tasks: Mapping[str, Task] = field(default_factory=_empty)

@@ -15,7 +15,7 @@ EXEC_FAILED = 126
 _LOAD_ADDRESS = 0x400000
 
 
-class _Machine(NamedTuple):
+class _Processor(NamedTuple):
     number: int
     """ELF ``e_machine``."""
     bits: int
@@ -24,7 +24,7 @@ class _Machine(NamedTuple):
     """The instructions in hexadecimal, in memory order."""
 
 
-_X86_64 = _Machine(
+_X86_64 = _Processor(
     62,
     64,
     0,
@@ -42,7 +42,7 @@ _X86_64 = _Machine(
     "b83c000000"  # mov eax, 60         exit
     "0f05",  # syscall
 )
-_AARCH64 = _Machine(
+_AARCH64 = _Processor(
     183,
     64,
     0,
@@ -59,7 +59,7 @@ _AARCH64 = _Machine(
     "a80b80d2"  # mov x8, 93            exit
     "010000d4",  # svc 0
 )
-_ARM = _Machine(
+_ARM = _Processor(
     40,
     32,
     0x05000000,  # EABI version 5

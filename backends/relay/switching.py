@@ -153,6 +153,8 @@ class SwitchingLink(NodeLink):
         await self._close_ssh()
         if self._relay is not None:
             await self._relay.close()
+        self._status = None
+        self._update()
 
     # -- internals --------------------------------------------------------------------------------------
 

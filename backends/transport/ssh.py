@@ -161,6 +161,10 @@ class SshNodeLink(NodeLink):
             if self._prompt is not None:
                 self._on_prompt(self._prompt)
 
+    def forget_route(self) -> None:
+        """Makes the next ``open`` look up the destinations again, since the jump host has changed."""
+        self._resolution = None
+
     async def _open(self) -> None:
         resolution = self._resolution  # a retry may clear the attribute at any time
         if resolution is None:

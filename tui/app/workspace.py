@@ -101,6 +101,7 @@ class Workspace:
         self._forwards: Forwards | None = None
         self._copies: Copies | None = None
         self._last_logs: LastLinesReader | None = None
+        self._failover = ""
         self._on_shown = session.on_shown
 
     # Parts that are created on first use
@@ -149,11 +150,19 @@ class Workspace:
         self._started, self.first_snapshot = True, None
         if self.session.question_queue is not None:
             self.session.question_queue.on_change = self.prompts.on_questions_changed
+        self.cluster.subscribe(self._report_failover)
         await self.cluster.start()
         self.bridge.start()
         self._start_timer = self.app.set_timer(STARTUP_DELAY, self._after_start)
         if reason := states.demo_reason(self.session):
             self.show_toast(reason, "warn")
+
+    def _report_failover(self, _: Changes) -> None:
+        """Tells the user that another manager is in use now, even while this cluster is in the background."""
+        if self.cluster.snapshot.failover != self._failover:
+            self._failover = self.cluster.snapshot.failover
+            self.show_toast(self._failover, "warn")
+            self.redraw()
 
     def _after_start(self) -> None:
         from backends.change.run.shutdown import has_records

@@ -229,7 +229,7 @@ def _connection_problem(ctx: RenderContext, session: Session | Banner, state: Li
 def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Counts, wide: bool) -> list[BarItem]:
     snapshot = ctx.snapshot
     gap = "   " if wide else "  "
-    out = [BarItem(row, drop_order=4) for row in [_local_node(ctx, wide)] if row]
+    out = [BarItem(row, drop_order=0 if snapshot.failover else 4) for row in [_local_node(ctx, wide)] if row]
     if session.demo:
         note = "simulated swarm; nothing here is real" if wide else "simulated swarm"
         out.append(BarItem(line((note, "muted"), gap), drop_order=1))
@@ -276,6 +276,8 @@ def _local_node(ctx: RenderContext, wide: bool) -> Line:
     if not name:
         return ()
     star: list[Span] = [(f" {sym('leader')}", "accent")] if node and node.is_leader else []
+    if ctx.snapshot.failover:
+        return (("via ", "muted"), (cut_text(name, _MAX_NAME, "m"), "warn"), *star, ("   " if wide else "  ", ""))
     if wide:
         return (("on ", "muted"), (name, ""), *star, ("   ", ""))
     return ((name, "muted"), *star, ("  ", ""))

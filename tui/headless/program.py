@@ -189,6 +189,7 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
                 sudo=config.ssh_sudo,
                 interest=interest,
                 connect_nodes=config.ssh,
+                failover=args.follow and spec.scheme != "unix",  # other commands must act on the engine that was named
                 relay=relay,
             )
         cluster.watch(interest)

@@ -362,28 +362,37 @@ class Changer:
                 return Outcome(plan.request, OutcomeState.REFUSED, plan.refusal.message, hint=hint)
             error = plan.errors[0]
             return Outcome(plan.request, OutcomeState.REFUSED, error.message, finding=error, hint=error.suggestion)
+        if self._switched_since(prepared):
+            name = self.cluster.snapshot.node_name(self.cluster.snapshot.node_id)
+            message = f"dnet-tui switched to {name} after this was planned; nothing was sent."
+            return Outcome(plan.request, OutcomeState.REFUSED, message, hint="Run it again.")
         if self.tracker is None and len(prepared.compiled.writes) > 1:
             with self.operation(plan.title, (prepared,)) as operation:
                 return await replace(self, tracker=operation.part(0)).submit(
                     prepared, override=override, on_progress=on_progress
                 )
+        engine = self.engine  # a failover must not move the remaining steps to another machine
         outcome = await send(
             prepared.compiled,
-            BoundEngine(self.engine, prepared.bound, lambda: self.cluster.snapshot, prepared.snapshot),
+            BoundEngine(engine, prepared.bound, lambda: self.cluster.snapshot, prepared.snapshot),
             readonly=self.readonly,
-            reconnect=self.engine.connect,
+            reconnect=engine.connect,
             clock=self.clock,
             journal=self.journal,
             entry=replace(prepared.entry, time=self.now()),  # the confirmation may have been open a while
-            pull=lambda step: pull(self.engine, step, on_progress),
-            observer=WriteRecorder(self.tracker, prepared, self.now, self.engine.api_version) if self.tracker else None,
+            pull=lambda step: pull(engine, step, on_progress),
+            observer=WriteRecorder(self.tracker, prepared, self.now, engine.api_version) if self.tracker else None,
         )
         remember = verb_of(plan.request).on_success
         if remember is not None and outcome.state is OutcomeState.DONE:
-            await remember(plan.request, self.engine, self.environment)
+            await remember(plan.request, engine, self.environment)
         if self.tracker is not None:
             self.tracker.sent(outcome)
         return outcome
+
+    def _switched_since(self, prepared: Prepared) -> bool:
+        """Returns whether ``prepared`` was planned for a primary engine that another manager has since replaced."""
+        return self.node_engine is None and prepared.snapshot.failover != self.cluster.snapshot.failover
 
     @property
     def environment(self) -> CommandEnvironment:
@@ -465,6 +474,9 @@ class Changer:
         still unknown.
         """
         await self.wait_until_available()
+        of_one_node = prepared.entry.node or verb_of(prepared.plan.request).words[0] == "swarm"
+        if of_one_node and self._switched_since(prepared):
+            return None  # another manager cannot tell
         engine = BoundEngine(self.engine, prepared.bound, lambda: self.cluster.snapshot)
         rechecked = await recheck(outcome, prepared.compiled, engine, self.engine.connect, self.clock)
         if rechecked.state is OutcomeState.UNKNOWN:

@@ -171,6 +171,7 @@ class EngineStatus:
             self._schedule.left_swarm()
         self._schedule.manager = manager
         if not self._primary:
+            self._schedule.swarm_unavailable = manager and bool(membership.error)
             return []
         if manager and membership.error:
             self._schedule.swarm_unavailable = True

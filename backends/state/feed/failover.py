@@ -27,15 +27,14 @@ RETRY_DELAY, ATTEMPT_TIMEOUT = 2.0, 30.0
 
 
 def failure(snapshot: Snapshot) -> str:
-    """Returns why the swarm cannot be read through the primary engine; empty if it can, or if the swarm is unknown."""
+    """Returns how the primary engine has failed; empty if it has not, or if the swarm is unknown."""
     if snapshot.swarm is None or snapshot.node_id not in snapshot.nodes or snapshot.link.state is LinkState.CONNECTING:
         return ""
     name = snapshot.node_name(snapshot.node_id)
     if snapshot.link.state is not LinkState.LIVE:
         return f"{name} is disconnected. {snapshot.link.problem}"
-    if not snapshot.manager_problem:
-        return ""
-    return f"{name} is cut off from the quorum." if snapshot.is_manager else f"{name} is no longer a manager."
+    # A demotion is no failure, and the next step, ``docker swarm leave``, must still reach that machine.
+    return f"{name} is cut off from the quorum." if snapshot.manager_problem and snapshot.is_manager else ""
 
 
 def switched(snapshot: Snapshot, info: EngineInfo, link: Link) -> Snapshot:

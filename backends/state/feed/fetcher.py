@@ -146,7 +146,7 @@ class Fetcher:
         self._schedule.swarm_unavailable = True
         self._schedule.on_failure(query, self._clock.monotonic())
         # A timeout is less informative than the error already reported.
-        if text != NO_RESPONSE or not self._store.snapshot.manager_problem:
+        if self._schedule.primary and (text != NO_RESPONSE or not self._store.snapshot.manager_problem):
             self._store.apply([ManagerProblem(text)])
 
     async def _send_limited(self, query: EngineQuery) -> None:

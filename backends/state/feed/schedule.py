@@ -150,7 +150,7 @@ class QuerySchedule:
 
     def recovered(self, now: float) -> None:
         """Schedules a reload of all swarm objects after the managers become available again."""
-        for name in _MANAGED:
+        for name in (*_MANAGED, Kind.ENGINE):  # the engine's info reports the lost quorum too
             self._kinds[name].request_full(now)
             self._kinds[name].not_before = NEVER
 

@@ -155,12 +155,12 @@ async def test_a_plan_from_before_the_switch_is_not_sent() -> None:
         assert "/volumes/create" not in swarm.engine("manager-2").counters.requests
 
 
-async def test_a_demoted_manager_is_replaced() -> None:
+async def test_a_demotion_is_no_failure() -> None:
     async with swarm_of() as swarm:
         swarm.server.world.nodes[swarm.id("manager-1")]["Spec"]["Role"] = "worker"
         swarm.cluster.refresh()
-        await until(lambda: bool(swarm.switches))
-        assert swarm.switches == ["Switched to manager-2: manager-1 is no longer a manager."]
+        await until(lambda: bool(swarm.cluster.snapshot.manager_problem) and not swarm.cluster.snapshot.is_manager)
+        assert failover.failure(swarm.cluster.snapshot) == ""
 
 
 async def test_a_manager_without_quorum_is_replaced_and_no_longer_speaks_for_the_swarm() -> None:
