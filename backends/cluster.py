@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from backends.cluster_api import RouteSource
     from backends.model.load import Load
     from backends.model.node_reports import ProcessInfo
+    from backends.probe.one_shot import OneShotTasks
     from backends.probe.probes import NodeProbePool
     from backends.traffic.connections import ConnectionTable
     from backends.watcher.watchers import Watchers
@@ -82,6 +83,7 @@ class EngineCluster:
         self._routes: RouteSource | None = None
         self._watchers: Watchers | None = None
         self._inside: NodeProbePool | None = None
+        self._one_shots: OneShotTasks | None = None
 
     @property
     def engine(self) -> Engine:
@@ -124,7 +126,7 @@ class EngineCluster:
         if self._inside is None:
             from backends.probe.probes import NodeProbePool
 
-            self._inside = NodeProbePool(self, self._start_program, self._may_use_sudo)
+            self._inside = NodeProbePool(self, self._start_program, self._may_use_sudo, self._one_shots)
         return self._inside
 
     def _get_watchers(self) -> Watchers:

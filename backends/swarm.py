@@ -69,6 +69,7 @@ class SwarmCluster(EngineCluster):
         self._logins, self._engine_for, self._connect_nodes = logins, engine_for, connect_nodes
         self.swarm_link = RelayProvider(self, logins, engine_for, relay or RelayPolicy())
         self._providers: tuple[LinkProvider, ...] = (*providers, self.swarm_link)
+        self._one_shots = self.swarm_link
         logins.on_change = self.on_access_change
         self._connector: LinkConnector | None = None
         self._links: dict[str, NodeLink] = {}

@@ -6,17 +6,19 @@ import asyncio
 import time
 from collections.abc import Awaitable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import TypeVar
+from typing import TypeAlias, TypeVar
 
 from backends.cluster_api import Cluster
 from backends.errors import ApiError, BackendError, TimedOut
 from backends.model import LinkState, Network, Snapshot, Task, Value
 from backends.probe import responses
-from backends.probe.probes import NodeAccess
+from backends.probe.one_shot import OneShotProbes
+from backends.probe.probes import NodeAccess, NodeProbePool, PrivilegeMethod
 from backends.state.relations import relations
 from backends.swarm_ports import data_path_port
 
 _Response = TypeVar("_Response")
+Probes: TypeAlias = NodeProbePool | OneShotProbes
 #: Seconds an engine on a responsive node has to inspect a network before it counts as hung.
 _ENGINE_TIMEOUT = 8.0
 #: The same timeout for a node on which the probe cannot run; its engine is then not reported as hung.
@@ -45,6 +47,11 @@ class NetworkState:
     containers: Mapping[str, responses.ContainerNetState] = field(default_factory=dict)
     at: float = 0.0
     """Collection time, by the engine's clock."""
+
+    @property
+    def one_shot(self) -> frozenset[str]:
+        """The nodes that are examined by one-shot tasks. Their engines are out of reach."""
+        return frozenset(id for id, one in self.access.items() if one.method is PrivilegeMethod.ONE_SHOT)
 
     def name(self, node_id: str) -> str:
         """Returns a node's display name, which is unique even if several nodes have the same hostname."""
@@ -129,13 +136,15 @@ async def read(
     networks: Collection[Network],
     containers: Iterable[tuple[str, str]] = (),
     env_terms: Collection[str] = (),
+    *,
+    inside: Probes | None = None,
 ) -> NetworkState:
     """Inspects the network setup of the given nodes, overlays and containers, without sending test packets.
 
     ``containers`` holds (node ID, container ID) pairs. ``env_terms`` selects environment variables to collect by value:
     ``db`` selects ``HOST=db``. Never raises ``BackendError``.
     """
-    inside, snapshot = cluster.inside, cluster.snapshot
+    inside, snapshot = inside or cluster.inside, cluster.snapshot
     access = {one.node_id: one for one in await inside.check_access(nodes)}
     probed = [id for id, one in access.items() if one.method is not None]
     overlays = [network for network in networks if network.driver == "overlay"]
@@ -144,6 +153,8 @@ async def read(
 
     async def inspect_network(node: str, network: Network) -> Value | None:
         """Inspects a network on a node's engine. An engine knows only the networks that its node is attached to."""
+        if access[node].method is PrivilegeMethod.ONE_SHOT:
+            return None
         try:
             async with asyncio.timeout(_ENGINE_TIMEOUT if node in probed else _ENGINE_TIMEOUT_WITHOUT_PROBE):
                 return await (await cluster.engine_at(node)).network(network.id)

@@ -54,7 +54,7 @@ def equivalent_command(api_version: str = "", *, rootless: bool = False) -> str:
     )
 
 
-def _image() -> bytes:
+def image_archive() -> bytes:
     """Returns, as a tar archive, the root file system of the container that inspects a node's networking.
 
     The archive holds only empty directories and symlinks. The symlinks point into ``/node``, where the node's own root
@@ -74,7 +74,7 @@ def _image() -> bytes:
     return file.getvalue()
 
 
-_ON_HOST: dict[str, Json] = {
+ON_HOST: dict[str, Json] = {
     "PidMode": "host",
     "NetworkMode": "host",
     "CgroupnsMode": "host",
@@ -88,7 +88,7 @@ async def start(engine: Engine, command: tuple[str, ...]) -> ExecSession:
 
     The container exits when the returned session is closed. Never pulls an image. Raises ``BackendError``.
     """
-    return (await run(engine, command, _ON_HOST))[1]
+    return (await run(engine, command, ON_HOST))[1]
 
 
 async def hold_host(engine: Engine) -> str:
@@ -96,7 +96,7 @@ async def hold_host(engine: Engine) -> str:
 
     It exits when the connection to ``engine`` ends. Raises ``BackendError``.
     """
-    host: dict[str, Json] = {**_ON_HOST, "CapAdd": [*CAPABILITIES, "SYSLOG"]}  # for dmesg
+    host: dict[str, Json] = {**ON_HOST, "CapAdd": [*CAPABILITIES, "SYSLOG"]}  # for dmesg
     name = f"{NAME_PREFIX}helper-{secrets.token_hex(3)}"  # which keeps it out of the event log
     return (await run(engine, ("cat",), host, name=name, kill=False))[0]
 
@@ -119,6 +119,37 @@ async def run_in_network(engine: Engine, image: str, network: str, request: Exec
     return session
 
 
+def container_spec(
+    command: tuple[str, ...],
+    host: Mapping[str, Json],
+    *,
+    labels: Mapping[str, str] | None = None,
+    with_node: bool = True,
+    rootless: bool = False,
+) -> dict[str, Json]:
+    """Returns the spec of a temporary container, without its image. ``with_node`` mounts the node's file system."""
+    host = {"AutoRemove": True, "LogConfig": {"Type": "none"}, **host}
+    if with_node:
+        mount: dict[str, Json] = {"Type": "bind", "ReadOnly": True}
+        # The kernel lets a user namespace bind a directory only together with the mounts below it.
+        root: dict[str, Json] = {"Source": "/", "Target": _NODE, "BindOptions": {"NonRecursive": not rootless}}
+        usr: dict[str, Json] = {"Source": "/usr", "Target": f"{_NODE}/usr"}
+        mounts = [{**mount, **root}, {**mount, **usr}, *cast("list[Json]", host.get("Mounts", []))]
+        host = {"SecurityOpt": ["label=disable"], **host, "Mounts": mounts}
+    return {
+        "Entrypoint": list(command),
+        "User": "0",
+        "Env": ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"],
+        "Labels": {**(labels or {}), HELPER: "1"},
+        "AttachStdin": True,
+        "AttachStdout": True,
+        "AttachStderr": True,
+        "OpenStdin": True,
+        "StdinOnce": True,
+        "HostConfig": host,
+    }
+
+
 async def run(
     engine: Engine,
     command: tuple[str, ...],
@@ -135,26 +166,7 @@ async def run(
     file system is mounted read-only, so that the container can run the node's programs.
     """
     info = await engine.info()
-    host = {"AutoRemove": True, "LogConfig": {"Type": "none"}, **host}
-    if image == IMAGE:
-        mount: dict[str, Json] = {"Type": "bind", "ReadOnly": True}
-        # The kernel lets a user namespace bind a directory only together with the mounts below it.
-        root: dict[str, Json] = {"Source": "/", "Target": _NODE, "BindOptions": {"NonRecursive": not info.rootless}}
-        usr: dict[str, Json] = {"Source": "/usr", "Target": f"{_NODE}/usr"}
-        mounts = [{**mount, **root}, {**mount, **usr}, *cast("list[Json]", host.get("Mounts", []))]
-        host = {"SecurityOpt": ["label=disable"], **host, "Mounts": mounts}
-    spec: dict[str, Json] = {
-        "Entrypoint": list(command),
-        "User": "0",
-        "Env": ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"],
-        "Labels": {**(labels or {}), HELPER: "1"},
-        "AttachStdin": True,
-        "AttachStdout": True,
-        "AttachStderr": True,
-        "OpenStdin": True,
-        "StdinOnce": True,
-        "HostConfig": host,
-    }
+    spec = container_spec(command, host, labels=labels, with_node=image == IMAGE, rootless=info.rootless)
     # The name identifies the owner to users of the docker CLI.
     name = name or f"dnet-tui-helper-{secrets.token_hex(3)}"
     sweeping = asyncio.create_task(sweep(engine, info.system_time))
@@ -180,7 +192,7 @@ async def _imported(engine: Engine) -> AsyncIterator[str]:
     It is removed before its container starts, which keeps the files. So not even SIGKILL leaves the image behind.
     """
     params = {"fromSrc": "-", "changes": f"LABEL {HELPER}=1"}
-    messages = await engine.call("POST", "/images/create", params=params, body=_image())
+    messages = await engine.call("POST", "/images/create", params=params, body=image_archive())
     last = messages[-1] if isinstance(messages, list) and messages else messages
     id = str(last.get("status") or last.get("error")) if isinstance(last, dict) else ""
     if not re.fullmatch(r"sha256:\w+", id):

@@ -234,6 +234,8 @@ class SniffResult(Value, frozen=True, kw_only=True):
     """
     problems: dict[int, str] = field(default_factory=dict)
     """An error message for each port that could not be watched. Without root, the port has to be free."""
+    seconds: float = 0.0
+    """For how long the node has watched."""
 
 
 class ListenResults(Value, frozen=True, kw_only=True):

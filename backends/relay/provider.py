@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Literal, Protocol
 
 from backends.access.swarm_link import RelayPlan, RelayPolicy, RelayRecord, RelayStatus, Route, ViaSwarm
@@ -194,6 +194,23 @@ class RelayProvider(LinkProvider):
             self._run = Run(self._cluster.engine, snapshot.engine.swarm)
             self._start_sweep()
         return snapshot.nodes[node_id], self._run
+
+    # -- OneShotTasks -----------------------------------------------------------------------------------
+
+    def needs_one_shots(self, node_id: str) -> bool:
+        return self.covers(node_id) and node_id in self._links and self._links[node_id].has_no_route
+
+    async def run_once(self, node_id: str, input: bytes) -> AsyncGenerator[bytes, None]:
+        if not self.covers(node_id):
+            raise Disconnected("The Swarm link has ended.")
+        if (image := await self.image_for(node_id)) is None:
+            raise PermissionRefused("it would have to pull an image that you have not agreed to")
+        node, run = await self.run_for(node_id)
+        from backends.relay import one_shot
+
+        async with contextlib.aclosing(one_shot.output(run, node, image, input)) as output:
+            async for data in output:
+                yield data
 
     # -- internals --------------------------------------------------------------------------------------
 

@@ -90,11 +90,20 @@ class Run:
 
     @contextlib.asynccontextmanager
     async def service(
-        self, node: Node, image: str, command: Sequence[str], network: str = "host"
+        self, node: Node, image: str, command: Sequence[str], network: str = "host", stop_signal: str = "SIGKILL"
     ) -> AsyncIterator[Service]:
         """Runs a ``specs.command`` once on a node. Its service is removed, in the background, at the end."""
         config, name = await self._entry(node), self.new_name()
-        spec = specs.service(name, self.labels, node=node, image=image, network=network, config=config, args=command)
+        spec = specs.service(
+            name,
+            self.labels,
+            node=node,
+            image=image,
+            network=network,
+            config=config,
+            args=command,
+            stop_signal=stop_signal,
+        )
         creating = self._spawn(self._create("services", spec))
         try:
             yield Service(await asyncio.shield(creating), name)

@@ -132,6 +132,7 @@ def service(
     network: str,
     config: tuple[str, str],
     args: Sequence[str],
+    stop_signal: str = "SIGKILL",
 ) -> Json:
     """Returns the spec of a service that runs ``args`` once, on one node, with the node's own programs.
 
@@ -148,7 +149,7 @@ def service(
         "User": "0:0",
         "Init": False,
         "Healthcheck": {"Test": ["NONE"]},
-        "StopSignal": "SIGKILL",
+        "StopSignal": stop_signal,
         "ReadOnly": True,
         "CapabilityDrop": ["ALL"],
         "CapabilityAdd": list(_CAPABILITIES),

@@ -64,6 +64,7 @@ class SwitchingLink(NodeLink):
         self._relay: RelayNodeLink | None = None
         self._status: RelayStatus | None = None
         self._failure: BackendError | None = None
+        self._has_no_route = False
         self._chosen = False
         """True while the Swarm link is wanted whatever SSH's status is."""
         self._routes = tuple(Route)
@@ -89,6 +90,11 @@ class SwitchingLink(NodeLink):
     def is_waiting(self) -> bool:
         """True if a failed start will be retried automatically."""
         return 0 < self._retry_at < math.inf
+
+    @property
+    def has_no_route(self) -> bool:
+        """True if the last start failed on every route, also during a retry."""
+        return self._has_no_route
 
     # -- LinkListener -----------------------------------------------------------------------------------
 
@@ -219,6 +225,8 @@ class SwitchingLink(NodeLink):
 
     def _show(self, status: RelayStatus | None, failure: BackendError | None = None) -> None:
         self._status, self._failure = status, failure
+        if status is None or status.phase != "starting":
+            self._has_no_route = isinstance(failure, RouteFailed)
         self.on_access_change()
 
     def _update(self) -> None:

@@ -63,6 +63,8 @@ class DoctorResult(Value, frozen=True, kw_only=True):
         rows = [DoctorRow(f.cause.value, f.message, "look" if is_minor(f) else "fail", f) for f in report.faults]
         if unseen := self.unprobed:
             rows.append(DoctorRow("partial", f"{listing(list(unseen), 4)} could not be probed", "unknown"))
+        if note := report.one_shot_note:
+            rows.append(DoctorRow("one-shot", note, "unknown"))
         if report.manager_problem:
             rows.append(DoctorRow("partial", f"Only this node was checked. {report.manager_problem}", "unknown"))
         if checks := report.port_checks:
@@ -132,6 +134,8 @@ def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int
     elif row.label == "passed":
         for text in result.report.passed:
             sheet.text(bullet("check"), text, hang=2)
+    elif row.label == "one-shot":
+        sheet.text(row.text)
     elif row.label == "partial":
         sheet.text(result.report.manager_problem)
         for name, why in result.unprobed.items():
