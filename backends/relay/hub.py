@@ -1,7 +1,7 @@
 """The hub: a container whose sshd serves its standard streams, and forwards the connections that tasks make to it.
 
-Anybody may connect to its port, so the name that a caller sends is only a claim. It counts once the caller has proved
-that it holds the task's host key.
+A port is open only while a task starts. Anybody may connect to it, so the name that a caller sends is only a claim.
+It counts once the caller has proved that it holds the task's host key.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from backends.api import Engine, EngineSession
 from backends.errors import Unreachable
 from backends.probe import helper
 from backends.relay import specs, tunnel
+from backends.relay.planning import RouteFailed
 from backends.ssh.channels import BufferedChannel
 
 #: Limits for callers that have proved nothing yet: seconds to send a name, its length, and callers at once.
@@ -46,6 +47,10 @@ class _Call(BufferedChannel):
         if self._channel is not None:
             self._channel.abort()
 
+    def eof_received(self) -> bool:
+        self._end_reading()
+        return False
+
     def connection_made(self, chan: Any) -> None:
         super().connection_made(chan)
         if self._closed:
@@ -55,7 +60,16 @@ class _Call(BufferedChannel):
 class Hub:
     """A running hub. Closing it ends its container, and all connections through it."""
 
-    def __init__(self, container_id: str, session: EngineSession, connection: SSHClientConnection, key: SSHKey) -> None:
+    def __init__(
+        self,
+        container_id: str,
+        session: EngineSession,
+        connection: SSHClientConnection,
+        key: SSHKey,
+        *,
+        remote: bool = False,
+    ) -> None:
+        self._remote = remote
         self.container_id, self._session, self.connection, self._key = container_id, session, connection, key
         self._expected: dict[str, Callable[[_Call], Awaitable[None]]] = {}
         self._nameless: dict[_Call, None] = {}
@@ -80,7 +94,7 @@ class Hub:
         public = key.export_public_key().decode().strip()
         command = specs.command(specs.MAIN_HUB if removes else specs.HUB, public, name, removes)
         id, session = await helper.run(engine, command, specs.hub(network), name=name, labels=labels, kill=False)
-        errors = bytearray()
+        errors, remote = bytearray(), not engine.link.is_local
 
         async def read() -> bytes:
             while (chunk := await session.read_stream())[0] == "stderr":
@@ -88,24 +102,29 @@ class Hub:
             return chunk[1]
 
         try:
-            connection = await tunnel.log_in(read, session.write, session.disconnect, key=key, host_key=None)
+            connection = await tunnel.log_in(
+                read, session.write, session.disconnect, key=key, host_key=None, remote=remote
+            )
         except ConnectionError as error:
             output = " ".join(errors.decode("utf-8", "replace").split()) or str(error)
             hint = "It needs bash, OpenSSH's sshd and the docker CLI on that machine, and /var/run/docker.sock."
             raise Unreachable(f"The Swarm link's hub container did not start: {output}.", hint=hint) from error
-        return cls(id, session, connection, key)
+        return cls(id, session, connection, key, remote=remote)
 
     @property
     def is_up(self) -> bool:
         return not self.connection.is_closed()
 
-    async def listen(self, address: str) -> int:
-        """Opens a free TCP port on ``address``, and returns it. Raises ``ConnectionError``."""
+    @contextlib.asynccontextmanager
+    async def listen(self, address: str) -> AsyncIterator[int]:
+        """Opens a free TCP port on ``address``, and yields it. Accepted connections stay. Raises ``RouteFailed``."""
         accept: Any = self._accept
         try:
-            return (await self.connection.create_server(accept, address, 0, **tunnel.CHANNEL)).get_port()
+            listener = await self.connection.create_server(accept, address, 0, **tunnel.CHANNEL)
         except (asyncssh.Error, asyncssh.ChannelListenError) as error:
-            raise ConnectionError(f"the manager cannot listen on {address}") from error
+            raise RouteFailed(f"the manager cannot listen on {address}") from error
+        with contextlib.closing(listener):
+            yield listener.get_port()
 
     @contextlib.asynccontextmanager
     async def expect(
@@ -118,7 +137,9 @@ class Hub:
         async def log_in(call: _Call) -> None:
             logins.add(asyncio.current_task())
             expected = await asyncio.shield(host_key)
-            connection = await tunnel.log_in(call.read, call.write, call.close, key=self._key, host_key=expected)
+            connection = await tunnel.log_in(
+                call.read, call.write, call.close, key=self._key, host_key=expected, remote=self._remote
+            )
             if result.done():
                 connection.abort()
             else:

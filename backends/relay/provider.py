@@ -15,6 +15,7 @@ from backends.access.swarm_link import RelayPlan, RelayPolicy, RelayRecord, Rela
 from backends.api import Engine, LinkListener, LinkProvider, NodeLink
 from backends.errors import BackendError, Disconnected, PermissionRefused, Unreachable
 from backends.model import Changes, Kind, LinkState, Node, Task
+from backends.relay.consent import Consent
 
 if TYPE_CHECKING:
     from backends.cluster_api import Logins
@@ -53,18 +54,14 @@ class RelayProvider(LinkProvider):
     ) -> None:
         self._cluster, self._logins, self._engine_for, self._policy = cluster, logins, engine_for, policy
         self.refusal = policy.refusal if policy.mode is ViaSwarm.NEVER else ""
-        self.automatic = policy.mode is ViaSwarm.ALWAYS
+        self._consent = Consent(policy.mode is ViaSwarm.ALWAYS, policy.image)
         self._links: dict[str, SwitchingLink] = {}
-        self._agreed: dict[str, RelayPlan] = {}
-        """The plans that the user has agreed to."""
-        self._left_out: frozenset[str] = frozenset()
-        """The nodes that were in the swarm at that time, but not in the plans."""
         self._started: dict[str, str] = {}
         """ID → name of the nodes whose start has been recorded."""
         self._run: Run | None = None
         self._ended_runs: set[str] = set()
-        self._tasks: set[asyncio.Task[object]] = set()
         self._sweeping: asyncio.Task[None] | None = None
+        self._ending: asyncio.Task[str] | None = None
         self._next_sweep = 0.0
         self._conditions: dict[str, object] = {}
         """For each node, the facts whose change is a reason to retry at once."""
@@ -92,19 +89,24 @@ class RelayProvider(LinkProvider):
     # -- SwarmLink --------------------------------------------------------------------------------------
 
     @property
+    def automatic(self) -> bool:
+        return self._consent.automatic
+
+    @property
     def served(self) -> frozenset[str]:
         nodes = self._cluster.snapshot.nodes
         return frozenset(id for id, link in self._links.items() if link.access_status.relay and id in nodes)
 
     async def plan(self, node_ids: Iterable[str]) -> tuple[RelayPlan, ...]:
-        return await self._plan(node_ids, {plan.image for plan in self._agreed.values()})
+        return await self._plan(node_ids, {plan.image for plan in self._consent.plans.values()})
 
     def start(self, plans: Sequence[RelayPlan]) -> None:
         if self.refusal:
             raise PermissionRefused(self.refusal)
+        if self._ending is not None and not self._ending.done():
+            raise Unreachable("The Swarm link is still being removed.", hint="Try again in a moment.")
         snapshot = self._cluster.snapshot
-        self._agreed |= {plan.node_id: plan for plan in plans}
-        self._left_out = frozenset(snapshot.nodes.keys() - self._agreed.keys())
+        self._consent = self._consent.adding(plans, snapshot.nodes)
         for id in (plan.node_id for plan in plans):
             link = snapshot.links.get(id)
             if id in snapshot.nodes and id != snapshot.node_id and (link is None or link.state is not LinkState.LIVE):
@@ -113,9 +115,14 @@ class RelayProvider(LinkProvider):
                     self._links[id].choose_swarm()
 
     async def end(self) -> None:
-        self.automatic, self._agreed = False, {}
-        await asyncio.gather(*map(self._cluster.reset, self.served))
-        if problem := await self._finish(wait=True):
+        async def end() -> str:
+            await asyncio.gather(*map(self._cluster.reset, self.served))
+            return await self._finish(wait=True)
+
+        self._consent = Consent(relay_image=self._policy.image)
+        if self._ending is None or self._ending.done():
+            self._ending = asyncio.create_task(end(), name="relay end")
+        if problem := await asyncio.shield(self._ending):
             raise Unreachable(problem, hint="No task accepts a login any more. The next start removes the rest.")
 
     # -- for the cluster --------------------------------------------------------------------------------
@@ -128,7 +135,7 @@ class RelayProvider(LinkProvider):
             is_due = asyncio.get_running_loop().time() >= self._next_sweep
             if is_due and any(service.run != own for service in snapshot.relays.values()):
                 self._start_sweep()
-        if (self._agreed or self.automatic) and (changes.links or Kind.NODE in changes.kinds):
+        if (self._consent.plans or self.automatic) and (changes.links or Kind.NODE in changes.kinds):
             manager = (snapshot.node_id, snapshot.link.state, snapshot.manager_problem)
             for id in self._links.keys() & snapshot.nodes.keys():
                 now = (manager, snapshot.nodes[id].state, snapshot.nodes[id].availability)
@@ -142,23 +149,21 @@ class RelayProvider(LinkProvider):
         self._leaving = True
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(_LEAVE_TIMEOUT):
-                await asyncio.gather(self._finish(wait=False), *self._tasks, return_exceptions=True)
+                others = filter(None, (self._sweeping, self._ending))
+                await asyncio.gather(self._finish(wait=False), *others, return_exceptions=True)
 
     # -- for the links ----------------------------------------------------------------------------------
 
     def covers(self, node_id: str) -> bool:
-        return not self._leaving and (self.automatic or (bool(self._agreed) and node_id not in self._left_out))
+        return not self._leaving and self._consent.covers(node_id)
 
     async def image_for(self, node_id: str) -> str | None:
         from backends.relay.planning import RelayFailed
 
-        agreed = self._agreed.get(node_id)
-        named = [agreed] if agreed is not None and agreed.image else self._agreed.values()
-        pulls = {plan.image for plan in named if plan.may_pull}
-        for plan in await self._plan([node_id], pulls):
+        for plan in await self._plan([node_id], self._consent.images(node_id)):
             if plan.problem:
                 raise RelayFailed(plan.problem, plan.hint)
-            if self.automatic or not plan.may_pull or plan.image in (*pulls, self._policy.image):
+            if self._consent.allows(plan):
                 return plan.image
         return None
 
@@ -229,7 +234,8 @@ class RelayProvider(LinkProvider):
         """Records the start for these nodes, together with the others that are starting now."""
         if self._started.keys() >= set(node_ids):
             return
-        starting = (id for id in self.served if id in self._agreed and self._agreed[id].image)
+        nodes, plans = self._cluster.snapshot.nodes, self._consent.plans
+        starting = (id for id in self.served if (plans[id].image if id in plans else nodes[id].takes_tasks))
         name_of = self._cluster.snapshot.node_name
         new = {id: name_of(id) for id in (*node_ids, *starting) if id not in self._started}
         self._started |= new
@@ -266,11 +272,9 @@ class RelayProvider(LinkProvider):
         return problem
 
     def _start_sweep(self) -> None:
-        if self._policy.sweep and not self._leaving and not self._tasks:
+        if self._policy.sweep and not self._leaving and (self._sweeping is None or self._sweeping.done()):
             self._next_sweep = asyncio.get_running_loop().time() + _SWEEP_INTERVAL
-            task = asyncio.create_task(self._sweep(), name="relay sweep")
-            self._tasks.add(task)
-            task.add_done_callback(self._tasks.discard)
+            self._sweeping = asyncio.create_task(self._sweep(), name="relay sweep")
 
     async def _sweep(self) -> None:
         from backends.relay import leftovers

@@ -15,7 +15,7 @@ from asyncssh import SSHClientConnection, SSHKey
 from backends.access.swarm_link import Route
 from backends.api import Engine, Json, LogOptions
 from backends.change.spec import as_object, nested
-from backends.errors import ApiError, BackendError, Disconnected, NotFound, Unreachable
+from backends.errors import ApiError, BackendError, Disconnected, NotFound
 from backends.model import Key, Kind, Node, SwarmMembership
 from backends.model.relay import HUB_LABEL, NAME_PREFIX, RUN_LABEL, USER_LABEL
 from backends.relay import leftovers, planning, specs
@@ -40,13 +40,12 @@ class Service(NamedTuple):
     name: str
 
 
-class _Listener(NamedTuple):
+class _Rendezvous(NamedTuple):
     """Where the tasks on one network find their hub."""
 
     hub: Hub
     network: str
     address: str
-    port: int
 
 
 class Run:
@@ -60,6 +59,7 @@ class Run:
         self.labels = {RUN_LABEL: self.id, HUB_LABEL: manager.node_id, USER_LABEL: local_user()}
         self._numbers = itertools.count(1)
         self._shared: dict[str, asyncio.Task[Any]] = {}
+        """What the nodes share: hubs, the overlay, each route's ``_Rendezvous``, and each architecture's config."""
         self._hubs: list[Hub] = []
         """The main hub comes first."""
         self._tasks: set[asyncio.Task[Any]] = set()
@@ -75,15 +75,19 @@ class Run:
 
     async def connect(self, node: Node, image: str, route: Route) -> tuple[Service, SSHClientConnection]:
         """Starts a task on a node, and logs in to it. The service is removed when the connection ends."""
-        listener, _ = await asyncio.gather(self._once(route, lambda: self._listen(route)), self._entry(node))
+        place, _ = await asyncio.gather(self._once(route, lambda: self._prepare(route)), self._entry(node))
         # The caller's name is random, so that a stranger cannot even make us attempt a login.
         token, public = secrets.token_hex(16), self.key.export_public_key().decode().strip()
         seconds = _CONNECT_SECONDS[route]
-        command = specs.command(specs.TASK, public, listener.address, str(listener.port), str(seconds), token)
         host_key: asyncio.Future[SSHKey] = asyncio.get_running_loop().create_future()
         async with contextlib.AsyncExitStack() as stack:
-            async with self._starting, listener.hub.expect(token, host_key) as login:
-                service = await stack.enter_async_context(self.service(node, image, command, listener.network))
+            async with (
+                self._starting,
+                place.hub.listen(place.address) as port,
+                place.hub.expect(token, host_key) as login,
+            ):
+                command = specs.command(specs.TASK, public, place.address, str(port), str(seconds), token)
+                service = await stack.enter_async_context(self.service(node, image, command, place.network))
                 await self._watch(service, login, host_key, seconds + _LOGIN_TIMEOUT)
             self._spawn(self._hold(login.result(), stack.pop_all()))
         return service, login.result()
@@ -107,8 +111,8 @@ class Run:
         creating = self._spawn(self._create("services", spec))
         try:
             yield Service(await asyncio.shield(creating), name)
-        except ApiError:
-            if creating.done() and creating.exception():  # somebody may have removed the config
+        except ApiError as error:
+            if "config not found" in error.original:  # somebody has removed it; the next try creates another
                 self._shared.pop(node.architecture, None)
             raise
         finally:
@@ -171,20 +175,22 @@ class Run:
 
         return await self._once(node.architecture, create)
 
-    async def _listen(self, route: Route) -> _Listener:
-        hub, network, address = await self._main_hub(), "host", self.manager.node_addr
+    async def _prepare(self, route: Route) -> _Rendezvous:
+        hub = await self._main_hub()
+        if route is Route.HOST:
+            return _Rendezvous(hub, "host", self.manager.node_addr)
         try:
-            if route is Route.OVERLAY:
-                network = await self._once(
-                    "network", lambda: self._create("networks", specs.overlay(self.new_name(), self.labels))
-                )
-                hub = await self._start_hub(self.new_name(), network=network)
-                inspected = await self.engine.inspect(Key(Kind.CONTAINER, hub.container_id))
-                (endpoint,) = as_object(nested(inspected, "NetworkSettings", "Networks")).values()
-                address = endpoint["IPAddress"]
-            return _Listener(hub, network, address, await hub.listen(address))
-        except (ApiError, ConnectionError) as error:
+            network = await self._once(
+                "network", lambda: self._create("networks", specs.overlay(self.new_name(), self.labels))
+            )
+            hub = await self._once("overlay hub", lambda: self._start_hub(self.new_name(), network=network))
+            inspected = await self.engine.inspect(Key(Kind.CONTAINER, hub.container_id))
+        except ApiError as error:
             raise RouteFailed(str(error)) from error
+        endpoints = as_object(nested(inspected, "NetworkSettings", "Networks")).values()
+        if not (address := next((one.get("IPAddress") for one in endpoints), "")):
+            raise RouteFailed("the hub has no address on the overlay")
+        return _Rendezvous(hub, network, address)
 
     async def _create(self, collection: str, spec: Json) -> str:
         await self._main_hub()  # nothing is created that the hub would not remove
@@ -223,6 +229,8 @@ class Run:
                 if loop.time() > deadline and not login.done():
                     if host_key.done():
                         raise RouteFailed("the login timed out")
+                    if state.startswith("new"):
+                        raise RouteFailed("the overlay has no free address")
                     hint = "Check that docker service logs works for this node."
                     raise RelayFailed("did not send its host key", hint, detail=f"its task is {state}")
         finally:
@@ -241,7 +249,7 @@ class Run:
                 with contextlib.suppress(NotFound):
                     await self.engine.call("DELETE", f"/services/{name}")
                 return
-            except (ApiError, Disconnected, Unreachable):
+            except BackendError:
                 await asyncio.sleep(1.0)
 
     def _spawn(self, work: Coroutine[Any, Any, _T]) -> asyncio.Task[_T]:

@@ -69,6 +69,7 @@ class SwitchingLink(NodeLink):
         """True while the Swarm link is wanted whatever SSH's status is."""
         self._routes = tuple(Route)
         self._retry_at, self._wait = 0.0, _FIRST_WAIT
+        """The earliest time for the next start, which is infinite if only the user retries, and the wait after it."""
         self._changed = asyncio.Event()
         self._update()
 
@@ -89,7 +90,7 @@ class SwitchingLink(NodeLink):
     @property
     def is_waiting(self) -> bool:
         """True if a failed start will be retried automatically."""
-        return 0 < self._retry_at < math.inf
+        return not self._is_relayed and 0 < self._retry_at < math.inf
 
     @property
     def has_no_route(self) -> bool:
@@ -116,6 +117,7 @@ class SwitchingLink(NodeLink):
         while not self._is_relayed:
             if self._relay is not None:
                 relay, self._relay = self._relay, None
+                self._show(RelayStatus() if self._relays.covers(self._node_id) else None)
                 await relay.close()
             if self._seconds_until_start() == 0:
                 await self._start_relay()
@@ -188,8 +190,10 @@ class SwitchingLink(NodeLink):
                 self._back_off()
                 self._show(None)
                 return
-            await self._close_ssh()
+            if self._failure is None:  # a mere retry must not withdraw a prompt that the user is answering
+                await self._close_ssh()
             await self._try_routes(image)
+            await self._close_ssh()
         except BackendError as error:
             known = error if isinstance(error, RelayFailed) else None
             self._back_off(for_good=known is not None and known.lasting)

@@ -67,10 +67,12 @@ async def log_in(
     *,
     key: SSHKey,
     host_key: SSHKey | None,
+    remote: bool = False,
 ) -> SSHClientConnection:
     """Logs in as root with ``key``. Raises ``ConnectionError``. ``close`` is called once or more when the stream ends.
 
     ``host_key`` is ``None`` only for a stream that the engine vouches for. None of the user's SSH settings are used.
+    Over a ``remote`` connection to the hub, a keepalive may wait a long time behind another node's download.
     """
     tunnel: Any = _Tunnel(read, write, close)
     try:
@@ -90,7 +92,7 @@ async def log_in(
             compression_algs=None,
             login_timeout=_LOGIN_TIMEOUT,
             keepalive_interval=3,
-            keepalive_count_max=2,
+            keepalive_count_max=14 if remote else 2,
         )
     except BaseException as error:
         tunnel.abort()

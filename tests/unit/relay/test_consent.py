@@ -15,6 +15,7 @@ from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.errors import BackendError, PermissionRefused
 from backends.model import Kind, LinkState
+from backends.relay.consent import Consent
 from backends.relay.planning import RelayFailed, RouteFailed
 from backends.swarm import SwarmCluster
 from backends.transport.base import transport_for
@@ -164,3 +165,24 @@ async def test_no_image_is_pulled_that_the_dialog_did_not_name():
         await until(lambda: w.relay("worker-2") is None)
         assert w.started == []
         assert "worker-2" in w.prompts
+
+
+async def test_ending_twice_at_once_leaves_the_node_usable():
+    async with world() as w:
+        for _ in range(2):
+            await w.agree("worker-2")
+            await w.cluster.engine_at(w.id("worker-2"))
+            await asyncio.gather(w.swarm_link.end(), w.swarm_link.end())
+            await until(lambda: "worker-2" in w.prompts)
+        assert len(w.started) == 2
+
+
+def test_consent_survives_a_reboot_and_a_second_yes_but_does_not_widen():
+    pinned = RelayPlan("a", "db@sha256:0")
+    consent = Consent(relay_image="small:1").adding([pinned], ["a", "b", "c"])
+    assert consent.allows(replace(pinned, may_pull=True))  # its tasks have moved away
+    assert not consent.allows(RelayPlan("a", "small:1", may_pull=True))
+    assert consent.allows(RelayPlan("later", "small:1", may_pull=True))
+    assert not consent.allows(RelayPlan("later", "other:1", may_pull=True))
+    consent = consent.adding([RelayPlan("b", "x@sha256:1")], ["a", "b", "c", "later"])
+    assert [consent.covers(id) for id in ("a", "b", "c", "later")] == [True, True, False, True]
