@@ -64,10 +64,12 @@ class SwitchingLink(NodeLink):
         self._relay: RelayNodeLink | None = None
         self._status: RelayStatus | None = None
         self._failure: BackendError | None = None
+        self._has_no_route = False
         self._chosen = False
         """True while the Swarm link is wanted whatever SSH's status is."""
         self._routes = tuple(Route)
         self._retry_at, self._wait = 0.0, _FIRST_WAIT
+        """The earliest time for the next start, which is infinite if only the user retries, and the wait after it."""
         self._changed = asyncio.Event()
         self._update()
 
@@ -88,7 +90,12 @@ class SwitchingLink(NodeLink):
     @property
     def is_waiting(self) -> bool:
         """True if a failed start will be retried automatically."""
-        return 0 < self._retry_at < math.inf
+        return not self._is_relayed and 0 < self._retry_at < math.inf
+
+    @property
+    def has_no_route(self) -> bool:
+        """True if the last start failed on every route, also during a retry."""
+        return self._has_no_route
 
     # -- LinkListener -----------------------------------------------------------------------------------
 
@@ -110,6 +117,7 @@ class SwitchingLink(NodeLink):
         while not self._is_relayed:
             if self._relay is not None:
                 relay, self._relay = self._relay, None
+                self._show(RelayStatus() if self._relays.covers(self._node_id) else None)
                 await relay.close()
             if self._seconds_until_start() == 0:
                 await self._start_relay()
@@ -153,6 +161,8 @@ class SwitchingLink(NodeLink):
         await self._close_ssh()
         if self._relay is not None:
             await self._relay.close()
+        self._status = None
+        self._update()
 
     # -- internals --------------------------------------------------------------------------------------
 
@@ -180,8 +190,10 @@ class SwitchingLink(NodeLink):
                 self._back_off()
                 self._show(None)
                 return
-            await self._close_ssh()
+            if self._failure is None:  # a mere retry must not withdraw a prompt that the user is answering
+                await self._close_ssh()
             await self._try_routes(image)
+            await self._close_ssh()
         except BackendError as error:
             known = error if isinstance(error, RelayFailed) else None
             self._back_off(for_good=known is not None and known.lasting)
@@ -217,6 +229,8 @@ class SwitchingLink(NodeLink):
 
     def _show(self, status: RelayStatus | None, failure: BackendError | None = None) -> None:
         self._status, self._failure = status, failure
+        if status is None or status.phase != "starting":
+            self._has_no_route = isinstance(failure, RouteFailed)
         self.on_access_change()
 
     def _update(self) -> None:
