@@ -8,30 +8,17 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Iterable
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import Any, TypeVar
 
 from backends.errors import BackendError
 from backends.node_program import PROBE, NodeProgram, RequestFailed
-from backends.probe.probes import NodeAccess, PrivilegeMethod
-
-if TYPE_CHECKING:
-    from backends.probe.probes import NodeProbePool
+from backends.probe.probes import NodeAccess, NodeProbePool, PrivilegeMethod
 
 _Response = TypeVar("_Response")
 #: Seconds that a task may take to respond at all, and seconds after which it ends by itself.
 START_TIMEOUT, LIFETIME = 30, 60
 #: Seconds for which a task waits for more requests.
 _BATCH_DELAY = 0.05
-
-
-class OneShotTasks(Protocol):
-    """Starts one-shot tasks, as far as the user's consent to the Swarm link allows."""
-
-    def needs_one_shots(self, node_id: str) -> bool:
-        """Returns whether the consent covers a node, and its link has failed on every route."""
-
-    def run_once(self, node_id: str, input: bytes) -> AsyncGenerator[bytes, None]:
-        """Yields the output of a helper container that runs ``SHELL_LINE`` on ``input``. Raises ``BackendError``."""
 
 
 class _Batch:

@@ -7,7 +7,7 @@ container.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
@@ -20,7 +20,6 @@ from backends.probe import helper, responses
 
 if TYPE_CHECKING:
     from backends.api import Engine, ExecSession
-    from backends.probe.one_shot import OneShotTasks
 
 _Response = TypeVar("_Response")
 #: Seconds that a running probe has to respond before its node counts as disconnected.
@@ -72,6 +71,16 @@ class Engines(Protocol):
     def snapshot(self) -> Snapshot: ...
 
     async def engine_at(self, node_id: str) -> Engine: ...
+
+
+class OneShotTasks(Protocol):
+    """Starts one-shot tasks, as far as the user's consent to the Swarm link allows."""
+
+    def needs_one_shots(self, node_id: str) -> bool:
+        """Returns whether the consent covers a node, and its link has failed on every route."""
+
+    def run_once(self, node_id: str, input: bytes) -> AsyncGenerator[bytes, None]:
+        """Yields the output of a helper container that runs ``SHELL_LINE`` on ``input``. Raises ``BackendError``."""
 
 
 class NodeProbePool:
