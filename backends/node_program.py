@@ -136,7 +136,7 @@ def _packed(part: Part) -> bytes:
     return b'import binascii, zlib; exec(zlib.decompress(binascii.a2b_base64("%s")))\n%s' % (python, awk)
 
 
-class Channel(Protocol):
+class ProgramStreams(Protocol):
     """The standard streams of the program, such as an ``ExecSession``."""
 
     async def read(self) -> bytes: ...
@@ -147,7 +147,7 @@ class Channel(Protocol):
 
 
 async def messages(
-    session: Channel, timeout: Callable[[], float | None] = lambda: None, max_line: float = math.inf
+    session: ProgramStreams, timeout: Callable[[], float | None] = lambda: None, max_line: float = math.inf
 ) -> AsyncIterator[bytes]:
     """Yields the program's messages as undecoded JSON. Other output, such as a login banner, is skipped.
 
@@ -198,7 +198,7 @@ class RequestFailed(BackendError):
 class NodeProgram:
     """Sends requests to a part of the program. ``session`` runs its command, and ``name`` is the node's name."""
 
-    def __init__(self, session: Channel, name: str, part: Part, *, delay: float = 0.0) -> None:
+    def __init__(self, session: ProgramStreams, name: str, part: Part, *, delay: float = 0.0) -> None:
         """``delay`` is the number of seconds that ``session`` may add to each response."""
         self._session, self._name, self._part, self._delay = session, name, part, delay
         self._waiting: dict[int, asyncio.Queue[tuple[_Envelope, bytes] | None]] = {}

@@ -18,7 +18,7 @@ _CHUNK = 8192
 _ENDINGS = (signal.SIGTERM, signal.SIGALRM)
 
 
-class Engine:
+class DockerSocket:
     """The node's Docker API. With HTTP/1.0, a response ends with its connection."""
 
     def __init__(self, path: str) -> None:
@@ -51,7 +51,7 @@ class Engine:
             self.call("DELETE", url + "?force=1")
 
 
-def _start(engine: Engine, job: "dict[str, Any]") -> Any:
+def _start(engine: DockerSocket, job: "dict[str, Any]") -> Any:
     """Starts the container like ``backends.probe.helper.run``, and returns its standard streams."""
     url = "/images/create?fromSrc=-&changes=LABEL+%s%%3D1" % job["label"]
     imported = engine.call("POST", url, base64.b64decode(job["image"]), "x-tar")
@@ -83,7 +83,7 @@ def main() -> None:
         signal.signal(number, lambda *_: sys.exit("its time is up"))
     job = json.loads(zlib.decompress(base64.b64decode("".join(sys.argv[1:]))).decode())
     signal.alarm(job["seconds"])
-    engine = Engine(job["socket"])
+    engine = DockerSocket(job["socket"])
     try:
         streams = _start(engine, job)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, _ENDINGS)

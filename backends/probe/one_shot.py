@@ -21,8 +21,8 @@ START_TIMEOUT, LIFETIME = 30, 60
 _BATCH_DELAY = 0.05
 
 
-class _Batch:
-    """The ``Channel`` of one task. It collects what is written, and then starts the task with that as its input."""
+class _TaskStreams:
+    """The ``ProgramStreams`` of one task. It collects what is written, and starts the task with that input."""
 
     def __init__(self, run: Callable[[bytes], AsyncGenerator[bytes, None]], name: str) -> None:
         self._run, self._input = run, PROBE.source()
@@ -60,7 +60,7 @@ class OneShotProbes:
         self._pool, self._name_of = pool, name_of
         self._nodes: set[str] = set()
         """The nodes that get one-shot tasks."""
-        self._batches: dict[str, _Batch] = {}
+        self._batches: dict[str, _TaskStreams] = {}
         self._problems: dict[str, str] = {}
         """Why a node's task failed. Such a node gets no further task."""
 
@@ -97,7 +97,7 @@ class OneShotProbes:
             return None
         batch = self._batches.get(node_id)
         if batch is None or not batch.is_open:
-            batch = self._batches[node_id] = _Batch(
+            batch = self._batches[node_id] = _TaskStreams(
                 lambda input: tasks.run_once(node_id, input), self._name_of(node_id)
             )
         batch.requests += 1
