@@ -1,4 +1,7 @@
-"""What every ``NodeLink`` must do. To test a new type of link, add a function that opens one to ``LINKS``."""
+"""What every ``NodeLink`` must do. To test a new type of link, add a function that opens one to ``LINKS``.
+
+The Swarm link needs real engines, so ``test_swarm_link_lab.py`` calls the tests that take an ``engine`` or a ``link``.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +21,7 @@ from typing import Any, BinaryIO
 
 import pytest
 
+import backends.relay
 import backends.transport
 from backends.api import (
     Capability,
@@ -34,6 +38,8 @@ from backends.contexts import EndpointSpec, TlsMaterial
 from backends.engine.client import SdkEngine
 from backends.errors import TimedOut, Unreachable
 from backends.model import Kind, LinkState, Node
+from backends.relay.link import RelayNodeLink
+from backends.relay.switching import SwitchingLink
 from backends.ssh.pool import SshPool
 from backends.ssh.resolve import Resolution
 from backends.swarm import open_swarm
@@ -117,11 +123,18 @@ def link(engine: SdkEngine) -> NodeLink:
     return engine.link
 
 
+@pytest.fixture
+def make_socket() -> Callable[..., socket.socket]:
+    """Creates sockets on the machine at the other end of the link."""
+    return socket.socket
+
+
 async def test_every_type_of_link_is_tested(tmp_path: Path) -> None:
-    modules = [f"backends.transport.{module.name}" for module in pkgutil.iter_modules(backends.transport.__path__)]
+    packages = (backends.transport, backends.relay)
+    modules = [module.name for one in packages for module in pkgutil.iter_modules(one.__path__, f"{one.__name__}.")]
     values = [value for module in modules for value in vars(importlib.import_module(module)).values()]
     defined = {value for value in values if isinstance(value, type) and NodeLink in value.__mro__[1:]}
-    tested: set[type] = set()
+    tested: set[type] = {SwitchingLink, RelayNodeLink}  # in the lab
     for create in LINKS.values():
         async with create("/unused.sock", tmp_path) as link:
             tested.update(type(link).__mro__)
@@ -184,7 +197,7 @@ async def test_docker_cli_gets_a_local_socket(link: NodeLink) -> None:
     async with local_socket(link) as path:
         engine = connectable(path)
         await engine.connect()
-        assert await engine.list(Kind.NODE)
+        assert await engine.list(Kind.CONTAINER)
         await engine.aclose()
 
 
@@ -220,18 +233,20 @@ async def test_commands_run_or_are_refused(link: NodeLink) -> None:
         await link.run("exec sleep 0.3", limit=0.05)
 
 
-async def test_tcp_connections_open_or_are_refused(link: NodeLink) -> None:
+async def test_tcp_connections_open_or_are_refused(link: NodeLink, make_socket: Callable[..., socket.socket]) -> None:
     async def echo_at_the_end(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write(await reader.read())
         writer.close()
 
-    with socket.socket() as unused:
+    with make_socket(socket.AF_INET, socket.SOCK_STREAM, 0) as unused:
         unused.bind(("127.0.0.1", 0))
         with pytest.raises(Unreachable):
             await link.connect(*unused.getsockname())
     if link.lacks(Capability.TCP):
         return
-    async with await asyncio.start_server(echo_at_the_end, "127.0.0.1", 0) as server, asyncio.timeout(60):
+    listener = make_socket(socket.AF_INET, socket.SOCK_STREAM, 0)
+    listener.bind(("127.0.0.1", 0))
+    async with await asyncio.start_server(echo_at_the_end, sock=listener) as server, asyncio.timeout(60):
         pipe = await link.connect(*server.sockets[0].getsockname())
         await pipe.write(b"hello")
         await pipe.write_eof()

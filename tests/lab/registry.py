@@ -24,8 +24,11 @@ def _digest(content: bytes) -> str:
 
 
 @contextlib.contextmanager
-def registry(node: LabNode) -> Iterator[Callable[[str, str], None]]:
-    """Yields ``push(tag, text)``, which makes a tag of every repository an image with one file of that text."""
+def registry(node: LabNode, requests: list[str] | None = None) -> Iterator[Callable[[str, str], None]]:
+    """Yields ``push(tag, text)``, which makes a tag of every repository an image with one file of that text.
+
+    The path of each request is appended to ``requests``.
+    """
     contents: dict[str, bytes] = {"": b"{}"}
     architecture = node.api("GET", "/version")["Arch"]
 
@@ -58,6 +61,8 @@ def registry(node: LabNode) -> Iterator[Callable[[str, str], None]]:
                 self.wfile.write(b"HTTP/1.0 400 Bad Request\r\n\r\n")
 
         def do_GET(self) -> None:
+            if requests is not None:
+                requests.append(self.path)
             content = contents.get(self.path.partition("?")[0].rpartition("/")[2])
             self.send_response(404 if content is None else 200)
             self.send_header("Content-Type", _MANIFEST if "/manifests/" in self.path else "application/octet-stream")

@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 
 import pytest
 
+from backends.access.swarm_link import RelayPolicy
 from backends.access.target import NodeMapping
 from backends.api import Interest, NodeLink
 from backends.contexts import EndpointSpec
@@ -51,17 +52,21 @@ async def opened(
     sudo: bool = False,
     interest: Interest = CONTAINERS,
     engine_for: Callable[[NodeLink], SdkEngine] = SdkEngine,
+    relay: RelayPolicy | None = None,
+    keys: bool = True,
 ) -> AsyncIterator[tuple[SwarmCluster, Machines]]:
     """The cluster that ``dnet-tui`` would open as root of ``start``, the first manager by default; ``url`` is the
-    endpoint, its own socket by default. Names are known to the machines of the lab only, so all go by address."""
+    endpoint, its own socket by default. Names are known to the machines of the lab only, so all go by address.
+    Without ``keys``, the user has no ``~/.ssh``."""
     node = start or lab.manager
-    home = node.folder / "root/upper"
+    home = node.folder / ("root/upper" if keys else "root")
     made = Machines(sudo=sudo)
     made.resolver = TargetResolver(
         SshConfig(home=home, file=home / ".ssh/config", program=""), mappings=mappings, environ={}
     )
     spec = EndpointSpec(url or f"unix://{node.socket}", origin="the test")
-    cluster = SwarmCluster(engine_for(made.primary_link(spec)), logins=made, engine_for=engine_for, interest=interest)
+    engine = engine_for(made.primary_link(spec))
+    cluster = SwarmCluster(engine, logins=made, engine_for=engine_for, interest=interest, relay=relay)
     with on_machine(node):
         cluster.watch(interest)
         await cluster.start()

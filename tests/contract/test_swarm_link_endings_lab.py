@@ -1,0 +1,266 @@
+"""However dnet-tui, its link or an engine ends, the Swarm link leaves nothing. Run with ``-s`` to see the times."""
+
+from __future__ import annotations
+
+import contextlib
+import secrets
+import signal
+import subprocess
+import time
+from collections.abc import Iterator, Sequence
+
+import pytest
+
+from backends.model.relay import NAME_PREFIX
+from tests.lab import sample
+from tests.lab.engine_api import TIMEOUT, wait_for
+from tests.lab.images import BOX
+from tests.lab.lab import Lab
+from tests.lab.node import LabNode
+from tests.lab.relay import (
+    CREATE,
+    WORKERS,
+    Client,
+    assert_nothing_added,
+    client,
+    dnet,
+    firewall,
+    inventory,
+    keyless_lab,
+    listing,
+    running_helpers,
+    slow,
+    timed,
+)
+
+__all__ = ["keyless_lab"]
+pytestmark = pytest.mark.lab
+
+_FOLLOW = ("events", "--follow", "--json", "--timeout=60")
+_TASK = "com.docker.swarm.task.id"
+overlay_is_slow = pytest.mark.parametrize("route", ["host", pytest.param("overlay", marks=slow)], indirect=True)
+
+
+@pytest.fixture(scope="module")
+def web_lab(keyless_lab: Lab) -> Lab:
+    keyless_lab.manager.docker(*CREATE, "--name=web", "--mode=global", "--restart-delay=1s", BOX)
+    return keyless_lab
+
+
+@pytest.fixture
+def swarm(web_lab: Lab) -> Lab:
+    """A swarm with a task on each node, whose image the link borrows."""
+    web_lab.settle()
+    wait_for(lambda: sample.running_tasks(web_lab.manager)["web"] == len(web_lab.nodes), "web", TIMEOUT)
+    return web_lab
+
+
+@pytest.fixture
+def route(request: pytest.FixtureRequest, swarm: Lab) -> Iterator[None]:
+    with firewall(swarm, "front", "DROP") if request.param == "overlay" else contextlib.nullcontext():
+        yield
+
+
+def wait_until_served(lab: Lab, follower: Client, names: Sequence[str] = WORKERS, since: float | None = None) -> None:
+    """Waits until events that happen on the nodes from now on are printed."""
+    volume = secrets.token_hex(8)
+
+    def has_arrived(node: LabNode) -> bool:
+        if follower.has_printed(volume, f'"node":"{node.name}"'):
+            return True
+        node.api("POST", "/volumes/create", {"Name": volume})
+        node.api("DELETE", f"/volumes/{volume}")
+        return False
+
+    timed("served", lambda: all([has_arrived(lab.nodes[name]) for name in names]), since)  # noqa: C419
+
+
+@contextlib.contextmanager
+def following(lab: Lab, start: str = "manager1") -> Iterator[Client]:
+    """Runs dnet-tui on the node ``start``, and waits until it has reached all others."""
+    with client(lab.nodes[start], *_FOLLOW) as follower:
+        wait_until_served(lab, follower, [name for name in lab.nodes if name != start])
+        yield follower
+
+
+def access_ends(lab: Lab, since: float, names: Sequence[str] = WORKERS) -> None:
+    timed("access has ended", lambda: not any(running_helpers(lab.nodes[name]) for name in names), since)
+
+
+def relay_services(lab: Lab) -> set[str]:
+    return {name for one in listing(lab.manager, "/services") if (name := one["Spec"]["Name"]).startswith(NAME_PREFIX)}
+
+
+def crash(follower: Client, manager: LabNode) -> None:
+    """Kills dnet-tui and its hubs, so that neither can clean up."""
+    follower.send(signal.SIGSTOP)
+    manager.docker("kill", *(one["Id"] for one in running_helpers(manager) if not one["Labels"].get(_TASK)))
+    follower.send(signal.SIGKILL)
+
+
+@pytest.mark.parametrize(
+    ("ending", "route"),
+    [
+        ("SIGINT", "host"),
+        ("SIGKILL", "host"),
+        ("SIGKILL", "overlay"),
+        pytest.param("SIGINT", "overlay", marks=slow),
+        pytest.param("SIGSTOP", "host", marks=slow),
+        pytest.param("SIGSTOP", "overlay", marks=slow),
+    ],
+    indirect=["route"],
+)
+def test_signal_leaves_nothing(swarm: Lab, ending: str, route: None) -> None:
+    before = inventory(swarm)
+    with following(swarm) as follower:
+        since = time.monotonic()
+        follower.send(signal.Signals[ending])
+        access_ends(swarm, since)
+        assert_nothing_added(swarm, before, since)
+        if ending == "SIGSTOP":
+            follower.send(signal.SIGCONT)
+            wait_until_served(swarm, follower)
+            follower.quit()
+            assert_nothing_added(swarm, before)
+
+
+@pytest.mark.parametrize(
+    ("event", "route"),
+    [
+        ("service create", "host"),
+        pytest.param("container start", "host", marks=slow),
+        pytest.param("config create", "host", marks=slow),
+        pytest.param("network create", "overlay", marks=slow),
+    ],
+    indirect=["route"],
+)
+def test_sigkill_during_the_start_leaves_nothing(swarm: Lab, event: str, route: None) -> None:
+    before = inventory(swarm)
+    kill_at(swarm, event)
+    assert_nothing_added(swarm, before)
+
+
+def kill_at(lab: Lab, event: str) -> None:
+    """Starts dnet-tui, and kills it when the manager reports an event such as ``service create``."""
+    argv = ["docker", "-H", f"unix://{lab.manager.socket}", "events", "--format={{.Type}} {{.Action}}"]
+    now = time.time()
+    with subprocess.Popen([*argv, f"--since={now}", f"--until={now + TIMEOUT}"], stdout=subprocess.PIPE) as events:
+        try:
+            with client(lab.manager, *_FOLLOW):
+                assert f"{event}\n".encode() in events.stdout
+        finally:
+            events.kill()
+
+
+@slow
+@pytest.mark.parametrize("event", ["image import", "container create"])
+def test_sigkill_before_the_hub_runs_is_swept_by_a_later_start(swarm: Lab, event: str) -> None:
+    before = inventory(swarm)
+    kill_at(swarm, event)
+    time.sleep(3)
+    print("left:", inventory(swarm) - before)
+    if inventory(swarm) - before:
+        time.sleep(60)  # until then, it may belong to a start in progress
+        dnet(swarm, "ps")
+    assert_nothing_added(swarm, before)
+
+
+@pytest.mark.parametrize(
+    ("fault", "route"),
+    [
+        ("service rm", "host"),
+        pytest.param("service rm", "overlay", marks=slow),
+        *(
+            pytest.param(fault, route, marks=slow)
+            for fault in ("drain", "cut link", "worker stopped", "manager stopped", "manager killed")
+            for route in ("host", "overlay")
+        ),
+    ],
+    indirect=["route"],
+)
+def test_access_ends_with_a_fault_and_returns_after_it(swarm: Lab, fault: str, route: None) -> None:
+    before, manager, workers = inventory(swarm), swarm.manager, [swarm.nodes[name] for name in WORKERS]
+    with following(swarm) as follower:
+        tasks = {node.name: running_helpers(node)[0]["Id"] for node in workers}
+        since = time.monotonic()
+        if fault == "service rm":
+            manager.docker("service", "rm", *relay_services(swarm))
+        elif fault == "manager stopped":
+            manager.shut_engine()
+        elif fault == "manager killed":
+            manager.kill_engine()
+        for node in workers:
+            if fault == "drain":
+                manager.docker("node", "update", "--availability=drain", node.name)
+            elif fault == "cut link":
+                node.cut_link()
+            elif fault == "worker stopped":
+                node.restart_engine()
+
+        def have_ended() -> bool:
+            return not any(one["Id"] == tasks[node.name] for node in workers for one in running_helpers(node))
+
+        timed("the tasks have ended", have_ended, since)
+        since = time.monotonic()
+        swarm.settle()
+        wait_until_served(swarm, follower, since=since)
+        timed("one service for each node", lambda: len(relay_services(swarm)) == len(workers), since)
+        follower.quit()
+    assert_nothing_added(swarm, before)
+
+
+@overlay_is_slow
+def test_next_start_sweeps_a_crash_but_not_a_colleague(swarm: Lab, route: None) -> None:
+    before = inventory(swarm)
+    # GIVEN what a crash has left, which gives nobody access
+    with following(swarm) as follower:
+        since = time.monotonic()
+        crash(follower, swarm.manager)
+    access_ends(swarm, since)
+    left = inventory(swarm) - before
+    assert relay_services(swarm)
+    # WHEN dnet-tui starts again THEN that is removed
+    with following(swarm) as colleague:
+        timed("swept", lambda: not inventory(swarm) & left)
+        # WHEN another one starts and ends THEN the first keeps its services
+        services = relay_services(swarm)
+        dnet(swarm, "ps")
+        timed("the other has left", lambda: relay_services(swarm) == services)
+        wait_until_served(swarm, colleague)
+        assert relay_services(swarm) == services
+        colleague.quit()
+    assert_nothing_added(swarm, before)
+
+
+@slow
+def test_sweep_tells_a_colleague_on_another_manager_from_a_crash(swarm: Lab) -> None:
+    before, other = inventory(swarm), swarm.nodes["current"]
+    swarm.manager.docker("node", "promote", other.name)
+    try:
+        timed("promoted", lambda: listing(other, "/nodes"))
+        with following(swarm, other.name) as colleague:
+            services = relay_services(swarm)
+            dnet(swarm, "ps")
+            wait_until_served(swarm, colleague, ["manager1", "old"])
+            assert relay_services(swarm) >= services
+            crash(colleague, other)
+        with following(swarm) as follower:
+            timed("swept", lambda: not relay_services(swarm) & services)
+            follower.quit()
+    finally:
+        swarm.manager.docker("node", "demote", other.name)
+        timed("demoted", lambda: not listing(other, "/info")["Swarm"]["ControlAvailable"])
+    assert_nothing_added(swarm, before)
+
+
+def test_a_node_that_joins_later_is_served(swarm: Lab) -> None:
+    before, manager, late = inventory(swarm), swarm.manager, swarm.nodes["current"]
+    late.docker("swarm", "leave")
+    manager.docker("node", "rm", "--force", late.name)
+    with client(manager, *_FOLLOW) as follower:
+        wait_until_served(swarm, follower, ["old"])
+        token = manager.docker("swarm", "join-token", "-q", "worker").strip()
+        late.docker("swarm", "join", "--token", token, manager.address)
+        wait_until_served(swarm, follower)
+        follower.quit()
+    assert_nothing_added(swarm, before)
