@@ -98,6 +98,11 @@ class Snapshot:
     manager_problem: str = ""
     """Why swarm objects are unavailable or stale (the node is a worker, has no quorum or is locked); empty otherwise.
     """
+    failover: str = ""
+    """Says to which manager dnet-tui last switched, and why; empty if it never has.
+
+    That manager's engine is then the primary one: ``link``, ``engine`` and ``node_id`` describe it.
+    """
     nodes: Mapping[str, Node] = field(default_factory=_empty)
     services: Mapping[str, Service] = field(default_factory=_empty)
     tasks: Mapping[str, Task] = field(default_factory=_empty)
@@ -113,6 +118,8 @@ class Snapshot:
     """The services of all Swarm links, by ID. They are not in ``services``, and their tasks are not in ``tasks``."""
     relay_networks: Mapping[str, Network] = field(default_factory=_empty)
     """The overlays of all Swarm links, by ID. They are not in ``networks``."""
+    relay_ids: frozenset[str] = frozenset()
+    """IDs of the links' containers and images that events have named. Some later events have only the ID."""
     load: Mapping[str, NodeLoad] = field(default_factory=_empty)
     """Latest metrics of nodes and their containers, by node ID."""
     killed: Mapping[str, float] = field(default_factory=_empty)
