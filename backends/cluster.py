@@ -41,8 +41,7 @@ if TYPE_CHECKING:
     from backends.cluster_api import RouteSource
     from backends.model.load import Load
     from backends.model.node_reports import ProcessInfo
-    from backends.probe.one_shot import OneShotTasks
-    from backends.probe.probes import NodeProbePool
+    from backends.probe.probes import NodeProbePool, OneShotTasks
     from backends.traffic.connections import ConnectionTable
     from backends.watcher.watchers import Watchers
 

@@ -17,7 +17,7 @@ from collections.abc import AsyncIterator, Mapping
 from typing import TYPE_CHECKING, cast
 
 from backends.errors import BackendError, BadResponse
-from backends.model.relay import HELPER, NAME_PREFIX
+from backends.model.relay import HELPER, NAME_PREFIX, RUN_LABEL
 from backends.quoting import command_line
 
 if TYPE_CHECKING:
@@ -171,7 +171,7 @@ async def run(
     name = name or f"dnet-tui-helper-{secrets.token_hex(3)}"
     sweeping = asyncio.create_task(sweep(engine, info.system_time))
     try:
-        async with _imported(engine) if image == IMAGE else contextlib.nullcontext(image) as reference:
+        async with _imported(engine, labels or {}) if image == IMAGE else contextlib.nullcontext(image) as reference:
             created = await engine.call(
                 "POST", "/containers/create", params={"name": name}, body={"Image": reference, **spec}
             )
@@ -186,12 +186,14 @@ async def run(
 
 
 @contextlib.asynccontextmanager
-async def _imported(engine: Engine) -> AsyncIterator[str]:
+async def _imported(engine: Engine, labels: Mapping[str, str]) -> AsyncIterator[str]:
     """Imports the empty image, and yields its ID.
 
-    It is removed before its container starts, which keeps the files. So not even SIGKILL leaves the image behind.
+    It is removed before its container starts, which keeps the files. So SIGKILL leaves the image behind only
+    during that moment. Then the hub of the Swarm link in ``labels`` removes it, or else ``sweep``.
     """
-    params = {"fromSrc": "-", "changes": f"LABEL {HELPER}=1"}
+    owner = f" {RUN_LABEL}={labels[RUN_LABEL]}" if RUN_LABEL in labels else ""
+    params = {"fromSrc": "-", "changes": f"LABEL {HELPER}=1{owner}"}
     messages = await engine.call("POST", "/images/create", params=params, body=image_archive())
     last = messages[-1] if isinstance(messages, list) and messages else messages
     id = str(last.get("status") or last.get("error")) if isinstance(last, dict) else ""

@@ -20,7 +20,7 @@ from backends.node_program import PYTHONS, SHELL_LINE
 from backends.probe import helper
 from backends.probe.one_shot import LIFETIME, START_TIMEOUT
 from backends.relay import leftovers, specs
-from backends.relay.run import Run, Service
+from backends.relay.run import RelayRun, StartedService
 
 NO_PYTHON = 6
 #: $1 is the program, and the rest are its arguments.
@@ -33,7 +33,7 @@ _ARGUMENT_SIZE = 100_000
 _POLL_INTERVAL = 0.5
 
 
-def command(run: Run, input: bytes) -> tuple[str, ...]:
+def command(run: RelayRun, input: bytes) -> tuple[str, ...]:
     """Returns the command of a task whose helper container reads shell code, and then the rest, from ``input``."""
     job = {
         "socket": specs.SOCKET,
@@ -51,7 +51,7 @@ def command(run: Run, input: bytes) -> tuple[str, ...]:
     )
 
 
-async def output(run: Run, node: Node, image: str, input: bytes) -> AsyncGenerator[bytes, None]:
+async def output(run: RelayRun, node: Node, image: str, input: bytes) -> AsyncGenerator[bytes, None]:
     """Starts a task, and yields its helper container's output. Raises ``BackendError`` once the task has ended.
 
     Closing the generator removes the task.
@@ -84,7 +84,7 @@ async def output(run: Run, node: Node, image: str, input: bytes) -> AsyncGenerat
     raise TimedOut("its one-shot task sent no response; check that docker service logs works for this node")
 
 
-async def _follow(run: Run, service: Service, lines: asyncio.Queue[str]) -> None:
+async def _follow(run: RelayRun, service: StartedService, lines: asyncio.Queue[str]) -> None:
     while True:
         with contextlib.suppress(BackendError):
             async for line in run.output(service):
@@ -92,7 +92,7 @@ async def _follow(run: Run, service: Service, lines: asyncio.Queue[str]) -> None
         await asyncio.sleep(_POLL_INTERVAL)
 
 
-async def _raise_if_over(run: Run, service: Service, last_line: str) -> None:
+async def _raise_if_over(run: RelayRun, service: StartedService, last_line: str) -> None:
     if run.has_ended:
         raise Unreachable("the Swarm link has ended")
     for task in await leftovers.tasks_of(run.engine, [service.id]):

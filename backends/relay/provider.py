@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from backends.cluster_api import Logins
     from backends.relay.hub import Hub
     from backends.relay.link import RelayNodeLink
-    from backends.relay.run import Run
+    from backends.relay.run import RelayRun
     from backends.relay.switching import SwitchingLink
 
 _log = logging.getLogger(__name__)
@@ -58,7 +58,7 @@ class RelayProvider(LinkProvider):
         self._links: dict[str, SwitchingLink] = {}
         self._started: dict[str, str] = {}
         """ID → name of the nodes whose start has been recorded."""
-        self._run: Run | None = None
+        self._run: RelayRun | None = None
         self._ended_runs: set[str] = set()
         self._sweeping: asyncio.Task[None] | None = None
         self._ending: asyncio.Task[str] | None = None
@@ -180,12 +180,12 @@ class RelayProvider(LinkProvider):
         link = RelayNodeLink(node, connection, self._engine_for, None if route is Route.HOST else start_hub)
         return link, RelayStatus("up", route, service.name, image, key.get_fingerprint() if key else "")
 
-    async def run_for(self, node_id: str) -> tuple[Node, Run]:
+    async def run_for(self, node_id: str) -> tuple[Node, RelayRun]:
         """Returns the run in which to start a task on a node. Raises ``BackendError``, also without consent."""
         from backends.ssh import library
 
         await library.load()
-        from backends.relay.run import Run
+        from backends.relay.run import RelayRun
 
         snapshot = self._cluster.snapshot
         if not self.covers(node_id) or node_id not in snapshot.nodes or snapshot.engine is None:
@@ -196,7 +196,7 @@ class RelayProvider(LinkProvider):
             self._run.disconnect()
             self._run = None
         if self._run is None:
-            self._run = Run(self._cluster.engine, snapshot.engine.swarm)
+            self._run = RelayRun(self._cluster.engine, snapshot.engine.swarm)
             self._start_sweep()
         return snapshot.nodes[node_id], self._run
 

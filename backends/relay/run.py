@@ -33,7 +33,7 @@ _LOGIN_TIMEOUT = 15.0
 _MAX_STARTING = 32
 
 
-class Service(NamedTuple):
+class StartedService(NamedTuple):
     """A relay service."""
 
     id: str
@@ -48,7 +48,7 @@ class _Rendezvous(NamedTuple):
     address: str
 
 
-class Run:
+class RelayRun:
     """Creates hubs and services on demand. Its methods raise ``BackendError``."""
 
     def __init__(self, engine: Engine, manager: SwarmMembership) -> None:
@@ -73,7 +73,7 @@ class Run:
     def new_name(self) -> str:
         return f"{NAME_PREFIX}{self.id}-{next(self._numbers)}"
 
-    async def connect(self, node: Node, image: str, route: Route) -> tuple[Service, SSHClientConnection]:
+    async def connect(self, node: Node, image: str, route: Route) -> tuple[StartedService, SSHClientConnection]:
         """Starts a task on a node, and logs in to it. The service is removed when the connection ends."""
         place, _ = await asyncio.gather(self._once(route, lambda: self._prepare(route)), self._entry(node))
         # The caller's name is random, so that a stranger cannot even make us attempt a login.
@@ -95,7 +95,7 @@ class Run:
     @contextlib.asynccontextmanager
     async def service(
         self, node: Node, image: str, command: Sequence[str], network: str = "host", stop_signal: str = "SIGKILL"
-    ) -> AsyncIterator[Service]:
+    ) -> AsyncIterator[StartedService]:
         """Runs a ``specs.command`` once on a node. Its service is removed, in the background, at the end."""
         config, name = await self._entry(node), self.new_name()
         spec = specs.service(
@@ -110,7 +110,7 @@ class Run:
         )
         creating = self._spawn(self._create("services", spec))
         try:
-            yield Service(await asyncio.shield(creating), name)
+            yield StartedService(await asyncio.shield(creating), name)
         except ApiError as error:
             if "config not found" in error.original:  # somebody has removed it; the next try creates another
                 self._shared.pop(node.architecture, None)
@@ -118,7 +118,7 @@ class Run:
         finally:
             self._spawn(self._remove(name, creating))
 
-    async def output(self, service: Service) -> AsyncIterator[str]:
+    async def output(self, service: StartedService) -> AsyncIterator[str]:
         """Yields the lines that a service's task prints.
 
         They travel over the swarm's own TLS, and the manager checks that they come from the task's node.
@@ -200,7 +200,7 @@ class Run:
     # -- one node's service -----------------------------------------------------------------------------
 
     async def _watch(
-        self, service: Service, login: asyncio.Future[Any], host_key: asyncio.Future[SSHKey], limit: float
+        self, service: StartedService, login: asyncio.Future[Any], host_key: asyncio.Future[SSHKey], limit: float
     ) -> None:
         """Reads the task's host key, and waits for ``login``, at most ``limit`` seconds once the task is running."""
         loop, last_line = asyncio.get_running_loop(), ""

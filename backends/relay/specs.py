@@ -61,11 +61,12 @@ MAIN_HUB = f"""\
 export DOCKER_HOST=unix://{SOCKET}
 docker container inspect "$2" >/dev/null || exit {NO_DOCKER}
 {HUB}exec >/dev/null 2>&1
+label=$3
+remove() {{ ids=$(docker "$@" -q --filter "label=$label") && {{ [ -z "$ids" ] || docker "$1" rm $ids; }} || left=1; }}
 for ((try = 0; try < tries; try++)); do
   left=
-  for kind in service config network; do
-    ids=$(docker $kind ls -q --filter "label=$3") && {{ [ -z "$ids" ] || docker $kind rm $ids; }} || left=1
-  done
+  remove service ls; remove config ls
+  remove container ls --all --filter status=created; remove image ls --all; remove network ls
   [ "$left" ] || break
   sleep $((try / 8 * 3)).5
 done

@@ -32,6 +32,8 @@ if TYPE_CHECKING:
 
 #: Seconds before a failed start is retried: doubles from the first value to the second. Each try creates a service.
 _FIRST_WAIT, _MAX_WAIT = 2.0, 120.0
+#: The first wait if no route works. A firewall rarely changes, and the doctor may be using the node meanwhile.
+_FIREWALL_WAIT = 20.0
 
 
 class Relays(Protocol):
@@ -196,6 +198,8 @@ class SwitchingLink(NodeLink):
             await self._close_ssh()
         except BackendError as error:
             known = error if isinstance(error, RelayFailed) else None
+            if isinstance(error, RouteFailed):
+                self._wait = max(self._wait, _FIREWALL_WAIT)
             self._back_off(for_good=known is not None and known.lasting)
             self._show(RelayStatus("failed", reason=known.reason if known else "got no link"), error)
             raise

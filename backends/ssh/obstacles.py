@@ -94,7 +94,7 @@ class Environment:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Prompt:
+class LoginPrompt:
     """A prompt at which a login has stopped, with the keys that it tried and the methods that the server offered."""
 
     kind: QuestionKind
@@ -112,7 +112,7 @@ def without_keys(
     return SshObstacle(SshStep.KEY, "no SSH key or agent", _key_fix(target, record, environment, offered))
 
 
-def at_prompt(prompt: Prompt, keyless: SshObstacle | None, environment: Environment) -> SshObstacle | None:
+def at_prompt(prompt: LoginPrompt, keyless: SshObstacle | None, environment: Environment) -> SshObstacle | None:
     """Returns the obstacle while a prompt is pending. ``keyless`` is the result of ``without_keys``."""
     if prompt.kind is QuestionKind.PASSPHRASE:
         return None

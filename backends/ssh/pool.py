@@ -17,7 +17,7 @@ from backends.errors import BackendError, Disconnected, HostKeyUnknown, Unreacha
 from backends.ssh import dial, library, problems
 from backends.ssh.hostkeys import KnownHosts
 from backends.ssh.keys import KeyRing
-from backends.ssh.obstacles import Prompt
+from backends.ssh.obstacles import LoginPrompt
 from backends.ssh.refusals import HostKeyPrompter, Refusals
 from backends.ssh.sessions import Sessions
 
@@ -56,7 +56,7 @@ class SshLink:
         self.addresses: tuple[str, ...] = ()
         """Addresses that the host's name resolved to."""
         self.report = LinkReport(target, since=time.time())
-        self.prompt: Prompt | None = None
+        self.prompt: LoginPrompt | None = None
         """The prompt at which the login, or that of a jump host, has stopped. It stays set if the user declines."""
         self.abort_reason: Exception | None = None
         """Why the last connection was aborted locally; asyncssh does not pass this on to the channels."""
@@ -225,10 +225,10 @@ class SshLink:
         return attempt
 
     def _on_prompt(self, kind: QuestionKind, login: Login) -> None:
-        self.prompt = Prompt(kind, self.target, login.record, tuple(login.offered))
+        self.prompt = LoginPrompt(kind, self.target, login.record, tuple(login.offered))
         self._update_report(phase=LinkPhase.ASKING)
 
-    def _set_prompt(self, prompt: Prompt | None) -> None:
+    def _set_prompt(self, prompt: LoginPrompt | None) -> None:
         if prompt is not self.prompt:
             self.prompt = prompt
             self._update_report()
@@ -266,7 +266,7 @@ class SshLink:
         Re-raises the error ``unknown`` if the user declines.
         """
         assert isinstance(unknown, HostKeyUnknown)
-        self.prompt = Prompt(QuestionKind.HOST_KEY, self.target)
+        self.prompt = LoginPrompt(QuestionKind.HOST_KEY, self.target)
         self._update_report(phase=LinkPhase.ASKING, problem=unknown)
         try:
             trusted = await self._pool.host_key_prompter.ask(self.target, unknown, self.report.server)

@@ -74,7 +74,7 @@ class SshNodeLink(NodeLink):
         """True once the engine has responded. From then on, only a refusal is an obstacle; an outage is not."""
         self._keyless: SshObstacle | None = None
         """Set if the user has no key, and no target's host key is known."""
-        self._prompt: obstacles.Prompt | None = None
+        self._prompt: obstacles.LoginPrompt | None = None
         self.access_status = NodeAccessStatus()
 
     @property
@@ -208,7 +208,7 @@ class SshNodeLink(NodeLink):
                     break
         self._keyless = keyless
 
-    def _on_prompt(self, prompt: obstacles.Prompt | None) -> None:
+    def _on_prompt(self, prompt: obstacles.LoginPrompt | None) -> None:
         self._prompt = prompt
         obstacle = obstacles.at_prompt(prompt, self._keyless, obstacles.Environment.current()) if prompt else None
         self._update_reach(obstacle=obstacle)

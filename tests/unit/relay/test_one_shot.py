@@ -13,10 +13,10 @@ import pytest
 
 from backends.errors import BackendError
 from backends.relay import one_shot
-from backends.relay.run import Service
+from backends.relay.run import StartedService
 
 
-class Run:
+class RelayRun:
     """Stands in for a run whose only task prints ``lines`` and has exited with ``code``."""
 
     has_ended, removed = False, False
@@ -30,7 +30,7 @@ class Run:
     @contextlib.asynccontextmanager
     async def service(self, node, image, command, stop_signal):
         try:
-            yield Service("id", "name")
+            yield StartedService("id", "name")
         finally:
             self.removed = True
 
@@ -44,7 +44,7 @@ class Run:
 
 @pytest.mark.parametrize(("code", "message"), [(1, "ended: the disk is full"), (one_shot.NO_PYTHON, "no Python 3")])
 async def test_output_comes_once_and_in_order_and_ends_with_the_cause(code, message):
-    run, output = Run(["1 Yg==", "0 YQ==", "0 YQ==", "1 !", "1 Yg==", "the disk is full"], code), bytearray()
+    run, output = RelayRun(["1 Yg==", "0 YQ==", "0 YQ==", "1 !", "1 Yg==", "the disk is full"], code), bytearray()
 
     async def read():
         async for data in one_shot.output(run, None, "image", b""):
@@ -57,7 +57,7 @@ async def test_output_comes_once_and_in_order_and_ends_with_the_cause(code, mess
 
 def test_large_input_fits_into_arguments_and_the_program_suits_old_python():
     text = os.urandom(200_000).hex()
-    command = one_shot.command(Run(), text.encode())
+    command = one_shot.command(RelayRun(), text.encode())
     program, *parts = command[command.index("dnet-tui relay") + 1 :]
     assert max(map(len, command)) < 128 << 10
     assert json.loads(zlib.decompress(base64.b64decode("".join(parts))))["input"] == text
