@@ -48,6 +48,7 @@ class Shot:
     choice: ColorMode = DARK
     ascii: bool = False
     contexts: tuple[str, ...] = ("demo",)
+    without_ssh: tuple[str, ...] = ()
 
 
 SMALL = (80, 24)
@@ -101,6 +102,7 @@ SHOTS: tuple[Shot, ...] = (
     Shot("prune-80x24", "networks", ("colon", *"prune", "enter"), SMALL),
     Shot("tokens-80x24", "nodes", ("colon", *"tokens", "enter"), SMALL),
     Shot("clusters-80x24", "services", ("G", "r"), SMALL, contexts=("staging", "prod")),
+    Shot("reach-80x24", "nodes", ("A",), SMALL, without_ssh=("worker-1", "worker-2", "worker-3")),
     Shot("info-160x48", "info"),
     Shot("drivers-160x48", "drivers"),
 )
@@ -154,7 +156,7 @@ async def take(shot: Shot, server: ThreadedFakeServer, now: float) -> None:
     engine = lambda transport: SdkEngine(transport, clock=FrozenClock(now))  # noqa: E731
 
     def session(name: str) -> Session:
-        cluster = DemoCluster(SharedTransport(server), engine, routes=DemoRoutes)
+        cluster = DemoCluster(SharedTransport(server), engine, without_ssh=shot.without_ssh, routes=DemoRoutes)
         return Session(
             cluster=cluster,
             context=name,

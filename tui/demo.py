@@ -3,21 +3,28 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from functools import partial
+from typing import TYPE_CHECKING, Any, NoReturn
 
+from backends.access.status import NodeAccessStatus, SshObstacle, SshStep
+from backends.access.swarm_link import RelayPlan, RelayStatus, Route
 from backends.api import Engine, ExecRequest, ExecSession, Interest
 from backends.cluster import EngineCluster
-from backends.errors import Unreachable
+from backends.errors import AuthRefused, Unreachable
 from backends.model import Changes, Key
 from backends.swarm import PER_NODE
 from backends.transport.local import SocketLink
 
 if TYPE_CHECKING:
+    from backends.cluster_api import HostConnector
     from backends.fake import ThreadedFakeServer
     from backends.fake.scenario import Scene
     from backends.model.load import Load
+
+#: The node of ``--demo`` that SSH does not reach.
+WITHOUT_SSH = ("worker-3",)
 
 
 class DemoTransport(SocketLink):
@@ -69,13 +76,77 @@ class DemoTransport(SocketLink):
 class DemoNode(SocketLink):
     """Connects to the simulated Docker engine of one node in the demo swarm."""
 
-    def __init__(self, demo: DemoTransport, node: str) -> None:
-        self._demo, self._node = demo, node
+    def __init__(self, demo: DemoTransport, node: str, refuses: Callable[[], bool] = bool) -> None:
+        self._demo, self._node, self._refuses = demo, node, refuses
         self.endpoint = "simulated"
 
     async def open(self) -> None:
         """Starts the node's simulated engine on first use."""
+        if self._refuses():
+            raise AuthRefused("There is no SSH key for it (simulated).")
         self.socket_path = await self._demo.engine_of(self._node)
+
+
+class DemoNodes:
+    """Implements ``Nodes`` and ``SwarmLink`` for a demo in which SSH does not reach the nodes named ``without_ssh``."""
+
+    remote = local = automatic = False
+    waiting = ()
+    _OBSTACLE = SshObstacle(
+        SshStep.KEY, "no SSH key (simulated)", "Log in to the manager with ssh -A, so that your agent's keys are used."
+    )
+
+    def __init__(self, cluster: DemoCluster, without_ssh: Collection[str], *, readonly: bool) -> None:
+        self._cluster, self._without_ssh = cluster, without_ssh
+        self.swarm_link, self.connect_all = self, cluster.connect_all
+        self.refusal = "This session is read-only." if readonly else ""
+        self.served = frozenset[str]()
+
+    def refuses(self, node_id: str) -> bool:
+        return node_id not in self.served and self._cluster.snapshot.node_name(node_id) in self._without_ssh
+
+    def access_status(self, node_id: str) -> NodeAccessStatus | None:
+        if node_id in self.served:
+            relay = RelayStatus("up", Route.HOST, "none: the link is simulated")
+            return NodeAccessStatus(access_method="swarm", obstacle=self._OBSTACLE, relay=relay)
+        return NodeAccessStatus(obstacle=self._OBSTACLE) if self.refuses(node_id) else None
+
+    async def plan(self, node_ids: Iterable[str]) -> tuple[RelayPlan, ...]:
+        return tuple(RelayPlan(node_id, "simulated") for node_id in node_ids)
+
+    def start(self, plans: Sequence[RelayPlan]) -> None:
+        self.served |= {plan.node_id for plan in plans if self.refuses(plan.node_id)}
+        for node_id in self.served:
+            self._cluster.feed_retry(node_id)
+
+    async def end(self) -> None:
+        served, self.served = self.served, frozenset()
+        for node_id in served:
+            await self._cluster.remove(node_id)
+        self.connect_all()
+
+    async def try_again(self, node_id: str) -> None:
+        self.connect_all()
+        self._cluster.feed_retry(node_id)
+
+    def host_connector(self) -> HostConnector:
+        from backends.fake.joining import FakeHostConnector
+
+        return FakeHostConnector(self._cluster)
+
+    def link(self, node_id: str) -> None:
+        return None
+
+    def map(self, mappings: object) -> None:
+        return None
+
+    async def test(self, node_id: str, mapping: object) -> NodeAccessStatus:
+        return NodeAccessStatus(problem=Unreachable("The demo makes no SSH connections."))
+
+    async def _no_host(self, *_: object, **__: object) -> NoReturn:
+        raise Unreachable("The demo simulates the nodes' engines, but not their hosts.")
+
+    shell = run = connect = _no_host
 
 
 class DemoCluster(EngineCluster):
@@ -85,10 +156,31 @@ class DemoCluster(EngineCluster):
     as volumes.
     """
 
-    def __init__(self, demo: DemoTransport, engine_for: Callable[..., Engine], **options: Any) -> None:
+    def __init__(
+        self,
+        demo: DemoTransport,
+        engine_for: Callable[..., Engine],
+        *,
+        without_ssh: Collection[str] = (),
+        readonly: bool = False,
+        **options: Any,
+    ) -> None:
+        """The nodes named in ``without_ssh`` are connected only after the user has started the simulated Swarm link."""
         super().__init__(engine_for(demo), **options)
+        self._nodes = DemoNodes(self, without_ssh, readonly=readonly) if without_ssh else None
         self._demo, self._engine_for, self._all = demo, engine_for, False
         self.subscribe(self._sync_nodes)
+
+    @property
+    def nodes(self) -> DemoNodes | None:
+        return self._nodes
+
+    def connect_all(self) -> None:
+        self._all = True
+        self._sync_nodes()
+
+    def _refuses(self, node_id: str) -> bool:
+        return self._nodes is not None and self._nodes.refuses(node_id)
 
     def watch(self, interest: Interest) -> None:
         """Sets which data the UI needs.
@@ -97,13 +189,13 @@ class DemoCluster(EngineCluster):
         """
         super().watch(interest)
         if (interest.load or interest.kinds & PER_NODE) and not self._all:
-            self._all = True
-            self._sync_nodes()
+            self.connect_all()
 
     def _sync_nodes(self, _: Changes | None = None) -> None:
         for node in self.snapshot.nodes.values() if self._all and self.snapshot.engine is not None else ():
             if node.state != "down" and node.id not in self._others and node.id != self.snapshot.node_id:
-                self.add(node.id, self._engine_for(DemoNode(self._demo, node.hostname)))
+                link = DemoNode(self._demo, node.hostname, partial(self._refuses, node.id))
+                self.add(node.id, self._engine_for(link))
 
     async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
         """Starts a command in a simulated container."""
@@ -117,6 +209,8 @@ class DemoCluster(EngineCluster):
         node = self.snapshot.nodes.get(node_id)
         if node is not None and node.state == "down":
             raise Unreachable(f"{node.name} is down.")
+        if self._refuses(node_id):
+            raise Unreachable("There is no SSH key for it (simulated).")
         return self._demo.program(node_id, command)
 
     def history(self, name: str) -> Sequence[Load]:
@@ -143,7 +237,8 @@ class DemoCluster(EngineCluster):
         return OUTSIDE_NAME if address == OUTSIDE else address
 
     async def _ensure_connected(self, node_id: str) -> None:
-        self._all = True
-        self._sync_nodes()
+        self.connect_all()
+        if self._refuses(node_id):
+            raise Unreachable(f"{self.snapshot.node_name(node_id)}: there is no SSH key for it (simulated).")
         if node_id in self._others:
             await self._wait_for_link(node_id)

@@ -105,6 +105,9 @@ def unreachable_reason(snapshot: Snapshot, node_id: str, can_connect: bool) -> s
         return f"{name}, which is unreachable from here" + (f": {reason}" if reason else "")
     if link is None or link.state is LinkState.CONNECTING:
         return ""
+    node = snapshot.nodes.get(node_id)
+    if link.state is not LinkState.STALE and node is not None and node.state != "down":
+        return ""  # the user is asked how to reach it
     problem = link.problem.removesuffix(".") or "it does not respond"
     return f"{name}, which is unreachable: {problem}"
 

@@ -24,7 +24,7 @@ LOOKUP_ORDER = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE)
 
 
 def connects_on_demand(ui: Ui) -> bool:
-    """Returns whether this session can connect to the swarm's other nodes over SSH when it needs them."""
+    """Returns whether this session can connect to the swarm's other nodes when it needs them."""
     return ui.cluster.nodes is not None
 
 
@@ -246,7 +246,7 @@ SHELL: tuple[ActionSpec, ...] = (
     _login(
         id="shell.node",
         title="shell on node",
-        help="Opens a login shell on the node, over SSH if it is remote.",
+        help="Opens a login shell on the node: over SSH, or as root over the Swarm link.",
         keys=("s", "x"),
         kinds=frozenset({Kind.NODE}),
         views=LIST_IDS | {"describe", "reach"},

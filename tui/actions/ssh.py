@@ -1,4 +1,4 @@
-"""UI actions for the SSH connections to nodes, such as reconnecting or showing host keys and settings.
+"""UI actions for the connections to nodes, such as reconnecting, showing host keys, or ending the Swarm link.
 
 Also has the action that opens the next queued prompt, such as an SSH login question.
 """
@@ -9,7 +9,7 @@ from functools import partial
 
 from backends.errors import HostKeyRefused
 from backends.model import Key, Kind, LinkState
-from tui.actions.handlers import CallHandler
+from tui.actions.handlers import CallHandler, program_command
 from tui.actions.opening import GoTo
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS
@@ -32,10 +32,19 @@ def _retry_targets(context: ActionContext) -> tuple[str, ...]:
     return marked or _unreachable_nodes(context)
 
 
+def _has_nodes(context: ActionContext) -> Applies:
+    return context.ui.cluster.nodes is not None or "other nodes cannot be reached from here"
+
+
+def _has_link(context: ActionContext) -> Applies:
+    nodes = context.ui.cluster.nodes
+    return (nodes is not None and bool(nodes.swarm_link.served)) or "no Swarm link is active"
+
+
 def _uses_ssh(context: ActionContext) -> Applies:
     """Restricts an action to clusters whose nodes are reached over SSH, and to nodes other than the connected one."""
-    if context.ui.cluster.nodes is None:
-        return "other nodes cannot be reached from here"
+    if (refusal := _has_nodes(context)) is not True:
+        return refusal
     if context.targets == (Key(Kind.NODE, context.snapshot.node_id),):
         return "this node is not accessed over SSH"
     return True
@@ -76,6 +85,13 @@ def _can_show_keys(context: ActionContext) -> Applies:
 
 _try = partial(ActionSpec, keys=("t",), when=_can_retry, run=_retry)
 _host_keys = partial(ActionSpec, title="host keys", keys=("K",), when=_can_show_keys, run=_show_keys)
+_end_link = partial(
+    ActionSpec,
+    title="end Swarm link",
+    help="Ends the Swarm link, and removes everything that it started.",
+    when=_has_link,
+    run=CallHandler("link-end"),
+)
 
 SSH_ACTIONS: tuple[ActionSpec, ...] = (
     _try(
@@ -111,10 +127,20 @@ SSH_ACTIONS: tuple[ActionSpec, ...] = (
         when=_uses_ssh,
         run=GoTo("reach"),
     ),
+    program_command(
+        id="link.offer",
+        title="reach nodes",
+        help="Offers the ways to reach the nodes that SSH does not, such as the temporary Swarm link.",
+        verb="link",
+        when=_has_nodes,
+        run=CallHandler("link-offer"),
+    ),
+    _end_link(id="link.end", verb="unlink", group="Program"),
+    _end_link(id="nodes.unlink", keys=("D",), low_priority=True, views=frozenset({"nodes"})),
     ActionSpec(
         id="question.open",
         title="pending confirmation",
-        help="Opens the first waiting prompt: a change to confirm, or an SSH login.",
+        help="Opens the first waiting prompt: a change to confirm, an SSH login, or how to reach nodes.",
         keys=("A",),
         verb="answer",
         run=CallHandler("question"),

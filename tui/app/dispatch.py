@@ -11,7 +11,7 @@ from backends.state.wording import listing
 from tui.actions.keys.keymap import availability
 from tui.actions.registry import CALLED
 from tui.actions.spec import ActionContext, ActionSpec
-from tui.details.objects import name_of
+from tui.details.objects import is_connected, name_of
 
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace
@@ -83,11 +83,26 @@ def _try_nodes(workspace: Workspace, *node_ids: str) -> None:
     nodes = workspace.cluster.nodes
     if nodes is None:
         return
+    if node_ids and all(
+        id in nodes.swarm_link.served and is_connected(workspace.cluster.snapshot, id) for id in node_ids
+    ):
+        workspace.hint(f"connected through the Swarm link; {workspace.ctx.hint('M')} tests SSH")
+        return
     for node_id in node_ids:
         workspace.prompts.expect_login(node_id)
         workspace.start_task(nodes.try_again(node_id), "try")
     names = [name_of(workspace.cluster.snapshot, Key(Kind.NODE, node_id)) for node_id in node_ids]
     workspace.hint(f"connecting to {listing(names, max_items=3)}")
+
+
+def _offer_link(workspace: Workspace, *_: str) -> None:
+    if workspace.node_reach is not None:
+        workspace.start_task(workspace.node_reach.offer(), "connect")
+
+
+def _end_link(workspace: Workspace, *_: str) -> None:
+    if workspace.node_reach is not None:
+        workspace.start_task(workspace.node_reach.end(), "end the Swarm link")
 
 
 def _host_keys(workspace: Workspace, node_id: str = "", *_: str) -> None:
@@ -155,6 +170,8 @@ _HANDLERS: dict[str, Callable[..., None]] = {
     "next-cluster": lambda workspace: workspace.app.clusters.show_next(),
     "close-cluster": lambda workspace: workspace.app.clusters.close_current(),
     "node-try": _try_nodes,
+    "link-offer": _offer_link,
+    "link-end": _end_link,
     "node-keys": _host_keys,
     "forward": _forward,
     "copy-files": _copy_files,

@@ -7,13 +7,14 @@ does not interrupt them.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from tui.details.machines.access import question_of
+from tui.details.machines.access import blocked_nodes, held_questions, is_blocked, question_of
+from tui.details.objects import is_connected
 from tui.frame.input_guard import KEY_ORIGIN, KeyOrigin
 from tui.render import RenderContext
 from tui.screens.dialog import Dialog
@@ -43,6 +44,8 @@ class PromptScheduler:
         self.deferred: list[DeferredPrompt] = []
         self._requested_nodes: dict[str, float] = {}
         """Expiry time of each of the user's requests to connect to a node, by node ID."""
+        self._unless_blocked: set[str] = set()
+        """The requested nodes whose host key and password prompts must wait for the user to choose SSH."""
         self._last_answered: tuple[object, float] | None = None
         """``Question.key`` of the last answered question, and a deadline. If the same question is asked again before
         the deadline, it opens immediately.
@@ -66,16 +69,35 @@ class PromptScheduler:
     def set_origin(self) -> None:
         KEY_ORIGIN.set(KeyOrigin(self.workspace.input_guard.count, self.workspace.nav.location))
 
-    def expect_login(self, node_id: str) -> None:
+    def expect_login(self, node_id: str, *, unless_blocked: bool = False, when_free: bool = False) -> None:
         """Records that the user asked to connect to a node.
 
         For the next ``REQUEST_WINDOW`` seconds, SSH prompts for that node, such as a password request, open
         immediately. Normally they are queued, so that they do not interrupt the user.
+
+        ``unless_blocked`` excludes the prompts that ``reach`` asks about first. With ``when_free``, a prompt that is
+        already pending does not take the keyboard from an input.
         """
         self._requested_nodes[node_id] = asyncio.get_running_loop().time() + REQUEST_WINDOW
+        (self._unless_blocked.add if unless_blocked else self._unless_blocked.discard)(node_id)
         question = self._question_for(node_id)
-        if question is not None and self.workspace.on_screen:
-            self._open_login(question)
+        if question is not None and self.workspace.on_screen and not (when_free and self.workspace.input_has_focus):
+            self._open_login(question, unsolicited=when_free)
+
+    def expects(self, node_id: str) -> bool:
+        """Returns whether ``expect_login`` still applies. It ends when the user skips or postpones a prompt."""
+        return node_id in self._requested_nodes
+
+    async def reach(
+        self, node_ids: Iterable[str], *, optional: bool = False, host: bool = False, patient: bool = True
+    ) -> bool:
+        """See ``PromptQueue.reach``."""
+        snapshot = self.workspace.cluster.snapshot
+        nodes = (snapshot.nodes.get(id) for id in dict.fromkeys(node_ids) if not is_connected(snapshot, id))
+        missing = [node.id for node in nodes if node is not None and node.state != "down"]
+        if not missing or (reach := self.workspace.node_reach) is None:
+            return True
+        return await reach.reach(missing, optional=optional, host=host, patient=patient)
 
     def done(self, node_id: str) -> None:
         """Cancels ``expect_login``: the node's SSH password prompts may no longer interrupt the user."""
@@ -84,17 +106,21 @@ class PromptScheduler:
     def open_next(self) -> None:
         """Opens the next queued question for the user, such as a confirmation or an SSH password prompt.
 
-        If a dialog is already open but does not have the focus, focuses that dialog instead.
+        If a dialog is already open but does not have the focus, focuses that dialog instead. If nothing is queued, asks
+        how to reach the nodes that SSH does not.
         """
-        dialog = self.workspace.dialog
+        dialog, ctx = self.workspace.dialog, self.workspace.render_context()
+        held = held_questions(ctx)
         if dialog.content is not None and not dialog.active:
             dialog.activate(True)
         elif self.deferred:
             deferred = self.deferred.pop(0)
             self._update_header()
             self._open(deferred.question)
-        elif self.waiting:
-            self._open_login(self.waiting[0])
+        elif question := next((one for one in self.waiting if one not in held), None):
+            self._open_login(question)
+        elif blocked_nodes(ctx):
+            self.workspace.call("link-offer")
         else:
             self.workspace.hint("no pending prompts")
 
@@ -233,6 +259,8 @@ class PromptScheduler:
         self.workspace.cancel_shell()
 
     def _question_for(self, node_id: str) -> Question | None:
+        if node_id in self._unless_blocked and is_blocked(node_id, self.ctx):
+            return None
         question = question_of(self.ctx.access_status.get(node_id), self.ctx)
         return question if question in self.waiting else None
 
@@ -242,7 +270,7 @@ class PromptScheduler:
             return True
         if self.ctx.snapshot.engine is None:
             return True  # there is nothing else to show until the first engine responds
-        if self.workspace.typed_ahead.active:
+        if self.workspace.typed_ahead.active and question not in held_questions(self.workspace.render_context()):
             return True  # a shell may be waiting for it, and would receive the key that opens prompts as text
         if self.workspace.page.expects_question(question):
             return True
@@ -260,6 +288,9 @@ class PromptScheduler:
         ``unsolicited`` means that the user may not expect it. Keys are then ignored until the user pauses typing, so
         that the prompt is not answered by accident.
         """
+        progress = self.workspace.prompt_pane.prompt
+        if progress is not None and not progress.takes_keys:
+            self.workspace.close_dialog(progress)  # it would take the esc that is meant for the question
         self.workspace.open_dialog(question)
         if unsolicited:
             self.workspace.input_guard.interrupt()

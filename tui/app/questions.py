@@ -188,5 +188,5 @@ class HostKeysDialog(Dialog):
         if changed is not None:
             name = report.target.key_name if report is not None else self._node.name
             self._workspace.copy(ssh_prompts.commands_to_copy(changed, name), "2 lines")
-        elif report is not None and report.fingerprint:
-            self._workspace.copy(report.fingerprint, "the fingerprint")
+        elif access_status is not None and (holder := access_status.relay or report) and holder.fingerprint:
+            self._workspace.copy(holder.fingerprint, "the fingerprint")

@@ -87,20 +87,17 @@ async def _run_shell(workspace: Workspace, key: Key, request: ExecRequest) -> No
     snapshot = workspace.cluster.snapshot
     title, node_id = _where(snapshot, key)
     tools_note = ""
+    if not is_connected(snapshot, node_id):
+        workspace.hint(f"connecting to {snapshot.node_name(node_id)}; esc cancels")
+        if not await workspace.prompts.reach((node_id,), host=key.kind is Kind.NODE and request.tools is None):
+            raise _Cancelled
     if request.tools is not None:
         image, tools_note = await _tools(workspace, node_id)
         title, request = f"the network of {title}", replace(request, tools=image)
     columns, rows = window(1)
     sized = replace(request, env=request.env or ("TERM=xterm-256color",), size=(columns, rows))
-    if is_connected(snapshot, node_id):
-        workspace.hint(f"opening {title}")
-    else:
-        workspace.hint(f"connecting to {snapshot.node_name(node_id)}; esc cancels")
-        workspace.prompts.expect_login(node_id)
-    try:
-        session = await _start(workspace, key, sized)
-    finally:
-        workspace.prompts.done(node_id)
+    workspace.hint(f"opening {title}")
+    session = await _start(workspace, key, sized)
     command = "the shell" if tools_note else " ".join(session.command) or "the login shell"
     try:
         greeting = banner(workspace, title.removeprefix("the "), tools_note or command)
@@ -116,7 +113,7 @@ async def _run_shell(workspace: Workspace, key: Key, request: ExecRequest) -> No
 
 
 class _Cancelled(Exception):
-    """Raised when the user declines to start the extra container that a debug shell runs in."""
+    """Raised when the user declines to connect to the node, or to start the container that a debug shell runs in."""
 
 
 async def _tools(workspace: Workspace, node_id: str) -> tuple[str, str]:

@@ -48,6 +48,7 @@ if TYPE_CHECKING:
     from tui.actions.exec_targets import ExecTarget
     from tui.app.alarms import AlarmWatcher
     from tui.app.app import DnetApp
+    from tui.app.reaching import NodeReach
     from tui.logs.last_lines import LastLinesReader
     from tui.screens.change.flow import ChangeFlow
     from tui.screens.copies import Copies, Copy
@@ -110,6 +111,12 @@ class Workspace:
         from tui.screens.change.flow import ChangeFlow
 
         return ChangeFlow(self, self.active_changes)
+
+    @cached_property
+    def node_reach(self) -> NodeReach | None:
+        from tui.app.reaching import NodeReach
+
+        return NodeReach(self, self.cluster.nodes) if self.cluster.nodes is not None else None
 
     @property
     def alarms(self) -> AlarmWatcher:

@@ -138,6 +138,13 @@ def is_connected(snapshot: Snapshot, node_id: str) -> bool:
     return link is not None and link.state == "live"
 
 
+def node_of(snapshot: Snapshot, key: Key) -> str:
+    """Returns the ID of the node of a task or container, even one that is not listed yet; empty if it is unknown."""
+    found = snapshot.containers.get(key.id) or snapshot.tasks.get(key.id)
+    found = found or next((task for task in snapshot.tasks.values() if task.container_id == key.id), None)
+    return found.node_id if found is not None else ""
+
+
 def short_name(snapshot: Snapshot, key: Key) -> str:
     """Returns a container's short name, such as ``web.1``."""
     container = snapshot.containers.get(key.id)

@@ -211,6 +211,13 @@ def known_key_rows(node: Node, access_status: NodeAccessStatus | None, ctx: Rend
     sheet = Sheet(ctx, cells, label=LABEL)
     sheet.rows.append(BLANK)
     report = access_status.link if access_status is not None else None
+    if access_status is not None and access_status.relay is not None:
+        sheet.text(f"{node.name} uses the Swarm link, not its own SSH server.")
+        sheet.gap()
+        _fingerprint(sheet, "fingerprint", access_status.relay.fingerprint or "not received yet")
+        sheet.gap()
+        sheet.note("The link's task makes this key for one run, and the managers report it. It is not in known_hosts.")
+        return list(sheet.lines)
     if access_status is None or report is None:
         sheet.text(f"{node.name} has never been connected, so its host key is unknown.")
         return list(sheet.lines)

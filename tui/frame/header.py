@@ -11,7 +11,7 @@ from backends.model import Kind, Link, LinkState, Snapshot
 from backends.state.findings import findings
 from backends.state.health import quorum
 from tui import tabs
-from tui.details.machines.access import logins_waiting
+from tui.details.machines.access import blocked_nodes, linked_nodes, logins_waiting
 from tui.frame import states
 from tui.frame.states import state_of
 from tui.frame.tally import Counts, by_class
@@ -144,20 +144,27 @@ def _pending_items(ctx: RenderContext, wide: bool, *, short: bool = False) -> li
     """Returns the header bar's notices, such as ``join pending``, ``1 pending login`` and ``ssh 5 of 7``.
 
     They show hosts that are still joining the swarm, prompts that the user has not answered, and how many nodes are
-    connected over SSH.
+    connected over SSH or the Swarm link.
     """
     out: list[BarItem] = []
     if ctx.joining:
         label = f"join of {ctx.joining[0]} pending" if wide and len(ctx.joining) == 1 else "join pending"
         out.append(BarItem(line((f" {sym('look')} {label}", "warn bold"), ("  :join", "strong bold"), "  ")))
     counts = {"confirmation": len(ctx.pending_confirmations), "login": logins_waiting(ctx)}
-    if any(counts.values()):
+    blocked, linked = len(blocked_nodes(ctx)), linked_nodes(ctx)
+    if any(counts.values()) or blocked:
         key = ctx.hint("A")
         text = ", ".join(plural(count, f"pending {noun}") for noun, count in counts.items() if count)
         text = f"{sum(counts.values())} pending" if short else text
+        if not any(counts.values()):
+            text = f"{plural(blocked, 'node')} not reached" if wide else f"{blocked} unreached"
         hint: Line = ((" (", "muted"), (key, "strong bold"), (")", "muted"))
         out.append(BarItem(line((f" {sym('look')} {text}", "warn bold"), hint, "  "), f"key:{key}"))
+    if linked:
+        label = f"Swarm link to {plural(len(linked), 'node')}" if wide else f"link {len(linked)}"
+        out.append(BarItem(line((f" {label}", "warn"), " "), "nodes"))
     links = ctx.snapshot.links
+    links = {id: links[id] for id in links.keys() - linked} if linked else links
     if links and ctx.ssh_enabled:
         live = sum(1 for link in links.values() if link.state is LinkState.LIVE)
         ratio = f"{live} of {len(links)}" if wide else f"{live}/{len(links)}"

@@ -16,6 +16,7 @@ from backends.files.writing import Declined
 from backends.forwards import container_at
 from backends.model import Key
 from backends.state.wording import listing
+from tui.details.objects import node_of
 from tui.screens.overwrite import confirm_on
 from tui.text.ago import size
 from tui.text.fit import cut_line
@@ -37,6 +38,7 @@ class Copy:
     label: str
     """A label such as ``~/logo.svg → web.1:/srv``."""
     started: float
+    node_id: str = ""
     progress: CopyProgress = field(default_factory=CopyProgress)
     task: asyncio.Task[None] | None = None
     outcome: str = ""
@@ -84,7 +86,7 @@ class Copies:
         """Starts a file copy to or from a container in the background. A message is shown when it ends."""
         remote = f"{copied.name}:{copied.path}"
         label = f"{copied.local} → {remote}" if copied.into else f"{remote} → {copied.local}"
-        copy = Copy(label, self._ui.session.clock())
+        copy = Copy(label, self._ui.session.clock(), node_of(self._cluster.snapshot, key))
         self.all.append(copy)
         copy.task = self._ui.start_task(self._copy(copy, key, copied), "copy")
         return copy
@@ -108,6 +110,8 @@ class Copies:
         cluster, local = self._cluster, folders.expand(copied.local)
         confirm = confirm_on(self._ui, copied.name)
         try:
+            if not await self._ui.prompts.reach((copy.node_id,)):
+                raise Declined
             container = await container_at(cluster, key)
             if copied.into:
                 changer = self._ui.change_flow.changer

@@ -6,6 +6,7 @@ from typing import Protocol
 
 from backends.forwards import Forwards, PortsSwapped
 from backends.model import Key, Kind
+from tui.details.objects import node_of
 from tui.screens.protocol import PageUi
 from tui.screens.yes_no import YesNo
 
@@ -20,6 +21,9 @@ async def forward(ui: ForwardsUi, kind: str, id: str, name: str, port: str, loca
 
     If the user seems to have typed the two ports in the wrong order, offers to swap them.
     """
+    if not await ui.prompts.reach((node_of(ui.cluster.snapshot, Key(Kind(kind), id)),)):
+        ui.hint("cancelled")
+        return
     ui.hint(f"checking port {port} of {name}")
     try:
         opened = await ui.forwards.add(Key(Kind(kind), id), name, int(port), int(local), all_users=bool(all_users))

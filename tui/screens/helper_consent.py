@@ -38,13 +38,9 @@ async def prepare_node_access(
     # The question belongs to the page that is open now, not to the one on which the key that opened it was pressed.
     ui.prompts.set_origin()
     cluster, nodes = ui.cluster, tuple(node_ids)
-    for node_id in nodes:
-        ui.prompts.expect_login(node_id)
-    try:
-        accesses = await cluster.inside.check_access(nodes)
-    finally:
-        for node_id in nodes:
-            ui.prompts.done(node_id)
+    if not await ui.prompts.reach(nodes, optional=optional):
+        return False
+    accesses = await cluster.inside.check_access(nodes)
     need_helper = [one.node_id for one in accesses if one.needs_helper]
     decided = cluster.inside.helpers is not None if optional else cluster.inside.helpers
     if decided or ui.session.readonly or not need_helper:

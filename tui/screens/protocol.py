@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 if TYPE_CHECKING:
     import asyncio
-    from collections.abc import Callable, Coroutine, Sequence, Sized
+    from collections.abc import Callable, Coroutine, Iterable, Sequence, Sized
 
     from backends.cluster_api import Cluster
     from backends.model import Key
@@ -38,6 +38,19 @@ class PromptQueue(Protocol):
 
     def reopen(self, text: str, refused: str) -> None:
         """Reopens the ``:`` line with a rejected command, or just shows the reason if the user has moved on."""
+
+    async def reach(
+        self, node_ids: Iterable[str], *, optional: bool = False, host: bool = False, patient: bool = True
+    ) -> bool:
+        """Connects to the nodes that an action needs. If SSH does not reach one, asks the user how, and waits.
+
+        Returns ``False`` if the user cancels. ``True`` means "go ahead", not that every node is connected. Raises
+        ``BackendError`` if the Swarm link fails.
+
+        With ``optional``, the action can do with fewer nodes: it goes ahead after a no or a failure, and the user is
+        asked only once. With ``host``, it needs only a login, not the engine. Unless it is ``patient``, it goes ahead
+        without waiting long for a first attempt.
+        """
 
     def expect_login(self, node_id: str) -> None:
         """Lets a node's login prompts open immediately, because the user asked to connect to it."""

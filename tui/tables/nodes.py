@@ -9,7 +9,7 @@ from backends.model import Changes, Key, Kind, LinkState, Node, Snapshot
 from backends.state.grouping import Memo
 from backends.state.health import node_health
 from tui.details.load import metric_line
-from tui.details.machines.access import access_line, access_text
+from tui.details.machines.access import access_line, access_text, link_notes
 from tui.details.node import (
     availability_line,
     node_detail,
@@ -179,6 +179,7 @@ NODES: TableSpec[Node] = TableSpec(
     record=_record,
     cli_columns="id name role state availability engine address cpus+ os+ labels+ reached by",
     detail=node_detail,
+    footer=lambda ctx, p, cells: link_notes(ctx, linked=True),
     empty=("No nodes.", "Only managers list nodes; docker swarm init creates a swarm."),
     needs=frozenset({Kind.NODE, Kind.TASK, Kind.SERVICE}),
 )

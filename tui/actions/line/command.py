@@ -236,9 +236,7 @@ def _all(action: ActionSpec, tail: str, line_ctx: LineContext) -> ParsedCommand 
     if line.name == "nodes":
         if not connects_on_demand(line_ctx.ui):
             return "Other nodes cannot be reached from here."
-        return ParsedCommand(
-            action, context, f"Runs {line.command} on all {len(line_ctx.snapshot.nodes)} nodes, over SSH."
-        )
+        return ParsedCommand(action, context, f"Runs {line.command} on all {len(line_ctx.snapshot.nodes)} nodes.")
     key = find(line_ctx.snapshot, line.name, (Kind.SERVICE,))
     if isinstance(key, str):
         return key

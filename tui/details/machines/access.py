@@ -1,4 +1,4 @@
-"""Formats the state of the SSH connection to each node, for lists, the detail pane and the SSH settings page."""
+"""Formats the state of the connection to each node, for lists, the detail pane and the SSH settings page."""
 
 from __future__ import annotations
 
@@ -8,13 +8,14 @@ from backends import errors
 from backends.model import Link, LinkState, Node
 from tui.details.sheet import Sheet, grid, spaced
 from tui.render import RenderContext
-from tui.text.ago import age, clock, duration
+from tui.text.ago import age, clock, duration, plural
 from tui.text.span import Line, line, plain
 from tui.text.symbols import bullet, state, sym
 
 if TYPE_CHECKING:
     from backends.access.questions import Question
     from backends.access.status import NodeAccessStatus
+    from backends.access.swarm_link import RelayStatus
     from backends.access.target import SshTarget
 
 #: What a node is waiting for, by kind of prompt.
@@ -41,17 +42,44 @@ _ENGINE_ACCESS = {
 }
 
 
+def is_blocked(node_id: str, ctx: RenderContext) -> bool:
+    """Returns whether a node is up, SSH does not reach it, and the user has yet to choose another way."""
+    status, node = ctx.access_status.get(node_id), ctx.snapshot.nodes.get(node_id)
+    if status is None or status.obstacle is None or status.relay is not None:
+        return False
+    return node is not None and node.state != "down"
+
+
+def blocked_nodes(ctx: RenderContext) -> list[str]:
+    return [node_id for node_id in ctx.access_status if is_blocked(node_id, ctx)]
+
+
+def linked_nodes(ctx: RenderContext) -> list[str]:
+    """Returns the IDs of the nodes that use the Swarm link, or are trying to."""
+    return [node_id for node_id, status in ctx.access_status.items() if status.relay is not None]
+
+
+def held_questions(ctx: RenderContext) -> set[Question]:
+    """Returns the host key and password prompts that are not shown until the user chooses SSH."""
+    asked = (question_of(ctx.access_status[id], ctx) for id in blocked_nodes(ctx)) if ctx.ssh_prompts else ()
+    return {question for question in asked if question is not None}
+
+
 def access_line(node: Node, ctx: RenderContext) -> Line:
     """Returns a node's connection status.
 
     Examples: ``● this engine``, ``● ssh deploy``, ``● ssh via manager-1``, ``✗ host key changed``, ``? no response,
-    6m``, ``◐ connecting``, ``▲ needs a passphrase``.
+    6m``, ``◐ connecting``, ``▲ needs a passphrase``, ``● swarm, overlay``.
     """
     if node.id == ctx.snapshot.node_id:
         return state("ready", "this engine")
     link, access_status = ctx.snapshot.links.get(node.id), ctx.access_status.get(node.id)
     if link is None:
         return (("via the managers", "muted"),)
+    if access_status is not None and access_status.relay is not None:
+        return _relay_line(link, access_status.relay, ctx)
+    if access_status is not None and access_status.obstacle is not None and access_status.obstacle.step == "key":
+        return ((f"{sym('look')} no SSH key", "warn"),)
     if _phase(access_status) == "asking":
         return ((f"{sym('look')} needs {awaited_input(access_status, ctx)}", "warn"),)
     if link.state is LinkState.LIVE:
@@ -59,6 +87,17 @@ def access_line(node: Node, ctx: RenderContext) -> Line:
     if link.state is LinkState.CONNECTING or (link.state is LinkState.DENIED and _phase(access_status) == "opening"):
         return state("connecting")
     return access_problem_line(link, access_status, ctx)
+
+
+def _relay_line(link: Link, relay: RelayStatus, ctx: RenderContext) -> Line:
+    label = "swarm, overlay" if relay.route == "overlay" else "swarm"
+    if relay.phase == "failed":
+        return state("unreachable", f"swarm: {relay.reason or 'failed'}")
+    if link.state is LinkState.LIVE:
+        return state("ready", label)
+    if link.state is LinkState.STALE:
+        return state("unknown", f"swarm, no response, {age(link.fresh or link.since, ctx.now)}")
+    return state("connecting", f"{label}, starting")
 
 
 def access_text(node: Node, ctx: RenderContext) -> str:
@@ -128,7 +167,8 @@ def logins_waiting(ctx: RenderContext) -> int:
     If three nodes are waiting for the same key passphrase, that counts as three logins.
     """
     nodes = [question_of(access_status, ctx) for access_status in ctx.access_status.values()] if ctx.ssh_prompts else []
-    return sum(max(1, count, nodes.count(question)) for question, count in ctx.ssh_prompts)
+    held = held_questions(ctx)
+    return sum(max(1, count, nodes.count(question)) for question, count in ctx.ssh_prompts if question not in held)
 
 
 def is_stale(node_id: str, ctx: RenderContext) -> bool:
@@ -174,11 +214,18 @@ def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line
 
     if link is None:
         return 4, row("unknown", "not connected yet"), ()
+    problem = access_status.problem if access_status is not None else None
+    if access_status is not None and access_status.relay is not None and link.state is not LinkState.STALE:
+        if access_status.relay.phase != "failed":
+            return 3, row("changing", "starting the Swarm link"), ()
+        return 1, row("fail", f"no Swarm link: {access_status.relay.reason or problem}"), ctx.key_hint("t", "retry")
+    obstacle = access_status.obstacle if access_status is not None and is_blocked(node.id, ctx) else None
+    if obstacle is not None and not isinstance(problem, errors.HostKeyChanged):
+        return 0, row("look", f"not connected: {obstacle.reason}"), ctx.key_hint("A", "connect")
     if _phase(access_status) == "asking":
         return 0, row("look", f"needs {awaited_input(access_status, ctx)}"), ctx.key_hint("A", "open")
     if link.state is LinkState.CONNECTING:
         return 3, row("changing", "connecting"), ()
-    problem = access_status.problem if access_status is not None else None
     if isinstance(problem, errors.HostKeyChanged):
         return 1, row("fail", "not connected: its host key has changed."), ctx.key_hint("K", "show keys")
     if isinstance(problem, errors.HostKeyUnknown):
@@ -191,6 +238,19 @@ def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line
         return 2, row("unknown", f"no response for {since}.{old}"), ctx.key_hint("t", "retry now")
     why = _as_clause(str(problem or link.problem) or "no response")
     return 1, row("fail", f"unreachable: {why}"), ctx.key_hint("t", "retry")
+
+
+def link_notes(ctx: RenderContext, *, linked: bool = False) -> list[Line]:
+    """Returns a row that names the key for nodes that SSH does not reach; with ``linked``, one for the Swarm link."""
+    rows: list[Line] = []
+    if blocked := len(blocked_nodes(ctx)):
+        rows.append(
+            line(bullet("look"), f"SSH does not reach {plural(blocked, 'node')}   ", ctx.key_hint("A", "connect"))
+        )
+    if linked and (count := len(linked_nodes(ctx))):
+        text = f"Swarm link to {plural(count, 'node')}, with root rights   "
+        rows.append(line(bullet("ok"), text, ctx.key_hint("D", "end")))
+    return rows
 
 
 def _as_clause(text: str) -> str:
@@ -220,11 +280,46 @@ def access_block(sheet: Sheet, node: Node) -> None:
             sheet.fact("fix", link.hint)
         elif not is_local:
             sheet.note("The managers report its tasks, but not its containers.")
-        return
-    _login(sheet, node, link, access_status)
-    if access_status.steps and (link.state is not LinkState.LIVE or sheet.full):
+    elif access_status.relay is not None:
+        _relay(sheet, node, access_status, access_status.relay)
+    else:
+        _login(sheet, node, link, access_status)
+    _other_links(sheet, node, access_status.relay if access_status is not None else None)
+    if (
+        access_status is not None
+        and access_status.steps
+        and link is not None
+        and (link.state is not LinkState.LIVE or sheet.full)
+    ):
         sheet.head("Attempts")
         _add_steps(sheet, access_status)
+
+
+def _relay(sheet: Sheet, node: Node, access_status: NodeAccessStatus, relay: RelayStatus) -> None:
+    sheet.fact("link", access_line(node, sheet.ctx))
+    if access_status.problem is not None:
+        sheet.fact("why", str(access_status.problem))
+        sheet.fact("fix", access_status.problem.hint)
+    sheet.fact("route", relay.route or "")
+    sheet.fact("service", relay.service)
+    sheet.fact("image", f"{relay.image}, borrowed" if relay.image else "")
+    sheet.fact("key", relay.fingerprint)
+    if access_status.obstacle is not None:
+        sheet.fact("no ssh", access_status.obstacle.reason)
+        sheet.fact("", (access_status.obstacle.fix, "muted"))
+
+
+def _other_links(sheet: Sheet, node: Node, own: RelayStatus | None) -> None:
+    """Names the Swarm links to a node that other runs of dnet-tui have started."""
+    ctx = sheet.ctx
+    if not ctx.snapshot.relays or (own is not None and not own.service):
+        return
+    names = {status.relay.service for status in ctx.access_status.values() if status.relay is not None}
+    runs = {one.run for one in ctx.snapshot.relays.values() if one.name in names}
+    for one in ctx.snapshot.relays.values():
+        if one.node_id == node.id and one.run not in runs:
+            since = f", for {age(one.created, ctx.now)}" if one.created is not None else ""
+            sheet.fact("also", bullet("look"), f"the Swarm link of {one.user or 'another user'}{since}: {one.name}")
 
 
 def _login(sheet: Sheet, node: Node, link: Link, access_status: NodeAccessStatus) -> None:
@@ -243,8 +338,11 @@ def _login(sheet: Sheet, node: Node, link: Link, access_status: NodeAccessStatus
     else:
         sheet.fact("ssh", status)
     if not live:
-        sheet.fact("why", str(access_status.problem or link.problem))
-        sheet.fact("fix", access_status.problem.hint if access_status.problem is not None else link.hint)
+        problem, obstacle = access_status.problem, access_status.obstacle
+        sheet.fact("why", str(problem or link.problem or (obstacle.reason if obstacle else "")))
+        sheet.fact("fix", (obstacle and obstacle.fix) or (problem.hint if problem is not None else link.hint))
+        if is_blocked(node.id, ctx):
+            sheet.fact("or", ctx.key_hint("A", "shows all ways to connect"))
         if link.next_try is not None and link.state is not LinkState.DENIED:
             left = max(0.0, link.next_try - ctx.now)
             sheet.fact("retry", f"in {duration(left)}" if left >= 1 else "now")
@@ -321,6 +419,13 @@ def login_rows(
         _tested(sheet, tested)
     sheet.fact("now", access_line(node, ctx))
     target = target_of(access_status)
+    if access_status is not None and access_status.relay is not None:
+        if access_status.obstacle is not None:
+            sheet.fact("no ssh", access_status.obstacle.reason)
+            sheet.fact("fix", access_status.obstacle.fix)
+        sheet.gap()
+        sheet.note("This node uses the Swarm link. Its SSH settings can be tested now, and apply once the link ends.")
+        return list(sheet.lines)
     if access_status is None or target is None:
         sheet.text(("Not connected yet; ", "muted"), (ctx.hint("t"), "strong bold"), (" to connect.", "muted"))
         return list(sheet.lines)

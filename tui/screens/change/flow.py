@@ -15,6 +15,7 @@ from typing import Protocol
 from backends.api import Interest, Json
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.words import separate_commands
+from backends.change.names import find_node
 from backends.change.plan import ConfirmationLevel, Plan
 from backends.change.plan_summary import AtomicSequence
 from backends.change.request import Request, RequestSequence
@@ -184,6 +185,10 @@ class ChangeFlow:
         try:
             if not change.dry:
                 self.changer.require_writable()
+            parts = change.request.parts if isinstance(change.request, RequestSequence) else (change.request,)
+            nodes = (find_node(ui.cluster.snapshot, part.node) for part in parts if part.node)
+            if not await ui.prompts.reach(node.id for node in nodes if node is not None):
+                raise PlanningCancelled
             batch = await WaitingForPlan(ui, change.request, self._underway).result(self._prepare(change))
         except PlanningCancelled:
             self._cancelled("cancelled, nothing was sent", change)

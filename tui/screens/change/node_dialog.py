@@ -138,8 +138,7 @@ def removal_dialog(ui: ChangeDialogUi, node: Node) -> NodeDialog:
     else:
         if ui.cluster.nodes is not None and node.id != ui.ctx.snapshot.node_id:
             description = (
-                f"Runs docker swarm leave on {node.name} over SSH, "
-                "then removes the node once the managers report it down."
+                f"Runs docker swarm leave on {node.name}, then removes the node once the managers report it down."
             )
             lines = (f"docker swarm leave (on {node.name})", command_line("docker node rm", name))
             options.append(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import shlex
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from backends import quoting
@@ -134,6 +134,7 @@ class AllPage(FactsPage):
     async def _run_everywhere(self, location: Location) -> None:
         cluster, limiter = self.ui.cluster, asyncio.Semaphore(AT_ONCE)
         snapshot, nodes = cluster.snapshot, cluster.nodes
+        self.ui.prompts.set_origin()
         if location.scope:
             key = location.scope[-1]
             # The tasks locate the replicas. Without them, the command still runs in the containers that are known.
@@ -149,11 +150,15 @@ class AllPage(FactsPage):
             self._missing = (
                 (f"{targets}.",) if isinstance(targets, str) else tuple(f"skipped: {why}" for why in skipped)
             )
+            if not await self._reach((target.node_id for target in reachable), host=False):
+                return
             work = [
                 self._run_in_replica(cluster, target, location.argument, limiter)
                 for target in sorted(reachable, key=lambda o: (o.slot, o.name))
             ]
         else:
+            if not await self._reach(snapshot.nodes, host=True):
+                return
             members = sorted(snapshot.nodes.values(), key=lambda node: node.name)
             work = (
                 [self._run_on_node(nodes, node, location.argument, limiter) for node in members]
@@ -164,6 +169,12 @@ class AllPage(FactsPage):
         self._results = []
         done = await asyncio.gather(*work)
         self._results = list(done)
+
+    async def _reach(self, node_ids: Iterable[str], *, host: bool) -> bool:
+        if await self.ui.prompts.reach(node_ids, optional=True, host=host, patient=False):
+            return True
+        self._missing = ("Cancelled: the command was not run.",)
+        return False
 
     async def _run_in_replica(
         self, cluster: Cluster, target: ExecTarget, command: str, limiter: asyncio.Semaphore

@@ -29,6 +29,8 @@ class DiskPage(ListPage):
         self.ui.start_task(self._measure(), "disk")
 
     async def _measure(self) -> None:
+        self.ui.prompts.set_origin()
+        await self.ui.prompts.reach(self.ui.cluster.snapshot.nodes, optional=True, patient=False)
         self._uses = await query_all(self.ui.cluster)
         self.ui.hint("")
         if self.ctx is not None and self.is_mounted:

@@ -20,7 +20,7 @@ from backends.files.writing import Declined
 from backends.forwards import container_at
 from backends.model import Container, Key, Kind
 from tui.actions.copy_line import CopyLine
-from tui.details.objects import short_name
+from tui.details.objects import node_of, short_name
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.change.protocol import ChangeUi
@@ -140,6 +140,11 @@ class FilesPage(ListPage):
 
     async def _list(self, location: Location, cursor: Key | None) -> None:
         try:
+            self.ui.prompts.set_origin()
+            if not await self.ui.prompts.reach((node_of(self.ui.cluster.snapshot, location.scope[0]),)):
+                if self.display:
+                    self.ui.back()
+                return
             folder = await list_folder(self.ui.cluster, await self._container(location), location.argument or "/")
             self._folder, self._problem = folder, ""
         except BackendError as error:

@@ -14,7 +14,9 @@ from backends.model import Container, Key, Kind
 from backends.redaction import redacted_text
 from backends.state.wording import plural
 from tui.details.load import load_block, percent
+from tui.details.objects import node_of
 from tui.details.sheet import Sheet
+from tui.locations import Location
 from tui.render import RenderContext
 from tui.screens.pages.facts import GONE, InspectPage
 from tui.text.ago import size
@@ -47,6 +49,15 @@ class ContainerProcessesPage(InspectPage):
     @property
     def interest(self) -> Interest:
         return replace(super().interest, load=True, processes=self.location.scope[-1].id)
+
+    def open(self, location: Location, ctx: RenderContext) -> None:
+        super().open(location, ctx)
+        self.ui.start_task(self._reach(node_of(ctx.snapshot, location.scope[-1])), "processes")
+
+    async def _reach(self, node_id: str) -> None:
+        self.ui.prompts.set_origin()
+        if not await self.ui.prompts.reach((node_id,)) and self.display:
+            self.ui.back()
 
     def tick(self, now: float) -> bool:
         if now - self._last_poll >= _POLL_INTERVAL and not self._inspect_task.running:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from backends.model import Snapshot
 from backends.state.wording import listing
 from backends.traffic.flow import NO_RESPONSE_YET, Flow
+from tui.details.machines.access import link_notes
 from tui.locations import Location
 from tui.render import Detail, RenderContext
 from tui.tables.cells import count_column, name_column, text_column
@@ -69,6 +70,7 @@ def _gaps(ctx: RenderContext, _: Location, cells: int) -> Sequence[Line]:
     for reason, names in nodes.items():
         sign, tone = ("", "muted") if reason == NO_RESPONSE_YET else bullet("look")
         rows += wrap_line(((f"{sign}no data: {listing(sorted(names))}: {reason}", tone),), cells, indent=2)
+    rows += link_notes(ctx)
     if traffic.unattributed and (cells >= _WIDE_FOOTER or not rows):
         count = plural(traffic.unattributed, "connection")
         rows.append(muted(f"{count} not listed: could not be attributed to a container"))

@@ -1,0 +1,322 @@
+"""Connects to the nodes that an action needs, and asks the user how if SSH does not reach them."""
+
+from __future__ import annotations
+
+import contextlib
+import getpass
+import os
+from collections.abc import Callable, Iterable, Sequence
+from typing import TYPE_CHECKING
+
+from backends import own_container
+from backends.access.questions import YES, Question, QuestionKind
+from backends.access.status import LinkPhase, SshStep
+from backends.cluster_api import Nodes
+from backends.errors import BackendError, Unreachable
+from backends.model import LinkState, Snapshot
+from backends.quoting import command_line
+from backends.state.wording import listing, plural
+from tui.details.machines.access import blocked_nodes, is_blocked, question_of
+from tui.details.machines.reaching import Choices
+from tui.details.objects import is_connected
+from tui.render import RenderContext
+from tui.screens.reaching import HostKeyList, ReachDialog, WaitingForNodes
+from tui.screens.tasks import wait_until
+from tui.screens.yes_no import YesNo
+
+if TYPE_CHECKING:
+    from tui.app.workspace import Workspace
+
+#: Seconds to wait for the other nodes' first attempts, so that one question covers them all.
+SETTLE = 2.0
+#: Seconds within which a node's status shows a new attempt. Until then it may still report the previous failure.
+GRACE = 1.0
+#: Seconds until a wait is shown, and between its updates.
+_TICK = 0.25
+
+
+class _Cancelled(Exception):
+    """Raised when the user stops waiting."""
+
+
+def own_machine_command(snapshot: Snapshot, *, local: bool) -> str:
+    """Returns the command that connects to this manager from the machine that the user logged in from."""
+    node = snapshot.nodes.get(snapshot.node_id)
+    user, host = "USER", (node.address or node.name) if node is not None else "MANAGER"
+    if local and not own_container.inside():
+        with contextlib.suppress(KeyError, OSError):
+            user = os.environ.get("SUDO_USER") or getpass.getuser()
+        if len(connection := os.environ.get("SSH_CONNECTION", "").split()) == 4:
+            address, port = connection[2:]
+            host = (f"[{address}]" if ":" in address else address) + ("" if port == "22" else f":{port}")
+    return command_line("dnet-tui -H", f"ssh://{user}@{host}")
+
+
+class NodeReach:
+    """Gets a workspace's actions to their nodes, and starts and ends its Swarm link."""
+
+    def __init__(self, workspace: Workspace, nodes: Nodes) -> None:
+        self._workspace, self._cluster, self._prompts = workspace, workspace.cluster, workspace.prompts
+        self._nodes = nodes
+        self._declined = False
+        """Whether the user said no, so that actions that can do with fewer nodes no longer ask."""
+        self._allowed_helpers = False
+
+    async def reach(self, node_ids: Sequence[str], *, optional: bool, host: bool, patient: bool) -> bool:
+        """See ``PromptQueue.reach``."""
+        try:
+            await self._first_attempt(node_ids, host=host, limit=None if patient else SETTLE)
+            if not await self._resolve(node_ids, optional=optional, host=host) and not optional:
+                return False
+        except _Cancelled:
+            return False
+        if optional:
+            # A request to a node would wait for ever for the answer to its prompt.
+            ctx = self._workspace.render_context()
+            self._answer(self._questions(self._blocked(node_ids, ctx, host), ctx), None)
+        else:
+            self._raise_if_link_failed(node_ids)
+        return True
+
+    async def offer(self) -> None:
+        """Asks about all nodes that SSH does not reach, at the user's request."""
+        self._nodes.connect_all()
+        with contextlib.suppress(_Cancelled):
+            await self._settle()
+            node_ids = blocked_nodes(self._workspace.render_context())
+            if not node_ids:
+                self._workspace.hint("no node is waiting for a way to be reached")
+            elif await self._resolve(node_ids, optional=False, host=False):
+                live = [node_id for node_id in node_ids if is_connected(self._cluster.snapshot, node_id)]
+                if live:
+                    self._workspace.show_message(f"connected to {self._names(live)}")
+                self._raise_if_link_failed(node_ids)
+
+    async def end(self) -> None:
+        """Ends the Swarm link, after a warning if port forwards or file copies use it."""
+        workspace, served = self._workspace, self._nodes.swarm_link.served
+        forwards = sum(one.node_id in served for one in workspace.forwards.open)
+        copies = sum(one.node_id in served for one in workspace.running_copies)
+        used = [plural(forwards, "port forward")] if forwards else []
+        used += [plural(copies, "file copy", "file copies")] if copies else []
+        if used and not await YesNo.ask(
+            workspace, "End the Swarm link?", (f"This interrupts {listing(used)}.",), "end"
+        ):
+            return
+        if self._allowed_helpers:
+            self._cluster.inside.helpers, self._allowed_helpers = None, False
+        workspace.hint("ending the Swarm link")
+        await self._nodes.swarm_link.end()
+        workspace.show_message("the Swarm link has ended")
+
+    # The steps
+
+    async def _first_attempt(self, node_ids: Sequence[str], *, host: bool, limit: float | None) -> None:
+        """Waits until all nodes have been tried, or one of them needs the user's choice."""
+
+        def decided(ctx: RenderContext) -> bool:
+            return bool(self._blocked(node_ids, ctx, host)) or not self._any_busy(node_ids, ctx)
+
+        try:
+            for node_id in node_ids:
+                self._prompts.expect_login(node_id, unless_blocked=True)
+                if node_id not in self._cluster.snapshot.links:
+                    await self._nodes.try_again(node_id)
+            await self._wait(node_ids, decided, limit)
+        finally:
+            for node_id in node_ids:
+                self._prompts.done(node_id)
+
+    async def _resolve(self, node_ids: Sequence[str], *, optional: bool, host: bool) -> bool:
+        """Asks until none of the nodes needs a choice any more. Returns ``False`` if the user declines."""
+        link, again = self._nodes.swarm_link, False
+        while needed := self._blocked(node_ids, self._workspace.render_context(), host):
+            if link.automatic:
+                await self._outcome(needed)
+                break
+            if optional and self._declined:
+                return False
+            choices = await self._choices(again)
+            yes, instead = await self._ask(choices, needed, optional)
+            if yes:
+                link.start(choices.plans)
+                if choices.helpers:
+                    self._cluster.inside.helpers = self._allowed_helpers = True
+                await self._outcome([plan.node_id for plan in choices.servable if plan.node_id in node_ids])
+                for plan in choices.plans if not optional and len(node_ids) == 1 else ():
+                    if plan.problem and plan.node_id in needed:
+                        raise Unreachable(f"{self._names(needed)} {plan.problem}.", hint=plan.hint)
+                break
+            if not instead:
+                self._declined = True
+                return False
+            again = instead == "ssh"
+            await (self._use_ssh(needed) if again else self._outcome(needed))
+        return True
+
+    async def _settle(self) -> None:
+        """Waits briefly for the first attempts on all nodes."""
+        await self._wait((), lambda ctx: not self._trying(ctx), SETTLE)
+
+    async def _choices(self, again: bool) -> Choices:
+        nodes, link = self._nodes, self._nodes.swarm_link
+        self._workspace.hint("checking the other nodes")
+        nodes.connect_all()
+        await self._settle()
+        ctx = self._workspace.render_context()
+        obstacles = dict.fromkeys(self._trying(ctx)) | {id: ctx.access_status[id].obstacle for id in blocked_nodes(ctx)}
+        refusal = link.refusal
+        try:
+            plans = () if refusal else await link.plan(obstacles)
+        except BackendError as error:
+            plans, refusal = (), f"{error} {error.hint}".strip()
+        self._workspace.hint("")
+        return Choices(
+            obstacles=obstacles,
+            plans=plans,
+            refusal=refusal,
+            helpers=bool(plans) and self._cluster.inside.helpers is None,
+            command="" if nodes.remote else own_machine_command(ctx.snapshot, local=nodes.local),
+            again=again,
+        )
+
+    async def _ask(self, choices: Choices, needed: Sequence[str], optional: bool) -> tuple[bool, str]:
+        """Returns whether the user consents to the Swarm link, and ``ReachDialog.instead``."""
+        dialogs: list[ReachDialog] = []
+
+        def build(answer: Callable[[bool], None]) -> ReachDialog:
+            dialogs.append(ReachDialog(self._workspace, answer, choices, needed, optional=optional))
+            return dialogs[0]
+
+        self._workspace.ctx = self._workspace.render_context()  # the next frame may come after the dialog
+        return await self._prompts.confirmed(build), dialogs[0].instead
+
+    async def _use_ssh(self, needed: Sequence[str]) -> None:
+        """Tries SSH again. Asks about the unknown host keys of all nodes, and for the passwords of those needed."""
+        ctx = self._workspace.render_context()
+        everyone = blocked_nodes(ctx)
+        for node_id in everyone:
+            if not self._questions((node_id,), ctx):
+                await self._nodes.try_again(node_id)
+        while await self._outcome(needed, or_question=True):
+            await self._wait((), lambda ctx: all(self._is_at_rest(id, ctx) for id in everyone), SETTLE)
+            ctx = self._workspace.render_context()
+            if keys := [one for one in self._questions(everyone, ctx) if one.kind == QuestionKind.HOST_KEY]:
+                if not await self._trusted(keys):
+                    return
+                self._answer(keys, YES)
+                await self._answered(needed, keys, lambda: True)
+            elif node_id := next((id for id in needed if self._questions((id,), ctx)), ""):
+                await self._log_in(node_id, self._questions((node_id,), ctx))
+
+    async def _trusted(self, keys: Sequence[Question]) -> bool:
+        return await self._prompts.confirmed(lambda answer: HostKeyList(self._workspace, answer, keys))
+
+    async def _log_in(self, node_id: str, questions: Sequence[Question]) -> None:
+        self._prompts.expect_login(node_id, when_free=True)
+        try:
+            await self._answered((node_id,), questions, lambda: self._prompts.expects(node_id))
+            if not self._prompts.expects(node_id):
+                raise _Cancelled  # the prompt was skipped or postponed
+        finally:
+            self._prompts.done(node_id)
+
+    async def _answered(self, node_ids: Sequence[str], questions: Sequence[Question], go: Callable[[], bool]) -> None:
+        await self._wait(node_ids, lambda _: not go() or not {*questions} & {*self._prompts.waiting})
+
+    async def _outcome(self, node_ids: Sequence[str], *, or_question: bool = False) -> bool:
+        """Waits until new attempts on the nodes have succeeded or failed.
+
+        With ``or_question``, returns ``True`` as soon as one of them has a prompt for the user.
+        """
+
+        def asks(ctx: RenderContext) -> bool:
+            return or_question and bool(self._questions(node_ids, ctx))
+
+        def busy(ctx: RenderContext) -> bool:
+            return self._any_busy(node_ids, ctx) and (or_question or not self._blocked(node_ids, ctx, False))
+
+        def live(ctx: RenderContext) -> bool:
+            return all(is_connected(ctx.snapshot, node_id) for node_id in node_ids)
+
+        await self._wait(node_ids, lambda ctx: live(ctx) or busy(ctx), GRACE)
+        await self._wait(node_ids, lambda ctx: asks(ctx) or not busy(ctx))
+        return asks(self._workspace.render_context())
+
+    async def _wait(
+        self, node_ids: Sequence[str], done: Callable[[RenderContext], bool], limit: float | None = None
+    ) -> None:
+        """Waits until ``done``, and shows the progress of ``node_ids`` meanwhile. Raises ``_Cancelled`` on ``esc``."""
+        workspace, waited = self._workspace, 0.0
+        progress, pane = WaitingForNodes(workspace, node_ids), workspace.prompt_pane
+        try:
+            while not await wait_until(self._cluster, lambda: done(workspace.render_context()), _TICK):
+                waited += _TICK
+                if progress.cancelled:
+                    raise _Cancelled
+                if limit is not None and waited >= limit:
+                    return
+                if node_ids and not pane.is_open and not workspace.input_has_focus:
+                    pane.open(progress)
+        finally:
+            if workspace.screen.is_running:
+                workspace.close_dialog(progress)
+        if progress.cancelled:
+            raise _Cancelled
+
+    # The state of the nodes
+
+    def _blocked(self, node_ids: Iterable[str], ctx: RenderContext, host: bool) -> list[str]:
+        """Returns the nodes that need the user's choice. With ``host``, a login without the engine is enough."""
+        obstacles = ((id, ctx.access_status[id].obstacle) for id in node_ids if is_blocked(id, ctx))
+        return [id for id, obstacle in obstacles if not (host and obstacle and obstacle.step is SshStep.ENGINE)]
+
+    def _any_busy(self, node_ids: Iterable[str], ctx: RenderContext) -> bool:
+        return any(self._is_busy(node_id, ctx) for node_id in node_ids)
+
+    def _is_busy(self, node_id: str, ctx: RenderContext) -> bool:
+        """Returns whether an attempt to connect to a node is in progress."""
+        link, status = ctx.snapshot.links.get(node_id), ctx.access_status.get(node_id)
+        if node_id not in ctx.snapshot.nodes or is_connected(ctx.snapshot, node_id):
+            return False
+        if status is not None and status.relay is not None:
+            return status.relay.phase == "starting" or (
+                status.relay.phase == "up"
+                and status.problem is None
+                and (link is None or link.state is not LinkState.STALE)
+            )
+        if link is None or link.state is LinkState.CONNECTING:
+            return True
+        report = status.link if status is not None else None
+        return report is not None and report.phase in (LinkPhase.OPENING, LinkPhase.ASKING)
+
+    def _is_at_rest(self, node_id: str, ctx: RenderContext) -> bool:
+        return not self._is_busy(node_id, ctx) or bool(self._questions((node_id,), ctx))
+
+    def _trying(self, ctx: RenderContext) -> list[str]:
+        """Returns the nodes of which it is not known yet whether SSH reaches them."""
+        statuses = (
+            (node.id, ctx.access_status.get(node.id)) for node in ctx.snapshot.nodes.values() if node.state != "down"
+        )
+        return [id for id, one in statuses if not (one and (one.obstacle or one.relay)) and self._is_busy(id, ctx)]
+
+    def _questions(self, node_ids: Iterable[str], ctx: RenderContext) -> list[Question]:
+        """Returns the prompts that the logins to the nodes wait for."""
+        asked = dict.fromkeys(question_of(ctx.access_status.get(node_id), ctx) for node_id in node_ids)
+        waiting = {*self._prompts.waiting}
+        return [question for question in asked if question is not None and question in waiting]
+
+    def _answer(self, questions: Iterable[Question], text: str | None) -> None:
+        if (queue := self._workspace.session.question_queue) is not None:
+            for question in questions:
+                queue.answer(question, text)
+
+    def _raise_if_link_failed(self, node_ids: Iterable[str]) -> None:
+        for node_id in node_ids:
+            status = self._nodes.access_status(node_id)
+            if status is not None and status.relay is not None and status.relay.phase == "failed":
+                why, hint = str(status.problem or status.relay.reason), status.problem.hint if status.problem else ""
+                raise Unreachable(f"The Swarm link to {self._names((node_id,))} failed. {why}", hint=hint)
+
+    def _names(self, node_ids: Iterable[str]) -> str:
+        return listing(sorted(map(self._cluster.snapshot.node_name, node_ids)))

@@ -1,0 +1,141 @@
+"""Renders the ways to reach the nodes that SSH does not, and the list of their unknown host keys."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, TypeVar
+
+from msgspec import Struct
+
+from backends.folders import abbreviate
+from backends.state.wording import listing, plural
+from tui.details.machines.access import host_label
+from tui.details.sheet import Sheet
+from tui.details.ssh_prompts import compare_command
+from tui.render import RenderContext
+from tui.text.span import BLANK, Line
+from tui.text.symbols import bullet
+
+if TYPE_CHECKING:
+    from backends.access.questions import Question
+    from backends.access.status import SshObstacle
+    from backends.access.swarm_link import RelayPlan
+
+_Group = TypeVar("_Group", bound=Hashable)
+#: Number of names in a row, and of rows of one kind, above the choices. The complete lists follow the choices.
+_NAMES, _GROUPS = 4, 3
+_TRYING = "SSH is still being tried; included in case it fails"
+
+
+class Choices(Struct, frozen=True, kw_only=True):
+    """What the user is asked about. It does not change while the question is on screen."""
+
+    obstacles: Mapping[str, SshObstacle | None]
+    """By node ID; ``None`` for a node on which SSH is still being tried."""
+    plans: tuple[RelayPlan, ...] = ()
+    refusal: str = ""
+    """Why the Swarm link is not offered."""
+    helpers: bool = False
+    """Whether the consent also covers the helper containers of network tests."""
+    command: str = ""
+    """The command that starts dnet-tui on the user's own machine; empty if it runs there already."""
+    again: bool = False
+    """Whether SSH has just been tried at the user's request."""
+
+    @property
+    def servable(self) -> tuple[RelayPlan, ...]:
+        return tuple(plan for plan in self.plans if not plan.problem)
+
+
+def _grouped(ctx: RenderContext, pairs: Iterable[tuple[_Group, str]]) -> dict[_Group, list[str]]:
+    """Turns (group, node ID) pairs into the sorted node names of each group, the largest group first."""
+    groups: dict[_Group, list[str]] = {}
+    for group, node_id in pairs:
+        groups.setdefault(group, []).append(ctx.snapshot.node_name(node_id))
+    return {group: sorted(names) for group, names in sorted(groups.items(), key=lambda item: -len(item[1]))}
+
+
+def choice_rows(choices: Choices, ctx: RenderContext, cells: int) -> Sequence[Line]:
+    """Renders the nodes and the ways to reach them. However many nodes there are, the consent text comes early."""
+    sheet = Sheet(ctx, cells)
+    reasons = _grouped(ctx, ((one.reason if one else _TRYING, id) for id, one in choices.obstacles.items()))
+    pulls = _grouped(ctx, ((plan.image, plan.node_id) for plan in choices.servable if plan.may_pull))
+    unserved = _grouped(ctx, ((f"{p.problem}. {p.hint}".strip(), p.node_id) for p in choices.plans if p.problem))
+    fixes = _grouped(ctx, ((one.fix, id) for id, one in choices.obstacles.items() if one and one.fix))
+
+    def add(groups: Mapping[str, list[str]], symbol: str, indent: int = 0) -> None:
+        for text, names in list(groups.items())[:_GROUPS]:
+            sheet.text(bullet(symbol), (listing(names, _NAMES), "strong"), f": {text}", indent=indent, hang=2)
+        if rest := sum(map(len, list(groups.values())[_GROUPS:])):
+            sheet.note(f"{plural(rest, 'more node')}, listed below", indent=indent + 2)
+
+    def choice(key: str, title: str, note: str = "") -> None:
+        sheet.gap()
+        sheet.text((f"{key:<3}", "accent bold"), (title, "strong bold"), (note, "muted"))
+
+    add(reasons, "look")
+    if choices.servable:
+        choice("y", "Connect through the Swarm", " (temporary)")
+        _consent(sheet, choices, pulls)
+    else:
+        choice("", "The Swarm link is not available")
+        if choices.refusal:
+            sheet.text(choices.refusal, indent=3)
+    add(unserved, "fail", 3)
+    choice("s", "Use SSH", " (just tried, without success)" if choices.again else "")
+    for fix, names in fixes.items():
+        sheet.text((f"{listing(names, _NAMES)}: " if len(fixes) > 1 else "", "muted"), fix, indent=3)
+    if choices.command:
+        choice("c", "Start from your own machine", " (copies the command)")
+        sheet.text(choices.command, indent=3)
+    for title, groups in (("Nodes", reasons), ("May pull", pulls), ("Not served", unserved)):
+        if len(groups) > (1 if groups is pulls else _GROUPS) or any(len(names) > _NAMES for names in groups.values()):
+            sheet.head(title)
+            for text, names in groups.items():
+                sheet.text((f"{text.rstrip('.')}: ", "muted"), ", ".join(names), hang=2)
+    return sheet.lines
+
+
+def _consent(sheet: Sheet, choices: Choices, pulls: Mapping[str, list[str]]) -> None:
+    snapshot = sheet.ctx.snapshot
+    names = sorted(snapshot.node_name(plan.node_id) for plan in choices.servable)
+    sheet.text(
+        "Starts a temporary service ",
+        ("with root rights", "warn bold"),
+        f" on {listing(names, _NAMES)}, also on nodes that join later, and a helper container on ",
+        f"{snapshot.node_name(snapshot.node_id)}. This ",
+        ("bypasses their SSH rules and login records", "warn bold"),
+        ". It ends with dnet-tui, and is recorded in the journal.",
+        " Network tests may then run root helper containers on any node." if choices.helpers else "",
+        indent=3,
+    )
+    if not pulls:
+        sheet.text(("Pulls nothing.", "strong bold"), indent=3)
+        return
+    (image, where), *others = pulls.items()
+    text = f" {image} on {listing(where, _NAMES)}, and move its tag."
+    if others:
+        count = plural(sum(map(len, pulls.values())), "node")
+        text = f" {len(pulls)} images on {count}, and move their tags (listed below)."
+    sheet.text(("May pull", "warn bold"), text, indent=3)
+
+
+def host_key_rows(questions: Sequence[Question], ctx: RenderContext, cells: int) -> Sequence[Line]:
+    """Renders unknown host keys with their complete fingerprints, and how to verify them."""
+    sheet = Sheet(ctx, cells)
+    sheet.rows.append(BLANK)
+    sheet.text(bullet("look"), "First connection to these hosts. Nothing has been sent to them yet.", hang=2)
+    sheet.note("To verify, run this on each host's console; it must print the same fingerprint:")
+    for command in dict.fromkeys(compare_command(question.algorithm) for question in questions):
+        sheet.text(command, indent=2)
+    if files := dict.fromkeys(abbreviate(question.files[0]) for question in questions if question.files):
+        sheet.note(f"If you trust them, the keys are added to {', '.join(files)} (also used by ssh).")
+    sheet.gap()
+    for question in questions:
+        name = host_label(question.what.partition(" ")[0], ctx)
+        via = f" via {question.via}" if question.via else ""
+        sheet.text((name, "strong"), (f"  {question.wanted_by}{via}  {question.algorithm}", "muted"))
+        sheet.verbatim(question.fingerprint, "strong bold", indent=2)
+        if question.known_as:
+            sheet.text(bullet("look"), f"also used by {listing(question.known_as, max_items=3)}", indent=2)
+    return sheet.lines

@@ -1,0 +1,135 @@
+"""The dialogs about nodes that SSH does not reach: how to reach them, their host keys, and the wait for them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from typing import TYPE_CHECKING, Literal
+
+from backends.state.wording import listing, plural
+from tui.details.machines.access import access_line, is_blocked
+from tui.details.machines.reaching import Choices, choice_rows, host_key_rows
+from tui.details.objects import is_connected
+from tui.render import RenderContext
+from tui.screens.confirm import ConfirmDialog
+from tui.screens.dialog import Button
+from tui.screens.prompt import Prompt
+from tui.screens.protocol import PageUi
+from tui.text.fit import cut_line
+from tui.text.span import Line, line
+
+if TYPE_CHECKING:
+    from backends.access.questions import Question
+
+#: Number of nodes whose progress is shown.
+_MAX_ROWS = 3
+
+
+class ReachDialog(ConfirmDialog):
+    """Asks once, for all nodes, how to reach those that SSH does not. Yes is the consent to the Swarm link."""
+
+    confirm_label = "connect"
+
+    def __init__(
+        self, ui: PageUi, answer: Callable[[bool], None], choices: Choices, needed: Collection[str], *, optional: bool
+    ) -> None:
+        production = ui.session.mark == "production" and bool(choices.servable)
+        super().__init__(ui, answer, ui.session.context if production else None)
+        self._choices, self._needed, self._optional = choices, needed, optional
+        self.status = "simulated" if ui.session.demo else "not started yet"
+        self.instead: Literal["", "ssh", "obsolete"] = ""
+        """Why the answer was no, unless the user declined."""
+        self._rows: tuple[int, Sequence[Line]] = (0, ())
+
+    def title(self) -> str:
+        blocked = [node_id for node_id, obstacle in self._choices.obstacles.items() if obstacle is not None]
+        name = self._ui.cluster.snapshot.node_name
+        return f"SSH does not reach {name(blocked[0]) if len(blocked) == 1 else plural(len(blocked), 'node')}"
+
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        if self._rows[0] != cells:
+            self._rows = (cells, choice_rows(self._choices, ctx, cells))
+        return self._rows[1]
+
+    def button_label(self) -> str:
+        return "Connect through the Swarm"
+
+    def buttons(self) -> Sequence[Button]:
+        _, connect = super().buttons()
+        decline = Button("Continue without" if self._optional else "Cancel", "cancel")
+        return (decline, *((connect,) if self._choices.servable else ()), Button("Use SSH", "ssh"))
+
+    def keys(self) -> Sequence[tuple[str, str]]:
+        letters = () if self.typing else (("s", "SSH"), *((("c", "copy"),) if self._choices.command else ()))
+        return (*letters, ("esc", "skip" if self._optional else "cancel"), ("tab", "next"), ("↑↓", "scroll"))
+
+    def press(self, key: str, character: str | None) -> bool:
+        if self.typing:
+            return super().press(key, character)
+        if key == "s":
+            self.on_button("ssh")
+        elif key == "c" and self._choices.command:
+            self._ui.copy(self._choices.command, "the command")
+        else:
+            return False
+        return True
+
+    def on_button(self, act: str) -> None:
+        if act == "ssh":
+            self.instead = "ssh"
+        super().on_button(act)
+
+    def is_relevant(self, ctx: RenderContext) -> bool:
+        if any(is_blocked(node_id, ctx) for node_id in self._needed):
+            return True
+        self.instead = "obsolete"
+        self._answer(False)
+        return False
+
+
+class HostKeyList(ConfirmDialog):
+    """Asks whether to trust several unknown host keys together. Cancel is the default."""
+
+    status = "not connected"
+    confirm_label = "trust"
+
+    def __init__(self, ui: PageUi, answer: Callable[[bool], None], questions: Sequence[Question]) -> None:
+        super().__init__(ui, answer)
+        self._questions = questions
+
+    def title(self) -> str:
+        return f"Trust {plural(len(self._questions), 'unknown host key')}?"
+
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        return host_key_rows(self._questions, ctx, cells)
+
+    def button_label(self) -> str:
+        return "Trust and connect"
+
+    def keys(self) -> Sequence[tuple[str, str]]:
+        return (("esc", "cancel"), ("tab", "next"), ("c", "copy fingerprints"), ("↑↓", "scroll"))
+
+    def press(self, key: str, character: str | None) -> bool:
+        if key == "c":
+            self._ui.copy("".join(f"{one.what}\n" for one in self._questions), "the fingerprints")
+        return key == "c"
+
+
+class WaitingForNodes(Prompt):
+    """Shows the progress of the connections that an action waits for. It takes only ``esc``."""
+
+    takes_keys = False
+
+    def __init__(self, ui: PageUi, node_ids: Sequence[str]) -> None:
+        self._ui, self._node_ids = ui, node_ids
+        self.cancelled = False
+
+    def title(self) -> str:
+        return f"Connecting to {listing(sorted(map(self._ui.cluster.snapshot.node_name, self._node_ids)), 2)}"
+
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        nodes = [ctx.snapshot.nodes[node_id] for node_id in self._node_ids if node_id in ctx.snapshot.nodes]
+        nodes.sort(key=lambda node: (is_connected(ctx.snapshot, node.id), node.name))
+        return [cut_line(line(f"{node.name}  ", access_line(node, ctx)), cells) for node in nodes[:_MAX_ROWS]]
+
+    def on_button(self, act: str) -> None:
+        self.cancelled = True
