@@ -15,6 +15,7 @@ import pytest
 from textual import events
 
 import tui.screens
+from backends.access.swarm_link import RelayPlan
 from backends.change.cli.flag_error import FilePosition, FlagError
 from backends.change.line import parse_line
 from backends.change.request import Request
@@ -25,6 +26,7 @@ from backends.network_survey import survey
 from tests.tui.test_changing_app import Stage, stage
 from tui.app.questions import HostKeysDialog, SecretDialog, UnknownHostKeyDialog
 from tui.app.quitting import LeavePrompt
+from tui.details.machines.reaching import Choices
 from tui.screens.change.file_error import FileErrorDialog
 from tui.screens.change.network_connect import ConnectDialog
 from tui.screens.change.network_in_use import NetworkInUseDialog
@@ -39,6 +41,7 @@ from tui.screens.join.force_dialog import JoinAnyway
 from tui.screens.overwrite import OverwriteDialog
 from tui.screens.picker import ReplicaPicker
 from tui.screens.prompt import Prompt
+from tui.screens.reaching import HostKeyList, ReachDialog
 from tui.screens.yes_no import YesNo
 
 #: Keys that open dialogs, and all others but ``y``, ``n`` and those that move the focus.
@@ -89,6 +92,8 @@ async def dialogs(s: Stage) -> list[Callable[[], Dialog | YesNo]]:
         lambda: FileErrorDialog(workspace, FlagError("", "Wrong."), FilePosition("-", 1), ignore),
         lambda: ConflictDialog(workspace, stub, "", ignore),
         lambda: HelperConsentDialog(workspace, (), ignore, optional=True),
+        lambda: ReachDialog(workspace, ignore, Choices(obstacles={}, plans=(RelayPlan("n"),)), (), optional=False),
+        lambda: HostKeyList(workspace, ignore, ()),
         lambda: JoinAnyway(workspace, stub, ignore),
         lambda: ReplicaPicker(workspace, service.key, (), stub),
         lambda: UnknownHostKeyDialog(workspace.prompts, stub),

@@ -25,6 +25,9 @@ class FakeInside:
     needs_helper: bool = True
     checks: list[tuple[str, ...]] = field(default_factory=list)
 
+    async def aclose(self) -> None:
+        pass
+
     async def check_access(self, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
         self.checks.append(tuple(node_ids))
         lost = NodeAccess("n3", problem="the host key has changed: it is not connected")

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from types import MappingProxyType
+from types import MappingProxyType, SimpleNamespace
 from typing import Any
 
 import pytest
@@ -39,6 +39,7 @@ class FakeNodes:
     tested: list[NodeMapping] = field(default_factory=list)
     remote: bool = False
     local: bool = True
+    swarm_link: Any = field(default_factory=lambda: SimpleNamespace(served=frozenset(), automatic=False))
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:

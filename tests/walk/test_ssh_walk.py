@@ -204,6 +204,9 @@ def test_changed_host_key_cannot_be_trusted(swarm: Lab, start: Start, tmp_path: 
         app.keys("t")
         app.until(lambda screen: bool(re.search(r"worker3 .*✗ host key changed", screen)), "still refused")
         app.keys("s")
-        app.until(lambda screen: "has changed" in screen, "no shell there")
-        assert "to return" not in app.screen()
+        screen = app.wait("SSH does not reach worker3")
+        assert "host key has changed" in screen
+        assert "Trust" not in screen
+        app.keys("Escape")
+        assert "to return" not in app.wait("cancelled")
     assert swarm.manager.run("cat", "/root/.ssh/known_hosts") == known_hosts

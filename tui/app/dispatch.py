@@ -83,16 +83,23 @@ def _try_nodes(workspace: Workspace, *node_ids: str) -> None:
     nodes = workspace.cluster.nodes
     if nodes is None:
         return
-    if node_ids and all(
-        id in nodes.swarm_link.served and is_connected(workspace.cluster.snapshot, id) for id in node_ids
-    ):
+    snapshot, served = workspace.cluster.snapshot, nodes.swarm_link.served
+    if node_ids and all(node_id in served and is_connected(snapshot, node_id) for node_id in node_ids):
         workspace.hint(f"connected through the Swarm link; {workspace.ctx.hint('M')} tests SSH")
         return
     for node_id in node_ids:
         workspace.prompts.expect_login(node_id)
         workspace.start_task(nodes.try_again(node_id), "try")
-    names = [name_of(workspace.cluster.snapshot, Key(Kind.NODE, node_id)) for node_id in node_ids]
+    names = [name_of(snapshot, Key(Kind.NODE, node_id)) for node_id in node_ids]
     workspace.hint(f"connecting to {listing(names, max_items=3)}")
+
+
+def _reach_all(workspace: Workspace) -> None:
+    async def reach() -> None:
+        workspace.prompts.set_origin()
+        await workspace.prompts.reach(workspace.cluster.snapshot.nodes, optional=True, patient=False)
+
+    workspace.start_task(reach(), "connect")
 
 
 def _offer_link(workspace: Workspace, *_: str) -> None:
@@ -170,6 +177,7 @@ _HANDLERS: dict[str, Callable[..., None]] = {
     "next-cluster": lambda workspace: workspace.app.clusters.show_next(),
     "close-cluster": lambda workspace: workspace.app.clusters.close_current(),
     "node-try": _try_nodes,
+    "reach-all": _reach_all,
     "link-offer": _offer_link,
     "link-end": _end_link,
     "node-keys": _host_keys,

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from tui.details.machines.access import blocked_nodes, held_questions, is_blocked, question_of
+from tui.details.machines.access import blocked_nodes, held_questions, question_of
 from tui.details.objects import is_connected
 from tui.frame.input_guard import KEY_ORIGIN, KeyOrigin
 from tui.render import RenderContext
@@ -259,9 +259,10 @@ class PromptScheduler:
         self.workspace.cancel_shell()
 
     def _question_for(self, node_id: str) -> Question | None:
-        if node_id in self._unless_blocked and is_blocked(node_id, self.ctx):
+        status = self.ctx.access_status.get(node_id)
+        if node_id in self._unless_blocked and status is not None and (status.obstacle or status.relay):
             return None
-        question = question_of(self.ctx.access_status.get(node_id), self.ctx)
+        question = question_of(status, self.ctx)
         return question if question in self.waiting else None
 
     def _is_expected(self, question: Question) -> bool:

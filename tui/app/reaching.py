@@ -25,6 +25,7 @@ from tui.screens.tasks import wait_until
 from tui.screens.yes_no import YesNo
 
 if TYPE_CHECKING:
+    from tui.app.prompting import PromptScheduler
     from tui.app.workspace import Workspace
 
 #: Seconds to wait for the other nodes' first attempts, so that one question covers them all.
@@ -35,7 +36,7 @@ GRACE = 1.0
 _TICK = 0.25
 
 
-class _Cancelled(Exception):
+class _StoppedWaiting(Exception):
     """Raised when the user stops waiting."""
 
 
@@ -56,32 +57,43 @@ class NodeReach:
     """Gets a workspace's actions to their nodes, and starts and ends its Swarm link."""
 
     def __init__(self, workspace: Workspace, nodes: Nodes) -> None:
-        self._workspace, self._cluster, self._prompts = workspace, workspace.cluster, workspace.prompts
-        self._nodes = nodes
+        self._workspace, self._cluster, self._nodes = workspace, workspace.cluster, nodes
+        self._prompts: PromptScheduler = workspace.prompts
         self._declined = False
         """Whether the user said no, so that actions that can do with fewer nodes no longer ask."""
         self._allowed_helpers = False
+        self._unservable: set[str] = set()
+        """The nodes of which the user was last told that the Swarm link cannot serve them."""
 
     async def reach(self, node_ids: Sequence[str], *, optional: bool, host: bool, patient: bool) -> bool:
         """See ``PromptQueue.reach``."""
+        limit = None if patient else SETTLE
+
+        def decided(ctx: RenderContext) -> bool:
+            return bool(self._blocked(node_ids, ctx, host)) or not self._any_busy(node_ids, ctx)
+
+        def finished(ctx: RenderContext) -> bool:
+            # A request to a node would wait for ever for the answer to its prompt, so the prompt is declined.
+            self._answer(self._questions(self._blocked(node_ids, ctx, host), ctx), None)
+            return not self._any_busy(node_ids, ctx)
+
         try:
-            await self._first_attempt(node_ids, host=host, limit=None if patient else SETTLE)
+            await self._attempt(node_ids, decided, limit)
+            needs_choice = bool(self._blocked(node_ids, self._workspace.render_context(), host))
             if not await self._resolve(node_ids, optional=optional, host=host) and not optional:
                 return False
-        except _Cancelled:
+            if not optional:
+                self._raise_if_link_failed(node_ids)
+            elif needs_choice:
+                await self._attempt(node_ids, finished, limit)
+        except _StoppedWaiting:
             return False
-        if optional:
-            # A request to a node would wait for ever for the answer to its prompt.
-            ctx = self._workspace.render_context()
-            self._answer(self._questions(self._blocked(node_ids, ctx, host), ctx), None)
-        else:
-            self._raise_if_link_failed(node_ids)
         return True
 
     async def offer(self) -> None:
         """Asks about all nodes that SSH does not reach, at the user's request."""
         self._nodes.connect_all()
-        with contextlib.suppress(_Cancelled):
+        with contextlib.suppress(_StoppedWaiting):
             await self._settle()
             node_ids = blocked_nodes(self._workspace.render_context())
             if not node_ids:
@@ -90,12 +102,12 @@ class NodeReach:
                 live = [node_id for node_id in node_ids if is_connected(self._cluster.snapshot, node_id)]
                 if live:
                     self._workspace.show_message(f"connected to {self._names(live)}")
-                self._raise_if_link_failed(node_ids)
+                self._raise_if_link_failed(id for id in node_ids if id not in self._unservable)
 
     async def end(self) -> None:
         """Ends the Swarm link, after a warning if port forwards or file copies use it."""
         workspace, served = self._workspace, self._nodes.swarm_link.served
-        forwards = sum(one.node_id in served for one in workspace.forwards.open)
+        forwards = sum(one.node_id in served for one in workspace.forwards.open.values())
         copies = sum(one.node_id in served for one in workspace.running_copies)
         used = [plural(forwards, "port forward")] if forwards else []
         used += [plural(copies, "file copy", "file copies")] if copies else []
@@ -103,26 +115,25 @@ class NodeReach:
             workspace, "End the Swarm link?", (f"This interrupts {listing(used)}.",), "end"
         ):
             return
+        workspace.hint("ending the Swarm link")
         if self._allowed_helpers:
             self._cluster.inside.helpers, self._allowed_helpers = None, False
-        workspace.hint("ending the Swarm link")
+            await self._cluster.inside.aclose()
         await self._nodes.swarm_link.end()
         workspace.show_message("the Swarm link has ended")
 
     # The steps
 
-    async def _first_attempt(self, node_ids: Sequence[str], *, host: bool, limit: float | None) -> None:
-        """Waits until all nodes have been tried, or one of them needs the user's choice."""
-
-        def decided(ctx: RenderContext) -> bool:
-            return bool(self._blocked(node_ids, ctx, host)) or not self._any_busy(node_ids, ctx)
-
+    async def _attempt(
+        self, node_ids: Sequence[str], done: Callable[[RenderContext], bool], limit: float | None
+    ) -> None:
+        """Contacts the nodes, and waits until ``done``. Meanwhile, a prompt for a key's passphrase opens at once."""
         try:
             for node_id in node_ids:
                 self._prompts.expect_login(node_id, unless_blocked=True)
                 if node_id not in self._cluster.snapshot.links:
                     await self._nodes.try_again(node_id)
-            await self._wait(node_ids, decided, limit)
+            await self._wait(node_ids, done, limit)
         finally:
             for node_id in node_ids:
                 self._prompts.done(node_id)
@@ -140,6 +151,7 @@ class NodeReach:
             yes, instead = await self._ask(choices, needed, optional)
             if yes:
                 link.start(choices.plans)
+                self._unservable = {plan.node_id for plan in choices.plans if plan.problem}
                 if choices.helpers:
                     self._cluster.inside.helpers = self._allowed_helpers = True
                 await self._outcome([plan.node_id for plan in choices.servable if plan.node_id in node_ids])
@@ -167,7 +179,7 @@ class NodeReach:
         obstacles = dict.fromkeys(self._trying(ctx)) | {id: ctx.access_status[id].obstacle for id in blocked_nodes(ctx)}
         refusal = link.refusal
         try:
-            plans = () if refusal else await link.plan(obstacles)
+            plans = () if refusal else await link.plan(blocked_nodes(ctx))
         except BackendError as error:
             plans, refusal = (), f"{error} {error.hint}".strip()
         self._workspace.hint("")
@@ -217,7 +229,7 @@ class NodeReach:
         try:
             await self._answered((node_id,), questions, lambda: self._prompts.expects(node_id))
             if not self._prompts.expects(node_id):
-                raise _Cancelled  # the prompt was skipped or postponed
+                raise _StoppedWaiting  # the prompt was skipped or postponed
         finally:
             self._prompts.done(node_id)
 
@@ -246,14 +258,14 @@ class NodeReach:
     async def _wait(
         self, node_ids: Sequence[str], done: Callable[[RenderContext], bool], limit: float | None = None
     ) -> None:
-        """Waits until ``done``, and shows the progress of ``node_ids`` meanwhile. Raises ``_Cancelled`` on ``esc``."""
+        """Waits until ``done``, and shows the progress of ``node_ids`` meanwhile. Raises ``_StoppedWaiting`` on ``esc``."""
         workspace, waited = self._workspace, 0.0
         progress, pane = WaitingForNodes(workspace, node_ids), workspace.prompt_pane
         try:
             while not await wait_until(self._cluster, lambda: done(workspace.render_context()), _TICK):
                 waited += _TICK
                 if progress.cancelled:
-                    raise _Cancelled
+                    raise _StoppedWaiting
                 if limit is not None and waited >= limit:
                     return
                 if node_ids and not pane.is_open and not workspace.input_has_focus:
@@ -262,7 +274,7 @@ class NodeReach:
             if workspace.screen.is_running:
                 workspace.close_dialog(progress)
         if progress.cancelled:
-            raise _Cancelled
+            raise _StoppedWaiting
 
     # The state of the nodes
 
@@ -280,11 +292,8 @@ class NodeReach:
         if node_id not in ctx.snapshot.nodes or is_connected(ctx.snapshot, node_id):
             return False
         if status is not None and status.relay is not None:
-            return status.relay.phase == "starting" or (
-                status.relay.phase == "up"
-                and status.problem is None
-                and (link is None or link.state is not LinkState.STALE)
-            )
+            lost = status.problem is not None or (link is not None and link.state is LinkState.STALE)
+            return status.relay.phase == "starting" or (status.relay.phase == "up" and not lost)
         if link is None or link.state is LinkState.CONNECTING:
             return True
         report = status.link if status is not None else None
@@ -295,9 +304,7 @@ class NodeReach:
 
     def _trying(self, ctx: RenderContext) -> list[str]:
         """Returns the nodes of which it is not known yet whether SSH reaches them."""
-        statuses = (
-            (node.id, ctx.access_status.get(node.id)) for node in ctx.snapshot.nodes.values() if node.state != "down"
-        )
+        statuses = ((id, ctx.access_status.get(id)) for id, node in ctx.snapshot.nodes.items() if node.state != "down")
         return [id for id, one in statuses if not (one and (one.obstacle or one.relay)) and self._is_busy(id, ctx)]
 
     def _questions(self, node_ids: Iterable[str], ctx: RenderContext) -> list[Question]:

@@ -83,7 +83,7 @@ class Workspace:
         self.overlays = (self.command, self.prompt_pane, self.dialog)
         self.inputs = (*self.overlays, self.filter_input)
         """The inputs that are offered a key before the page, in this order."""
-        self.prompts = PromptScheduler(self)
+        self.prompts: PromptScheduler = PromptScheduler(self)
         self.active_changes = ActiveChanges()
         self.typed_ahead = TypedAhead()
         self.tally, self.seen_events = Tally(), 0

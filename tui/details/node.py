@@ -190,14 +190,13 @@ def _compact(node: Node, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     trouble = f"{len(troubled)} not running" if troubled else ""
     labels = listing([plain(pair) for pair in pairs(node.labels)], max_items=5)
     status = ctx.access_status.get(node.id)
-    special = status.obstacle if status is not None else None
-    access = one_row(
-        "access", spaced(access_line(node, ctx), muted(f"SSH: {special.reason}") if special else ()), cells=cells
-    )
+    obstacle = status.obstacle if status is not None else None
+    why = f"SSH: {obstacle.reason}" if obstacle and obstacle.reason not in plain(access_line(node, ctx)) else ""
+    access = one_row("access", spaced(access_line(node, ctx), muted(why)), cells=cells)
     rows = [
         one_row("state", node_state_line(node, ctx), f", {_availability_text(node)}", cells=cells),
         one_row("", h.reason, cells=cells) if h.severity in ("err", "warn") and h.reason else (),
-        access if special else (),
+        access if obstacle else (),
         load_row(ctx, node.key, cells),
         one_row("role", _role(node), cells=cells),
         one_row("engine", spaced(node.engine_version, line(("address ", "muted"), node.address)), cells=cells),
@@ -205,6 +204,6 @@ def _compact(node: Node, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
         one_row("size", f"{node.nano_cpus / 1e9:g} cpu, {size(node.memory)}" if node.memory else "", cells=cells),
         one_row("tasks", spaced(counts, (trouble, "warn")), cells=cells),
         one_row("labels", labels or NONE, cells=cells),
-        () if special else access,
+        () if obstacle else access,
     ]
     return tuple(row for row in rows if row)[:6]

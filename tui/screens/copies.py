@@ -111,7 +111,7 @@ class Copies:
         confirm = confirm_on(self._ui, copied.name)
         try:
             if not await self._ui.prompts.reach((copy.node_id,)):
-                raise Declined
+                raise Declined("The node was not connected.")
             container = await container_at(cluster, key)
             if copied.into:
                 changer = self._ui.change_flow.changer

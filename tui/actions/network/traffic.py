@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 from backends.model import Key, Kind
-from tui.actions.handlers import GoToFound, OpenHandler, program_command
+from tui.actions.handlers import GoToFound, program_command
 from tui.actions.opening import in_its_list, scope_with
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS
@@ -22,6 +22,11 @@ def _open(context: ActionContext) -> None:
         # Returning to an object already in the path truncates the path there.
         scope = scope[: scope.index(key)] if key in scope else scope
         context.ui.go(Location("traffic", (*scope, key)))
+
+
+def _flows(context: ActionContext) -> None:
+    context.ui.go(Location("traffic"))
+    context.ui.call("reach-all")
 
 
 def _is_other(context: ActionContext) -> Applies:
@@ -80,7 +85,7 @@ TRAFFIC: tuple[ActionSpec, ...] = (
         title="swarm traffic",
         help="Shows the connections in the whole swarm, and the ports and networks with no traffic.",
         verb="flows",
-        run=OpenHandler("traffic"),
+        run=_flows,
     ),
     _on_page(
         id="matrix.does",

@@ -61,7 +61,8 @@ def linked_nodes(ctx: RenderContext) -> list[str]:
 
 def held_questions(ctx: RenderContext) -> set[Question]:
     """Returns the host key and password prompts that are not shown until the user chooses SSH."""
-    asked = (question_of(ctx.access_status[id], ctx) for id in blocked_nodes(ctx)) if ctx.ssh_prompts else ()
+    node_ids = (*blocked_nodes(ctx), *linked_nodes(ctx)) if ctx.ssh_prompts else ()
+    asked = (question_of(ctx.access_status[node_id], ctx) for node_id in node_ids)
     return {question for question in asked if question is not None}
 
 
@@ -79,7 +80,7 @@ def access_line(node: Node, ctx: RenderContext) -> Line:
     if access_status is not None and access_status.relay is not None:
         return _relay_line(link, access_status.relay, ctx)
     if access_status is not None and access_status.obstacle is not None and access_status.obstacle.step == "key":
-        return ((f"{sym('look')} no SSH key", "warn"),)
+        return ((f"{sym('look')} {access_status.obstacle.reason}", "warn"),)
     if _phase(access_status) == "asking":
         return ((f"{sym('look')} needs {awaited_input(access_status, ctx)}", "warn"),)
     if link.state is LinkState.LIVE:
@@ -146,9 +147,15 @@ def question_of(access_status: NodeAccessStatus | None, ctx: RenderContext) -> Q
 
     Returns ``None`` if there is none.
     """
-    if access_status is None or access_status.link is None or _phase(access_status) != "asking":
+    if access_status is None:
         return None
-    hops = (*access_status.link.target.jump, access_status.link.target)
+    if access_status.relay is not None:
+        targets = access_status.targets  # SSH is tried as well while the Swarm link has failed
+    elif access_status.link is not None and _phase(access_status) == "asking":
+        targets = (access_status.link.target,)
+    else:
+        return None
+    hops = [hop for target in targets for hop in (*target.jump, target)]
     return next((asked for asked, _ in ctx.ssh_prompts if any(_is_about(asked, hop) for hop in hops)), None)
 
 

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 _Group = TypeVar("_Group", bound=Hashable)
 #: Number of names in a row, and of rows of one kind, above the choices. The complete lists follow the choices.
 _NAMES, _GROUPS = 4, 3
-_TRYING = "SSH is still being tried; included in case it fails"
+_TRYING = "SSH is still being tried; not included"
 
 
 class Choices(Struct, frozen=True, kw_only=True):

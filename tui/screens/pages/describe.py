@@ -10,7 +10,8 @@ from backends.model import ContainerDetail, Key, Kind, LinkState
 from backends.state.load import history_key
 from backends.wire.decode import config_content, container_detail
 from tui.details.describe import describe
-from tui.details.objects import name_of
+from tui.details.machines.access import is_blocked, missing_line
+from tui.details.objects import name_of, node_of
 from tui.details.storage import content_rows
 from tui.frame.states import connecting
 from tui.locations import Location
@@ -64,6 +65,10 @@ class DescribePage(InspectPage):
                 return detail.lines
             state, *rest = detail.lines
             return (state, *content_rows(self._content), BLANK, *rest)
+        node = ctx.snapshot.nodes.get(node_of(ctx.snapshot, key)) if key.kind is Kind.CONTAINER else None
+        if node is not None and is_blocked(node.id, ctx):
+            _, why, hint = missing_line(node, ctx, "")
+            return (BLANK, why, BLANK, hint)
         if key.kind in _LISTED and not self._is_fully_listed(ctx, key.kind):
             return (BLANK, connecting(ctx, self.ui.session))
         return GONE

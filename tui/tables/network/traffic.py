@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from backends.model import Snapshot
 from backends.state.wording import listing
 from backends.traffic.flow import NO_RESPONSE_YET, Flow
-from tui.details.machines.access import link_notes
+from tui.details.machines.access import is_blocked, link_notes
 from tui.locations import Location
 from tui.render import Detail, RenderContext
 from tui.tables.cells import count_column, name_column, text_column
@@ -65,7 +65,8 @@ def _gaps(ctx: RenderContext, _: Location, cells: int) -> Sequence[Line]:
         return ()
     nodes = defaultdict[str, list[str]](list)
     for id, reason in traffic.missing:
-        nodes[reason].append(ctx.snapshot.node_name(id))
+        obstacle = ctx.access_status[id].obstacle if is_blocked(id, ctx) else None
+        nodes[obstacle.reason if obstacle else reason].append(ctx.snapshot.node_name(id))
     rows: list[Line] = []
     for reason, names in nodes.items():
         sign, tone = ("", "muted") if reason == NO_RESPONSE_YET else bullet("look")

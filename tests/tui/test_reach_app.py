@@ -1,0 +1,330 @@
+"""The one dialog for the nodes that SSH does not reach, and the Swarm link on screen."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Iterable, Sequence
+from dataclasses import replace
+from typing import Any
+
+import pytest
+from msgspec.structs import replace as changed
+from textual.pilot import Pilot
+
+from backends.access.questions import YES, Question
+from backends.access.status import LinkPhase, NodeAccessStatus, SshObstacle, SshStep
+from backends.access.swarm_link import RelayPlan, RelayStatus, Route
+from backends.api import ExecRequest, ExecSession
+from backends.engine.client import SdkEngine
+from backends.errors import Unreachable
+from backends.model import Changes, Key, Kind, LinkState, RelayService, Task
+from tests.tui.stage import FakeCluster, ManualClock, live, make_app, screen_text
+from tests.tui.test_helper_consent_app import FakeInside
+from tests.tui.test_ssh_prompts_app import FakeNodes, until
+from tests.unit.actions.support import by_id, swarm
+from tests.unit.ssh import reach_world as world
+from tui.app import reaching
+from tui.app.app import DnetApp
+from tui.demo import WITHOUT_SSH, DemoCluster, DemoTransport
+from tui.frame import input_guard
+from tui.frame.questions import QuestionQueue
+from tui.locations import Location
+from tui.screens.helper_consent import prepare_node_access
+
+NO_KEY = SshObstacle(SshStep.KEY, "no SSH key or agent", "Log in with ssh -A.")
+TASK = Key(Kind.TASK, "task-far")
+TITLE = "SSH does not reach"
+CONSENT = "Connect through the Swarm (temporary)"
+
+
+class Swarm(FakeNodes):
+    """Workers without SSH, and their ``SwarmLink``. The test decides when a started link is up."""
+
+    refusal, automatic = "", False
+
+    def __init__(self, workers: int = 2, **session: Any) -> None:
+        super().__init__(QuestionQueue(), {})
+        base, ids = swarm(), [f"n{number}" for number in range(1, workers + 1)]
+        far = Task(id=TASK.id, service_id="svc-web", slot=9, node_id="n1", state="running", container_id="ctr-far")
+        snapshot = replace(
+            base,
+            nodes=by_id(base.nodes[base.node_id], *(world.node(int(id[1:])) for id in ids)),
+            tasks=by_id(far),
+            links=dict.fromkeys(ids, world.link(LinkState.DENIED, "No key.")),
+        )
+        self.cluster: Any = FakeCluster(live(snapshot))
+        self.cluster.nodes, self.cluster.inside, self.cluster.exec = self, FakeInside(), self._exec
+        self.states = {id: NodeAccessStatus(obstacle=NO_KEY) for id in ids}
+        self.swarm_link = self
+        self.plans: dict[str, RelayPlan] = {}
+        self.started: list[RelayPlan] = []
+        self.shells: list[Key] = []
+        self.ending = asyncio.Event()
+        self.app: DnetApp = make_app(
+            cluster=self.cluster, question_queue=self.questions, **{"view": "tasks", **session}
+        )
+
+    @property
+    def served(self) -> frozenset[str]:
+        return frozenset(id for id, status in self.states.items() if status.relay)
+
+    def connect_all(self) -> None:
+        pass
+
+    async def plan(self, node_ids: Iterable[str]) -> tuple[RelayPlan, ...]:
+        return tuple(self.plans.get(id, RelayPlan(id, "web@sha256:1")) for id in node_ids)
+
+    def start(self, plans: Sequence[RelayPlan]) -> None:
+        self.started += plans
+        for plan in plans:
+            self.set(plan.node_id, LinkState.CONNECTING, relay=RelayStatus())
+
+    async def end(self) -> None:
+        await self.ending.wait()
+        for node_id in self.served:
+            self.set(node_id, LinkState.DENIED, relay=None)
+
+    async def _exec(self, key: Key, request: ExecRequest) -> ExecSession:
+        self.shells.append(key)
+        raise Unreachable("the shell was requested")
+
+    def set(self, node_id: str, state: LinkState, **status: Any) -> None:
+        self.states[node_id] = changed(self.states.get(node_id, NodeAccessStatus()), **status)
+        self.update(links={**self.cluster.snapshot.links, node_id: world.link(state)})
+
+    def update(self, **fields: Any) -> None:
+        self.cluster.change(replace(self.cluster.snapshot, **fields), Changes(links=True))
+
+    def up(self, node_id: str, route: Route = Route.HOST) -> None:
+        self.set(node_id, LinkState.LIVE, relay=RelayStatus("up", route, f"relay-{node_id}", "web:1", world.NEW))
+
+    def ask(self, node_id: str, kind: Question) -> asyncio.Task[str | None]:
+        """Makes the login to a node wait for a prompt like ``kind``."""
+        host = f"10.0.0.{node_id[1:]}"
+        self.set(node_id, LinkState.CONNECTING, link=world.access_status(host, LinkPhase.ASKING).link)
+        return asyncio.create_task(self.questions.ask(replace(kind, what=kind.what.replace("10.0.0.6", host))))
+
+    @contextlib.asynccontextmanager
+    async def running(self, size: tuple[int, int] = (80, 24)) -> AsyncIterator[Pilot[Any]]:
+        async with self.app.run_test(size=size) as pilot:
+            await until(pilot, self.app, "live")
+            yield pilot
+
+    async def shows(self, pilot: Pilot[Any], *texts: str) -> str:
+        """Waits for the texts, and returns the screen as running text."""
+        return " ".join((await until(pilot, self.app, *texts)).replace("│", " ").split())
+
+
+@pytest.fixture(autouse=True)
+def _short_waits(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("SETTLE", "GRACE", "_TICK"):
+        monkeypatch.setattr(reaching, name, 0.02)
+
+
+async def test_shell_continues_after_one_yes_that_covers_only_the_nodes_on_screen() -> None:
+    fake = Swarm(3)
+    fake.set("n3", LinkState.CONNECTING, obstacle=None)
+    async with fake.running() as pilot:
+        # GIVEN nodes without SSH THEN only the header mentions them
+        await fake.shows(pilot, "2 unreached (A)")
+        assert fake.app.workspace.dialog.content is None
+        await pilot.press("x")
+        text = await fake.shows(pilot, CONSENT)
+        for words in (
+            "worker-1 and worker-2: no SSH key or agent",
+            "worker-3: SSH is still being tried",
+            "with root rights on worker-1 and worker-2, also on nodes that join later",
+            "bypasses their SSH rules and login records",
+            "Pulls nothing.",
+            "Log in with ssh -A.",
+            "dnet-tui -H ssh://",
+        ):
+            assert words in text
+        # WHEN another node fails under the user's finger THEN the consent does not grow
+        fake.set("n3", LinkState.DENIED, obstacle=NO_KEY)
+        await pilot.press("y")
+        await fake.shows(pilot, "Connecting to worker-1", "swarm, starting")
+        assert [plan.node_id for plan in fake.started] == ["n1", "n2"]
+        assert not fake.shells
+        fake.up("n1")
+        await fake.shows(pilot, "the shell was requested")
+        assert fake.cluster.inside.helpers is True
+
+
+async def test_enter_and_keys_typed_ahead_do_not_consent(monkeypatch: pytest.MonkeyPatch) -> None:
+    clock = ManualClock()
+    monkeypatch.setattr(input_guard, "KeyClock", lambda: clock)
+    fake = Swarm()
+    async with fake.running() as pilot:
+        await pilot.press("x")
+        await fake.shows(pilot, CONSENT)
+        await pilot.press("y", "enter")
+        clock.advance(1)
+        await pilot.press("m", "y")
+        assert CONSENT in screen_text(fake.app)
+        clock.advance(1)
+        await pilot.press("enter")
+        await fake.shows(pilot, "━━ Tasks")
+        assert (fake.started, fake.shells, fake.cluster.inside.helpers) == ([], [], None)
+
+
+async def test_wait_ends_with_esc_or_with_the_reason_of_a_failure() -> None:
+    fake = Swarm()
+    async with fake.running() as pilot:
+        await pilot.press("x")
+        await fake.shows(pilot, CONSENT)
+        await pilot.press("y")
+        await fake.shows(pilot, "Connecting to worker-1")
+        await pilot.press("escape")
+        assert "Connecting to" not in await fake.shows(pilot, "cancelled")
+        await pilot.press("x")
+        await fake.shows(pilot, "Connecting to worker-1")
+        problem = Unreachable("It has no sshd.", hint="Install it.")
+        fake.set("n1", LinkState.UNREACHABLE, relay=RelayStatus("failed", reason="has no sshd"), problem=problem)
+        await fake.shows(pilot, "It has no sshd.", "Install it.")
+        assert not fake.shells
+
+
+async def test_production_asks_for_its_name() -> None:
+    fake = Swarm(mark="production", context="prod")
+    async with fake.running() as pilot:
+        await pilot.press("A")
+        await fake.shows(pilot, "Type prod to continue")
+        await pilot.press("y", "enter", "backspace")
+        assert not fake.started
+        await pilot.press(*"prod", "enter")
+        await fake.shows(pilot, "Connecting to")
+        assert fake.started
+
+
+async def test_refusal_replaces_the_swarm_link_and_a_remote_session_gets_no_command() -> None:
+    fake = Swarm()
+    fake.refusal, fake.remote = "This session is read-only.", True
+    async with fake.running() as pilot:
+        await pilot.press("A")
+        text = await fake.shows(pilot, fake.refusal, "Use SSH")
+        assert "Connect through" not in text
+        assert "own machine" not in text
+        await pilot.press("y")
+        assert not fake.started
+
+
+async def test_automatic_link_needs_no_dialog() -> None:
+    fake = Swarm()
+    fake.automatic = True
+    fake.set("n1", LinkState.CONNECTING, relay=RelayStatus())
+    async with fake.running() as pilot:
+        await pilot.press("x")
+        await fake.shows(pilot, "Connecting to worker-1")
+        fake.up("n1")
+        await fake.shows(pilot, "the shell was requested")
+
+
+async def test_300_nodes_leave_the_consent_on_screen_and_can_all_be_read() -> None:
+    fake = Swarm(300)
+    fake.plans = {
+        "n2": RelayPlan("n2", "web:1", may_pull=True),
+        "n3": RelayPlan("n3", problem="is drained", hint="Make it active."),
+    }
+    async with fake.running() as pilot:
+        await pilot.press("A")
+        text = await fake.shows(pilot, f"{TITLE} 300 nodes", CONSENT)
+        assert "May pull web:1 on worker-2, and move its tag." in text
+        assert "worker-3: is drained. Make it active." in text
+        await pilot.press("end")
+        await fake.shows(pilot, "worker-99")
+
+
+async def test_ssh_asks_about_all_host_keys_together_and_then_for_the_password() -> None:
+    fake = Swarm()
+    async with fake.running() as pilot:
+        await pilot.press("x")
+        await fake.shows(pilot, CONSENT)
+        keys = [fake.ask(node_id, world.HOST_KEY) for node_id in ("n1", "n2")]
+        await pilot.pause()
+        assert "pending login" not in await fake.shows(pilot, CONSENT)
+        await pilot.press("s")
+        assert (await fake.shows(pilot, "Trust 2 unknown host keys?")).count(world.NEW) == 2
+        await pilot.press("y")
+        assert await asyncio.gather(*keys) == [YES, YES]
+        password = fake.ask("n1", world.PASSWORD)
+        await fake.shows(pilot, "Password for")
+        await pilot.press("p", "enter")
+        assert await password == "p"
+        fake.set("n1", LinkState.LIVE, obstacle=None)
+        await fake.shows(pilot, "the shell was requested")
+        assert not fake.started
+
+
+async def test_network_test_goes_on_after_a_no_and_does_not_ask_again() -> None:
+    fake = Swarm()
+    fake.cluster.inside.needs_helper = False
+    async with fake.running() as pilot:
+        key = fake.ask("n1", world.HOST_KEY)
+        asking = asyncio.create_task(prepare_node_access(fake.app.workspace, ["n1", "n2"]))
+        await fake.shows(pilot, "Continue without")
+        await pilot.press("escape")
+        # THEN the login that would keep the test waiting is declined
+        assert await key is None
+        fake.set("n1", LinkState.DENIED, link=None)
+        assert await asking
+        assert await prepare_node_access(fake.app.workspace, ["n1", "n2"])
+        assert not fake.started
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "files web.9",
+        "cp web.9:/a .",
+        "forward web.9 80",
+        "top web.9",
+        "flows",
+        "df",
+        "all nodes -- id",
+        "docker -H ssh://worker-1 pull nginx",
+    ],
+)
+async def test_whatever_needs_the_node_raises_the_dialog(line: str) -> None:
+    fake = Swarm()
+    async with fake.running() as pilot:
+        fake.app.workspace.edit_command(line)
+        await pilot.press("enter")
+        await fake.shows(pilot, CONSENT)
+
+
+async def test_views_name_the_key_and_show_the_link_until_it_has_ended() -> None:
+    fake = Swarm(view="containers")
+    async with fake.running() as pilot:
+        await fake.shows(pilot, "worker-1  not connected: no SSH key or agent", "A connect")
+        fake.up("n1", Route.OVERLAY)
+        await pilot.press("2")
+        await fake.shows(pilot, "swarm, overlay", "no SSH key or agent", "link 1", "D end")
+        # AND the details tell a colleague's link from this one
+        relays = [
+            RelayService(id=run, name=name, run=run, node_id="n1", user=run)
+            for run, name in (("me", "relay-n1"), ("ann", "other"))
+        ]
+        fake.update(relays=by_id(*relays))
+        fake.app.workspace.go(Location("describe", (Key(Kind.NODE, "n1"),)))
+        await fake.shows(pilot, "Connection")
+        await pilot.press("j", "j", "j", "j")
+        assert "link of me" not in await fake.shows(pilot, "relay-n1", "web:1, borrowed", world.NEW, "link of ann")
+        await pilot.press("2", "D")
+        assert "has ended" not in await fake.shows(pilot, "ending the Swarm link")
+        fake.ending.set()
+        await fake.shows(pilot, "the Swarm link has ended", "2 unreached")
+
+
+async def test_demo_reaches_its_node_after_a_yes() -> None:
+    cluster = DemoCluster(DemoTransport("demo"), SdkEngine, without_ssh=WITHOUT_SSH)
+    app = make_app(cluster=cluster, view="nodes", demo=True)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, app, f"{TITLE} 1 node", "worker-3")
+        await pilot.press("A")
+        await until(pilot, app, CONSENT, "simulated")
+        await pilot.press("y")
+        await until(pilot, app, "● swarm")
+        await pilot.press("D")
+        await until(pilot, app, f"{TITLE} 1 node")
