@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 #: Seconds to wait for the other nodes' first attempts, so that one question covers them all.
 SETTLE = 2.0
-#: Seconds within which a node's status shows a new attempt. Until then it may still report the previous failure.
+#: Seconds within which a node's status shows a new attempt or its success. Until then it may report the last failure.
 GRACE = 1.0
 #: Seconds until a wait is shown, and between its updates.
 _TICK = 0.25
@@ -253,12 +253,13 @@ class NodeReach:
 
         await self._wait(node_ids, lambda ctx: live(ctx) or busy(ctx), GRACE)
         await self._wait(node_ids, lambda ctx: asks(ctx) or not busy(ctx))
+        await self._wait(node_ids, lambda ctx: asks(ctx) or live(ctx), GRACE)  # the engine responds after the login
         return asks(self._workspace.render_context())
 
     async def _wait(
         self, node_ids: Sequence[str], done: Callable[[RenderContext], bool], limit: float | None = None
     ) -> None:
-        """Waits until ``done``, and shows the progress of ``node_ids`` meanwhile. Raises ``_StoppedWaiting`` on ``esc``."""
+        """Waits until ``done``, and shows the progress of ``node_ids``. Raises ``_StoppedWaiting`` on ``esc``."""
         workspace, waited = self._workspace, 0.0
         progress, pane = WaitingForNodes(workspace, node_ids), workspace.prompt_pane
         try:
@@ -323,7 +324,7 @@ class NodeReach:
             status = self._nodes.access_status(node_id)
             if status is not None and status.relay is not None and status.relay.phase == "failed":
                 why, hint = str(status.problem or status.relay.reason), status.problem.hint if status.problem else ""
-                raise Unreachable(f"The Swarm link to {self._names((node_id,))} failed. {why}", hint=hint)
+                raise Unreachable(f"{self._names((node_id,))}: {why}", hint=hint)
 
     def _names(self, node_ids: Iterable[str]) -> str:
         return listing(sorted(map(self._cluster.snapshot.node_name, node_ids)))

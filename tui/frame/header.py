@@ -11,7 +11,7 @@ from backends.model import Kind, Link, LinkState, Snapshot
 from backends.state.findings import findings
 from backends.state.health import quorum
 from tui import tabs
-from tui.details.machines.access import blocked_nodes, linked_nodes, logins_waiting
+from tui.details.machines.access import blocked_nodes, link_summary, linked_nodes, logins_waiting
 from tui.frame import states
 from tui.frame.states import state_of
 from tui.frame.tally import Counts, by_class
@@ -161,8 +161,7 @@ def _pending_items(ctx: RenderContext, wide: bool, *, short: bool = False) -> li
         hint: Line = ((" (", "muted"), (key, "strong bold"), (")", "muted"))
         out.append(BarItem(line((f" {sym('look')} {text}", "warn bold"), hint, "  "), f"key:{key}"))
     if linked:
-        label = f"Swarm link to {plural(len(linked), 'node')}" if wide else f"link {len(linked)}"
-        out.append(BarItem(line((f" {label}", "warn"), " "), "nodes"))
+        out.append(BarItem(line((f" {link_summary(ctx, short=not wide)}", "warn"), " "), "nodes"))
     links = ctx.snapshot.links
     links = {id: links[id] for id in links.keys() - linked} if linked else links
     if links and ctx.ssh_enabled:

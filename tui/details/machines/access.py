@@ -59,6 +59,15 @@ def linked_nodes(ctx: RenderContext) -> list[str]:
     return [node_id for node_id, status in ctx.access_status.items() if status.relay is not None]
 
 
+def link_summary(ctx: RenderContext, *, short: bool = False) -> str:
+    """Returns a text such as ``Swarm link to 2 of 3 nodes`` or ``link 2/3``; empty if no node uses the link."""
+    phases = [status.relay.phase for status in ctx.access_status.values() if status.relay is not None]
+    if not phases:
+        return ""
+    part = "" if (up := phases.count("up")) == len(phases) else f"{up}/" if short else f"{up} of "
+    return f"link {part}{len(phases)}" if short else f"Swarm link to {part}{plural(len(phases), 'node')}"
+
+
 def held_questions(ctx: RenderContext) -> set[Question]:
     """Returns the host key and password prompts that are not shown until the user chooses SSH."""
     node_ids = (*blocked_nodes(ctx), *linked_nodes(ctx)) if ctx.ssh_prompts else ()
@@ -254,9 +263,8 @@ def link_notes(ctx: RenderContext, *, linked: bool = False) -> list[Line]:
         rows.append(
             line(bullet("look"), f"SSH does not reach {plural(blocked, 'node')}   ", ctx.key_hint("A", "connect"))
         )
-    if linked and (count := len(linked_nodes(ctx))):
-        text = f"Swarm link to {plural(count, 'node')}, with root rights   "
-        rows.append(line(bullet("ok"), text, ctx.key_hint("D", "end")))
+    if linked and (summary := link_summary(ctx)):
+        rows.append(line(bullet("ok"), f"{summary}, with root rights   ", ctx.key_hint("D", "end")))
     return rows
 
 
