@@ -26,7 +26,7 @@ from backends.network_survey import survey
 from tests.tui.test_changing_app import Stage, stage
 from tui.app.questions import HostKeysDialog, SecretDialog, UnknownHostKeyDialog
 from tui.app.quitting import LeavePrompt
-from tui.details.machines.reaching import Choices
+from tui.details.reaching import Choices
 from tui.screens.change.file_error import FileErrorDialog
 from tui.screens.change.network_connect import ConnectDialog
 from tui.screens.change.network_in_use import NetworkInUseDialog

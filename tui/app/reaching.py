@@ -17,8 +17,8 @@ from backends.model import LinkState, Snapshot
 from backends.quoting import command_line
 from backends.state.wording import listing, plural
 from tui.details.machines.access import blocked_nodes, is_blocked, question_of
-from tui.details.machines.reaching import Choices
 from tui.details.objects import is_connected
+from tui.details.reaching import Choices
 from tui.render import RenderContext
 from tui.screens.reaching import HostKeyList, ReachDialog, WaitingForNodes
 from tui.screens.tasks import wait_until
@@ -69,15 +69,23 @@ class NodeReach:
         """See ``PromptQueue.reach``."""
         limit = None if patient else SETTLE
 
+        def tried(ctx: RenderContext) -> bool:
+            # An action that can do without a node does not wait for its retries.
+            links = ctx.snapshot.links
+            first = (id for id in node_ids if id not in links or links[id].state is LinkState.CONNECTING)
+            return not self._any_busy(first if optional else node_ids, ctx)
+
         def decided(ctx: RenderContext) -> bool:
-            return bool(self._blocked(node_ids, ctx, host)) or not self._any_busy(node_ids, ctx)
+            return bool(self._blocked(node_ids, ctx, host)) or tried(ctx)
 
         def finished(ctx: RenderContext) -> bool:
             # A request to a node would wait for ever for the answer to its prompt, so the prompt is declined.
             self._answer(self._questions(self._blocked(node_ids, ctx, host), ctx), None)
-            return not self._any_busy(node_ids, ctx)
+            return tried(ctx)
 
         try:
+            if not optional:
+                await self._attempt(node_ids, lambda ctx: all(self._is_current(id, ctx) for id in node_ids), GRACE)
             await self._attempt(node_ids, decided, limit)
             needs_choice = bool(self._blocked(node_ids, self._workspace.render_context(), host))
             if not await self._resolve(node_ids, optional=optional, host=host) and not optional:
@@ -299,6 +307,12 @@ class NodeReach:
             return True
         report = status.link if status is not None else None
         return report is not None and report.phase in (LinkPhase.OPENING, LinkPhase.ASKING)
+
+    def _is_current(self, node_id: str, ctx: RenderContext) -> bool:
+        """Returns ``False`` while a failure has no obstacle, as in the moment after the user has asked for a retry."""
+        link, status = ctx.snapshot.links.get(node_id), ctx.access_status.get(node_id)
+        failed = link is not None and link.state in (LinkState.DENIED, LinkState.UNREACHABLE)
+        return not failed or bool(status and (status.obstacle or status.relay)) or self._is_busy(node_id, ctx)
 
     def _is_at_rest(self, node_id: str, ctx: RenderContext) -> bool:
         return not self._is_busy(node_id, ctx) or bool(self._questions((node_id,), ctx))

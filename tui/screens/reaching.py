@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Literal
 
 from backends.state.wording import listing, plural
 from tui.details.machines.access import access_line, is_blocked
-from tui.details.machines.reaching import Choices, choice_rows, host_key_rows
 from tui.details.objects import is_connected
+from tui.details.reaching import Choices, choice_rows, host_key_rows
 from tui.render import RenderContext
 from tui.screens.confirm import ConfirmDialog
 from tui.screens.dialog import Button
