@@ -109,10 +109,17 @@ class Composition:
     def demo(self, reason: str = "") -> Session:
         """Returns a session for the simulated engine, which runs in its own thread and is accessed like a real one."""
         from backends.engine.client import SdkEngine
-        from tui.demo import DemoCluster, DemoTransport
+        from tui.demo import WITHOUT_SSH, DemoCluster, DemoTransport
 
         transport = DemoTransport(self._options.scene or "demo")
-        cluster = DemoCluster(transport, SdkEngine, interest=_first_interest(""), routes=_demo_routes)
+        cluster = DemoCluster(
+            transport,
+            SdkEngine,
+            without_ssh=WITHOUT_SSH,
+            readonly=bool(self._config.effective_readonly(self._options.readonly)),
+            interest=_first_interest(""),
+            routes=_demo_routes,
+        )
         return Session(
             cluster=cluster,
             host_connector=lambda: _demo_host_connector(cluster),
