@@ -116,8 +116,8 @@ class Settings:
     tools_image: str = ""
     """The image that provides the tools for a debug shell; empty uses the node's own programs."""
     contexts: Mapping[str, ContextSettings] = field(default_factory=dict)
-    never_at: tuple[str, ...] = ()
-    """Addresses of the docker contexts that have ``via_swarm = "never"``, which also holds if ``-H`` names them."""
+    context_urls: Mapping[str, str] = field(default_factory=dict)
+    """The addresses of the docker contexts in ``contexts``. Their limits on the Swarm link hold for ``-H`` too."""
     nodes: Mapping[str, NodeMapping] = field(default_factory=dict)
     """SSH settings by node hostname, ID or name pattern."""
     aliases: Mapping[str, str] = field(default_factory=dict)
@@ -148,13 +148,18 @@ class Settings:
         names = [spec.context] if spec.context in names else names
         # A different login at the same address is the same engine.
         addresses = [name for name in self.contexts if is_address(name) and spec.is_at(name)]
-        never = any(self.contexts[name].via_swarm == "never" for name in addresses)
-        never = never or any(map(spec.is_at, self.never_at))
+        same = [name for name, url in self.context_urls.items() if name not in names and spec.is_at(url)]
+        modes = {"never" for name in (*names, *addresses, *same) if self.contexts[name].via_swarm == "never"}
+        if any(
+            one.readonly or one.mark == "production" or one.via_swarm == "ask"
+            for one in map(self.contexts.__getitem__, same)
+        ):
+            modes.add("ask")
         addresses = [name for name in addresses if name.rstrip("/") == spec.url] or addresses
         if addresses and spec.context == "default":
             names = []
         entries = [self.contexts[name] for name in (*names, *addresses)]
-        modes = {"never" if never else "", *(one.via_swarm for one in entries)}
+        modes.update(one.via_swarm for one in entries)
         return ContextSettings(
             via_swarm=next((mode for mode in get_args(ViaSwarmSetting) if mode in modes), ""),
             relay_image=next((one.relay_image for one in entries if one.relay_image), ""),
@@ -195,8 +200,8 @@ def load_user_config() -> tuple[Settings, tuple[SettingsProblem, ...]]:
     if not marked:
         return config, problems
     entries = list_contexts(os.environ, Path(folders.home()))
-    never = {name.casefold() for name, one in named.items() if one.via_swarm == "never"} - {"default"}
-    config = replace(config, never_at=tuple(e.url for e in entries if e.name.casefold() in never and not e.problem))
+    urls = {entry.name.casefold(): entry.url for entry in entries if not entry.problem and entry.name != "default"}
+    config = replace(config, context_urls={name: urls[name.casefold()] for name in marked if name.casefold() in urls})
     local = {entry.name.casefold(): entry.name for entry in entries}
     unconfigured = [name for folded, name in local.items() if folded not in {one.casefold() for one in config.contexts}]
     for name in marked:

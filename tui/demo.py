@@ -91,6 +91,7 @@ class DemoNodes:
     """Implements ``Nodes`` and ``SwarmLink`` for a demo in which SSH does not reach the nodes named ``without_ssh``."""
 
     remote = local = automatic = False
+    relay_image = ""
     waiting = ()
     _OBSTACLE = SshObstacle(
         SshStep.KEY, "no SSH key (simulated)", "Log in to the manager with ssh -A, so that your agent's keys are used."

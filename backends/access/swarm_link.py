@@ -97,6 +97,10 @@ class SwarmLink(Protocol):
         """True if a node that SSH does not reach gets the link without a question."""
 
     @property
+    def relay_image(self) -> str:
+        """The image that a node without tasks may pull; empty if none is configured."""
+
+    @property
     def served(self) -> frozenset[str]:
         """The IDs of the nodes that use the link or are trying to."""
 
@@ -107,7 +111,8 @@ class SwarmLink(Protocol):
         """Records the user's consent to ``plans``, and starts connecting. Raises ``BackendError`` if it is refused.
 
         The consent also covers nodes that join later, and planned nodes whose ``problem`` goes away, as long as they
-        pull no other image. SSH prompts for these nodes are withdrawn. A request to such a node waits for its link.
+        pull no other image but ``relay_image``.
+        SSH prompts for these nodes are withdrawn. A request to such a node waits for its link.
         """
 
     async def end(self) -> None:

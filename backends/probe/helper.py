@@ -16,7 +16,7 @@ import tarfile
 from collections.abc import AsyncIterator, Mapping
 from typing import TYPE_CHECKING, cast
 
-from backends.errors import BackendError, BadResponse
+from backends.errors import ApiError, BackendError, BadResponse
 from backends.model.relay import HELPER, NAME_PREFIX, RUN_LABEL
 from backends.quoting import command_line
 
@@ -223,4 +223,5 @@ async def sweep(engine: Engine, now: float | None = None) -> None:
                 # An image that somebody has committed from a helper container has the label too, and a name.
                 is_ours = HELPER in labels and item.get("RepoTags") in (None, [], ["<none>:<none>"], [IMAGE])
                 if is_ours and int(str(item["Created"])) < now - _ABANDONED_AFTER:
-                    await engine.call("DELETE", f"/{collection}/{item['Id']}")
+                    with contextlib.suppress(ApiError):  # it may be in use
+                        await engine.call("DELETE", f"/{collection}/{item['Id']}")

@@ -54,6 +54,7 @@ class RelayProvider(LinkProvider):
     ) -> None:
         self._cluster, self._logins, self._engine_for, self._policy = cluster, logins, engine_for, policy
         self.refusal = policy.refusal if policy.mode is ViaSwarm.NEVER else ""
+        self.relay_image = policy.image
         self._consent = Consent(policy.mode is ViaSwarm.ALWAYS, policy.image)
         self._links: dict[str, SwitchingLink] = {}
         self._started: dict[str, str] = {}

@@ -23,7 +23,7 @@ from backends.api import (
     StreamUse,
     TcpPipe,
 )
-from backends.errors import BackendError, Unreachable
+from backends.errors import BackendError, Disconnected, Unreachable
 from backends.model import EngineInfo, Node, Snapshot
 from backends.relay.planning import RelayFailed, RouteFailed
 
@@ -72,7 +72,8 @@ class SwitchingLink(NodeLink):
         self._routes = tuple(Route)
         self._retry_at, self._wait = 0.0, _FIRST_WAIT
         """The earliest time for the next start, which is infinite if only the user retries, and the wait after it."""
-        self._changed = asyncio.Event()
+        self._changed, self._opening = asyncio.Event(), asyncio.Lock()
+        self._closed = False
         self._update()
 
     # -- for the provider -------------------------------------------------------------------------------
@@ -116,28 +117,11 @@ class SwitchingLink(NodeLink):
     # -- NodeLink ---------------------------------------------------------------------------------------
 
     async def open(self) -> None:
-        while not self._is_relayed:
-            if self._relay is not None:
-                relay, self._relay = self._relay, None
-                self._show(RelayStatus() if self._relays.covers(self._node_id) else None)
-                await relay.close()
-            if self._seconds_until_start() == 0:
-                await self._start_relay()
-            elif self._login is None:
-                self._login = asyncio.create_task(self._ssh.open(), name=f"open {self._ssh.endpoint}")
-                self._login.add_done_callback(lambda _: self._changed.set())
-            elif not self._login.done():
-                self._changed.clear()
-                with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(self._seconds_until_start()):
-                        await self._changed.wait()
-            else:
-                login, self._login = self._login, None
-                if (error := login.exception()) is not None:
-                    raise (self._failure or error).with_traceback(None)
-                self._chosen, self._retry_at = False, 0.0
-                self._show(None)
-                return
+        async with self._opening:  # a change whose response was lost reconnects too
+            await self._open()
+        if self._closed:
+            await self.close()
+            raise Disconnected("The connection to the node has been closed.")
 
     async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
         return await self._link.dial(use)
@@ -160,6 +144,8 @@ class SwitchingLink(NodeLink):
             self.retry_now()
 
     async def close(self) -> None:
+        self._closed = True
+        self._changed.set()
         await self._close_ssh()
         if self._relay is not None:
             await self._relay.close()
@@ -175,6 +161,30 @@ class SwitchingLink(NodeLink):
     @property
     def _is_relayed(self) -> bool:
         return self._relay is not None and self._relay.is_up
+
+    async def _open(self) -> None:
+        while not (self._is_relayed or self._closed):
+            if self._relay is not None:
+                relay, self._relay = self._relay, None
+                self._show(RelayStatus() if self._relays.covers(self._node_id) else None)
+                await relay.close()
+            if self._seconds_until_start() == 0:
+                await self._start_relay()
+            elif self._login is None:
+                self._login = asyncio.create_task(self._ssh.open(), name=f"open {self._ssh.endpoint}")
+                self._login.add_done_callback(lambda _: self._changed.set())
+            elif not self._login.done():
+                self._changed.clear()
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(self._seconds_until_start()):
+                        await self._changed.wait()
+            else:
+                login, self._login = self._login, None
+                if (error := login.exception()) is not None:
+                    raise (self._failure or error).with_traceback(None)
+                self._chosen, self._retry_at = False, 0.0
+                self._show(None)
+                return
 
     def _seconds_until_start(self) -> float | None:
         """Returns when the Swarm link is due to start; ``None`` if it is not wanted."""

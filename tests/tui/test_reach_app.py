@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Iterable, Sequence
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -41,7 +42,7 @@ CONSENT = "Connect through the Swarm (temporary)"
 class Swarm(FakeNodes):
     """Workers without SSH, and their ``SwarmLink``. The test decides when a started link is up."""
 
-    refusal, automatic = "", False
+    refusal, automatic, relay_image = "", False, ""
 
     def __init__(self, workers: int = 2, **session: Any) -> None:
         super().__init__(QuestionQueue(), {})
@@ -255,6 +256,35 @@ async def test_ssh_asks_about_all_host_keys_together_and_then_for_the_password()
         fake.set("n1", LinkState.LIVE, obstacle=None)
         await fake.shows(pilot, "the shell was requested")
         assert not fake.started
+        # THEN the next node's password is asked for without the dialog
+        password = fake.ask("n2", world.PASSWORD)
+        reaching_next = asyncio.create_task(fake.app.workspace.prompts.reach(["n2"]))
+        await fake.shows(pilot, "Password for")
+        await pilot.press("q", "enter")
+        assert await password == "q"
+        fake.set("n2", LinkState.LIVE, obstacle=None)
+        assert await reaching_next
+
+
+async def test_cancelling_the_dialog_cancels_a_command_for_all_nodes() -> None:
+    fake = Swarm()
+    async with fake.running() as pilot:
+        fake.app.workspace.edit_command("all nodes -- reboot")
+        await pilot.press("enter")
+        assert "Continue without" not in await fake.shows(pilot, CONSENT)
+        await pilot.press("escape")
+        await fake.shows(pilot, "the command was not run")
+
+
+async def test_the_dialog_names_the_image_for_later_nodes_and_an_unwritable_journal(tmp_path: Path) -> None:
+    (tmp_path / "file").touch()
+    fake = Swarm(journal=tmp_path / "file/journal.jsonl")
+    fake.relay_image = "small:1"
+    async with fake.running() as pilot:
+        await pilot.press("x")
+        screen = await fake.shows(pilot, CONSENT)
+        assert "Later nodes may pull small:1." in screen
+        assert "the journal cannot be written" in screen
 
 
 async def test_network_test_goes_on_after_a_no_and_does_not_ask_again() -> None:

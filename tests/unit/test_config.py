@@ -475,7 +475,7 @@ def test_the_sample_shows_every_setting(tmp_path: Path) -> None:
     assert (problems, keymap_of(config)[1]) == ([], [])
     # AND those above the tables are the defaults, and none is missing
     table = tomllib.loads(settings_of_sample())
-    names = {field.name for field in fields(Settings)} - {"readonly_reason", "never_at"}
+    names = {field.name for field in fields(Settings)} - {"readonly_reason", "context_urls"}
     assert table.keys() == names
     assert (
         replace(config, contexts={}, keys={}, nodes={}, aliases={}, columns={}, commands={}, alarms=Settings().alarms)

@@ -194,3 +194,13 @@ def test_starts_within_a_moment_share_an_entry(tmp_path: Path) -> None:
     ]
     # Releases that do not know these entries find nothing in them to run.
     assert not any(is_change(entry.line) or entry.undo or entry.is_command for entry in entries)
+
+
+@pytest.mark.parametrize("guard", ['via_swarm = "ask"', 'mark = "production"', "readonly = true"])
+def test_always_does_not_hold_at_the_address_of_a_guarded_context(ui: Ui, guard: str) -> None:
+    assert ui.start(f"{ALWAYS}[contexts.prod]\n{guard}", "-H URL").mode == "ask"
+    assert ui.start(f"{ALWAYS}[contexts.prod]\n{guard}", "-c dev").mode == "always"
+
+
+def test_an_address_entry_does_not_lift_the_default_context_s_never(ui: Ui) -> None:
+    assert ui.start('[contexts.default]\nvia_swarm = "never"\n[contexts."URL"]\nlabel = "x"', "-H URL").mode == "never"

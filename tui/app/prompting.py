@@ -89,7 +89,13 @@ class PromptScheduler:
         return node_id in self._requested_nodes
 
     async def reach(
-        self, node_ids: Iterable[str], *, optional: bool = False, host: bool = False, patient: bool = True
+        self,
+        node_ids: Iterable[str],
+        *,
+        optional: bool = False,
+        host: bool = False,
+        patient: bool = True,
+        changes: bool = False,
     ) -> bool:
         """See ``PromptQueue.reach``."""
         snapshot = self.workspace.cluster.snapshot
@@ -97,7 +103,7 @@ class PromptScheduler:
         missing = [node.id for node in nodes if node is not None and node.state != "down"]
         if not missing or (reach := self.workspace.node_reach) is None:
             return True
-        return await reach.reach(missing, optional=optional, host=host, patient=patient)
+        return await reach.reach(missing, optional=optional, host=host, patient=patient, changes=changes)
 
     def done(self, node_id: str) -> None:
         """Cancels ``expect_login``: the node's SSH password prompts may no longer interrupt the user."""

@@ -6,6 +6,7 @@ import contextlib
 import getpass
 import os
 from collections.abc import Callable, Iterable, Sequence
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from backends import own_container
@@ -53,6 +54,17 @@ def own_machine_command(snapshot: Snapshot, *, local: bool) -> str:
     return command_line("dnet-tui -H", f"ssh://{user}@{host}")
 
 
+def _is_writable(journal: Path | None) -> bool:
+    from backends.change.run.journal import Journal
+
+    try:
+        if journal is not None:
+            Journal(journal).require_writable()
+    except OSError:
+        return False
+    return True
+
+
 class NodeReach:
     """Gets a workspace's actions to their nodes, and starts and ends its Swarm link."""
 
@@ -61,11 +73,13 @@ class NodeReach:
         self._prompts: PromptScheduler = workspace.prompts
         self._declined = False
         """Whether the user said no, so that actions that can do with fewer nodes no longer ask."""
+        self._chose_ssh = False
+        """Whether the user chose SSH, so that further nodes' prompts open without the question."""
         self._allowed_helpers = False
         self._unservable: set[str] = set()
         """The nodes of which the user was last told that the Swarm link cannot serve them."""
 
-    async def reach(self, node_ids: Sequence[str], *, optional: bool, host: bool, patient: bool) -> bool:
+    async def reach(self, node_ids: Sequence[str], *, optional: bool, host: bool, patient: bool, changes: bool) -> bool:
         """See ``PromptQueue.reach``."""
         limit = None if patient else SETTLE
 
@@ -87,9 +101,16 @@ class NodeReach:
             if not optional:
                 await self._attempt(node_ids, lambda ctx: all(self._is_current(id, ctx) for id in node_ids), GRACE)
             await self._attempt(node_ids, decided, limit)
-            needs_choice = bool(self._blocked(node_ids, self._workspace.render_context(), host))
-            if not await self._resolve(node_ids, optional=optional, host=host) and not optional:
-                return False
+            ctx = self._workspace.render_context()
+            needs_choice = self._blocked(node_ids, ctx, host)
+            if (self._chose_ssh or self._nodes.swarm_link.refusal) and self._can_log_in(needs_choice, ctx):
+                await self._use_ssh(needs_choice)
+            if not (optional and self._declined):
+                goes_on = optional and not changes
+                if not await self._resolve(node_ids, optional=goes_on, host=host):
+                    self._declined |= optional
+                    if not goes_on:
+                        return False
             if not optional:
                 self._raise_if_link_failed(node_ids)
             elif needs_choice:
@@ -153,8 +174,6 @@ class NodeReach:
             if link.automatic:
                 await self._outcome(needed)
                 break
-            if optional and self._declined:
-                return False
             choices = await self._choices(again)
             yes, instead = await self._ask(choices, needed, optional)
             if yes:
@@ -168,9 +187,9 @@ class NodeReach:
                         raise Unreachable(f"{self._names(needed)} {plan.problem}.", hint=plan.hint)
                 break
             if not instead:
-                self._declined = True
                 return False
             again = instead == "ssh"
+            self._chose_ssh |= again
             await (self._use_ssh(needed) if again else self._outcome(needed))
         return True
 
@@ -179,7 +198,7 @@ class NodeReach:
         await self._wait((), lambda ctx: not self._trying(ctx), SETTLE)
 
     async def _choices(self, again: bool) -> Choices:
-        nodes, link = self._nodes, self._nodes.swarm_link
+        nodes, link, session = self._nodes, self._nodes.swarm_link, self._workspace.session
         self._workspace.hint("checking the other nodes")
         nodes.connect_all()
         await self._settle()
@@ -195,6 +214,9 @@ class NodeReach:
             obstacles=obstacles,
             plans=plans,
             refusal=refusal,
+            relay_image=link.relay_image,
+            journaled=_is_writable(session.journal),
+            letters=session.mark != "production" or all(plan.problem for plan in plans),
             helpers=bool(plans) and self._cluster.inside.helpers is None,
             command="" if nodes.remote else own_machine_command(ctx.snapshot, local=nodes.local),
             again=again,
@@ -291,6 +313,12 @@ class NodeReach:
         """Returns the nodes that need the user's choice. With ``host``, a login without the engine is enough."""
         obstacles = ((id, ctx.access_status[id].obstacle) for id in node_ids if is_blocked(id, ctx))
         return [id for id, obstacle in obstacles if not (host and obstacle and obstacle.step is SshStep.ENGINE)]
+
+    def _can_log_in(self, node_ids: Sequence[str], ctx: RenderContext) -> bool:
+        """Returns whether SSH lacks nothing but the user's answers, as far as is known."""
+        obstacles = (ctx.access_status[id].obstacle for id in node_ids)
+        has_key = not any(one is not None and one.step is SshStep.KEY for one in obstacles)
+        return bool(node_ids) and (has_key or self._chose_ssh) and all(self._questions((id,), ctx) for id in node_ids)
 
     def _any_busy(self, node_ids: Iterable[str], ctx: RenderContext) -> bool:
         return any(self._is_busy(node_id, ctx) for node_id in node_ids)

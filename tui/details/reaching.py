@@ -35,6 +35,11 @@ class Choices(Struct, frozen=True, kw_only=True):
     plans: tuple[RelayPlan, ...] = ()
     refusal: str = ""
     """Why the Swarm link is not offered."""
+    relay_image: str = ""
+    journaled: bool = True
+    """False if the journal cannot be written."""
+    letters: bool = True
+    """False if letters do not choose, because a name must be typed."""
     helpers: bool = False
     """Whether the consent also covers the helper containers of network tests."""
     command: str = ""
@@ -71,7 +76,7 @@ def choice_rows(choices: Choices, ctx: RenderContext, cells: int) -> Sequence[Li
 
     def choice(key: str, title: str, note: str = "") -> None:
         sheet.gap()
-        sheet.text((f"{key:<3}", "accent bold"), (title, "strong bold"), (note, "muted"))
+        sheet.text((f"{key if choices.letters else '':<3}", "accent bold"), (title, "strong bold"), (note, "muted"))
 
     add(reasons, "look")
     if choices.servable:
@@ -102,22 +107,24 @@ def _consent(sheet: Sheet, choices: Choices, pulls: Mapping[str, list[str]]) -> 
     sheet.text(
         "Starts a temporary service ",
         ("with root rights", "warn bold"),
-        f" on {listing(names, _NAMES)}, also on nodes that join later, and a helper container on ",
+        f" on {listing(names, _NAMES)}, also on nodes that join or become available later, and a helper container on ",
         f"{snapshot.node_name(snapshot.node_id)}. This ",
         ("bypasses their SSH rules and login records", "warn bold"),
-        ". It ends with dnet-tui, and is recorded in the journal.",
+        ". It ends with dnet-tui, ",
+        "and is recorded in the journal." if choices.journaled else ("but the journal cannot be written.", "warn bold"),
         " Network tests may then run root helper containers on any node." if choices.helpers else "",
         indent=3,
     )
+    later = f" Later nodes may pull {choices.relay_image}." if choices.relay_image not in ("", *pulls) else ""
     if not pulls:
-        sheet.text(("Pulls nothing.", "strong bold"), indent=3)
+        sheet.text(("Pulls nothing now." if later else "Pulls nothing.", "strong bold"), later, indent=3)
         return
     (image, where), *others = pulls.items()
     text = f" {image} on {listing(where, _NAMES)}, and move its tag."
     if others:
         count = plural(sum(map(len, pulls.values())), "node")
         text = f" {len(pulls)} images on {count}, and move their tags (listed below)."
-    sheet.text(("May pull", "warn bold"), text, indent=3)
+    sheet.text(("May pull", "warn bold"), text, later, indent=3)
 
 
 def host_key_rows(questions: Sequence[Question], ctx: RenderContext, cells: int) -> Sequence[Line]:

@@ -193,7 +193,12 @@ def _skipped_messages(nodes: Sequence[SkippedNode], cluster: Cluster) -> list[st
     blocked = False
     for node in nodes:
         if obstacle := _obstacle(cluster, node.node_id):
-            node, blocked = replace(node, reason=obstacle.reason, hint=obstacle.fix), True
+            blocked = True
+            # The fix of a prompt is to answer it, which a script cannot. The error says what to do instead.
+            if obstacle.step in ("host key", "password") and (error := _ssh_error(cluster, node.node_id)):
+                node = replace(node, reason=node.reason or obstacle.reason, hint=error.hint)
+            else:
+                node = replace(node, reason=obstacle.reason, hint=obstacle.fix)
         by_reason.setdefault((node.reason.rstrip("."), node.hint), {})[node.node] = None
     messages = []
     for (reason, hint), names in by_reason.items():
@@ -208,6 +213,11 @@ def _skipped_messages(nodes: Sequence[SkippedNode], cluster: Cluster) -> list[st
             ways.append(f"run dnet-tui on a machine that has your SSH keys, with -H ssh://USER@{manager}")
         messages += [f"Or {'; or '.join(ways)}."] if ways else []
     return messages
+
+
+def _ssh_error(cluster: Cluster, node_id: str) -> BackendError | None:
+    status = cluster.nodes.access_status(node_id) if cluster.nodes is not None else None
+    return status.problem if status is not None else None
 
 
 def _obstacle(cluster: Cluster, node_id: str) -> SshObstacle | None:

@@ -40,7 +40,13 @@ class PromptQueue(Protocol):
         """Reopens the ``:`` line with a rejected command, or just shows the reason if the user has moved on."""
 
     async def reach(
-        self, node_ids: Iterable[str], *, optional: bool = False, host: bool = False, patient: bool = True
+        self,
+        node_ids: Iterable[str],
+        *,
+        optional: bool = False,
+        host: bool = False,
+        patient: bool = True,
+        changes: bool = False,
     ) -> bool:
         """Connects to the nodes that an action needs. If SSH does not reach one, asks the user how, and waits.
 
@@ -49,7 +55,8 @@ class PromptQueue(Protocol):
 
         With ``optional``, the action can do with fewer nodes: it goes ahead after a no or a failure, and the user is
         asked only once. With ``host``, it needs only a login, not the engine. Unless it is ``patient``, it goes ahead
-        without waiting long for a first attempt.
+        without waiting long for a first attempt. If it ``changes`` something, a no cancels it even if it is
+        ``optional``; repeated, it goes ahead.
         """
 
     def expect_login(self, node_id: str) -> None:

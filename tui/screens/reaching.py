@@ -32,8 +32,7 @@ class ReachDialog(ConfirmDialog):
     def __init__(
         self, ui: PageUi, answer: Callable[[bool], None], choices: Choices, needed: Collection[str], *, optional: bool
     ) -> None:
-        production = ui.session.mark == "production" and bool(choices.servable)
-        super().__init__(ui, answer, ui.session.context if production else None)
+        super().__init__(ui, answer, None if choices.letters else ui.session.context)
         self._choices, self._needed, self._optional = choices, needed, optional
         self.status = "simulated" if ui.session.demo else "not started yet"
         self.instead: Literal["", "ssh", "obsolete"] = ""

@@ -186,3 +186,16 @@ def test_consent_survives_a_reboot_and_a_second_yes_but_does_not_widen():
     assert not consent.allows(RelayPlan("later", "other:1", may_pull=True))
     consent = consent.adding([RelayPlan("b", "x@sha256:1")], ["a", "b", "c", "later"])
     assert [consent.covers(id) for id in ("a", "b", "c", "later")] == [True, True, False, True]
+
+
+async def test_a_second_caller_of_open_starts_no_second_task_and_ends_with_the_link():
+    async with world() as w:
+        links = [w.cluster.link(w.id(name)) for name in ("worker-2", "worker-3")]
+        served, waiting = (asyncio.create_task(link.open()) for link in links)
+        await w.agree("worker-2")
+        await served
+        assert w.started == [("worker-2", Route.HOST)]
+        await w.cluster.remove(w.id("worker-3"))
+        with pytest.raises(BackendError, match="closed"):
+            await waiting
+        assert "worker-3" not in w.prompts

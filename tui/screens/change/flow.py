@@ -72,6 +72,8 @@ class ChangeCallbacks:
     """
     done: Callable[[Outcome], None] | None = None
     """Called when the engine accepts the change, which may still be converging."""
+    unknown: Callable[[Outcome], None] | None = None
+    """Called instead of ``refused`` if it is unknown whether the change took effect."""
     conflict: Callable[[Outcome], None] | None = None
     """Called if the change was not sent because it conflicts with a concurrent change; see ``Outcome.retry``.
 
@@ -428,6 +430,8 @@ class ChangeFlow:
             self._ui.hint("")  # clear the hint that the change was sent
         if outcome.state is OutcomeState.CONFLICT:
             self._conflict(outcome, change)
+        elif outcome.state is OutcomeState.UNKNOWN and change.on.unknown is not None:
+            change.on.unknown(outcome)
         elif outcome.state is not OutcomeState.DONE and change.on.refused is not None:
             original = outcome.error.original if outcome.error is not None else ""
             change.on.refused(outcome.message, outcome.finding.flag if outcome.finding else "", original)

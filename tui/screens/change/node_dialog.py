@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from backends import quoting
 from backends.change.predict.quorum import is_manager
-from backends.change.run.outcome import Outcome
+from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.swarm.requests import SwarmLeave
 from backends.model import Key, Node
 from backends.quoting import command_line
@@ -157,28 +157,28 @@ def removal_dialog(ui: ChangeDialogUi, node: Node) -> NodeDialog:
 
 
 def _leave(ui: ChangeDialogUi, node: Node) -> None:
-    def left(_: Outcome) -> None:
-        ui.start_task(_remove_when_down(ui, node), f"remove {node.name}")
+    def left(outcome: Outcome) -> None:
+        has = "has left" if outcome.state is OutcomeState.DONE else "may have left"
+        ui.start_task(_remove_when_down(ui, node, has), f"remove {node.name}")
 
-    title, on = f"Make {node.name} leave the swarm", ChangeCallbacks(done=left)
+    # Leaving ends the node's Swarm link before the response arrives. The managers then tell whether it has left.
+    title, on = f"Make {node.name} leave the swarm", ChangeCallbacks(done=left, unknown=left)
     ui.change_flow.request(SwarmLeave(), (node.key,), title=title, node=node.id, on=on)
 
 
-async def _remove_when_down(ui: ChangeDialogUi, node: Node) -> None:
+async def _remove_when_down(ui: ChangeDialogUi, node: Node, has: str) -> None:
     """Waits until the managers report ``node`` as down, then starts removing it.
 
-    The node must already have left the swarm.
+    ``has`` says whether the node is known to have left the swarm.
     """
-    ui.hint(f"{node.name} has left; waiting for the managers to report it down")
+    ui.hint(f"{node.name} {has}; waiting for the managers to report it down")
     cluster = ui.cluster
 
     def is_down() -> bool:
         return (now := cluster.snapshot.nodes.get(node.id)) is None or now.state == "down"
 
     if not await wait_until(cluster, is_down, LEAVE_TIMEOUT):
-        ui.show_message(
-            f"{node.name} has left, but the managers still report it up; remove it later with ^d.", bad=True
-        )
+        ui.show_message(f"{node.name} {has}, but the managers still report it up; remove it later with ^d.", bad=True)
     elif node.id not in cluster.snapshot.nodes:
         ui.show_message(f"{node.name} has left the swarm")
     else:

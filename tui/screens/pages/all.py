@@ -171,9 +171,14 @@ class AllPage(FactsPage):
         self._results = list(done)
 
     async def _reach(self, node_ids: Iterable[str], *, host: bool) -> bool:
-        if await self.ui.prompts.reach(node_ids, optional=True, host=host, patient=False):
+        # The question may have been put off, and the page left. A forgotten command must not run.
+        if (
+            await self.ui.prompts.reach(node_ids, optional=True, host=host, patient=False, changes=True)
+            and self.display
+        ):
             return True
-        self._missing = ("Cancelled: the command was not run.",)
+        self._ran = None
+        self._missing = ("Cancelled: the command was not run. Run it again to use only the nodes that are reached.",)
         return False
 
     async def _run_in_replica(
