@@ -23,7 +23,7 @@ from backends.change.spec import as_object, nested
 from backends.cluster_api import Cluster
 from backends.engine.exec import HijackedExec
 from backends.errors import BackendError, NotFound, TimedOut, Unreachable
-from backends.model import Container, Key, Kind, Snapshot
+from backends.model import Container, Key, Kind, LinkState, Snapshot
 from backends.on_node.procfs import socket_rows
 from backends.on_node.tables import parse_endpoint
 from backends.pipes import PlainPipe, relay
@@ -154,7 +154,10 @@ class Dialer:
         return await self._connect_via(self.route)
 
     async def _inspect(self) -> tuple[dict[str, Json], str]:
-        """Returns the container's inspect data and PID. Raises ``NotFound`` if it is not running."""
+        """Returns the container's inspect data and PID. Raises ``NotFound`` or ``Unreachable``."""
+        snapshot, node_id = self._cluster.snapshot, self.container.node_id
+        if (link := snapshot.links.get(node_id)) is not None and link.state is not LinkState.LIVE:
+            raise Unreachable(f"{snapshot.node_name(node_id)} is not connected.", hint=link.problem)
         inspected = await self._cluster.inspect(self.container.key)
         state = inspected.get("State") if isinstance(inspected, dict) else None
         if not isinstance(inspected, dict) or not isinstance(state, dict) or not state.get("Running"):

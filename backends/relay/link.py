@@ -9,7 +9,7 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 import asyncssh
 from asyncssh import SSHClientConnection
@@ -21,6 +21,7 @@ from backends.api import (
     EngineSession,
     EngineStream,
     ExecRequest,
+    ExecSession,
     NodeLink,
     StreamUse,
     TcpPipe,
@@ -97,9 +98,11 @@ class RelayNodeLink(NodeLink):
         finally:
             await session.close()
 
-    async def shell(self, request: ExecRequest) -> EngineSession:
+    async def shell(self, request: ExecRequest) -> ExecSession:
         env = ("TERM=xterm-256color",) if request.tty else ()
-        return await self._exec(ExecRequest(request.command, request.tty, env=env, size=request.size))
+        session = await self._exec(ExecRequest(request.command, request.tty, env=env, size=request.size))
+        cast(Any, session).command = request.command  # it is shown to the user, so without nsenter
+        return session
 
     async def connect(self, host: str, port: int) -> TcpPipe:
         connection = self._connection

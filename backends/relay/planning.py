@@ -33,7 +33,7 @@ class RouteFailed(RelayFailed):
     """A task could not connect to the hub. Another route may work."""
 
     def __init__(self, detail: str = "") -> None:
-        hint = "Allow 4789/udp and 7946 between the nodes; dnet-tui doctor shows what is blocked."
+        hint = "The doctor shows whether 4789/udp or 7946 is blocked. After an engine restart, wait a minute."
         super().__init__("cannot reach the manager", hint, detail=detail)
 
 

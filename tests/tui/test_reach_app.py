@@ -135,7 +135,7 @@ async def test_shell_continues_after_one_yes_that_covers_only_the_nodes_on_scree
         for words in (
             "worker-1 and worker-2: no SSH key or agent",
             "worker-3: SSH is still being tried",
-            "with root rights on worker-1 and worker-2, also on nodes that join later",
+            "with root rights on worker-1 and worker-2, also on nodes that join or become available later",
             "bypasses their SSH rules and login records",
             "Pulls nothing.",
             "Log in with ssh -A.",

@@ -23,7 +23,7 @@ from backends.change.run import shutdown
 from backends.cluster import EngineCluster
 from backends.contexts import engine_label, resolve
 from backends.engine.client import SdkEngine
-from backends.errors import BackendError, PermissionRefused, ReadOnly, Unreachable
+from backends.errors import ApiError, BackendError, ReadOnly
 from backends.model import Kind
 from backends.swarm import open_swarm
 from tui.config import ContextSettings, Settings, load_user_config
@@ -141,8 +141,9 @@ async def _run(options: StartOptions, config: Settings, args: Arguments) -> int:
         run_command: _Command = import_module(f"tui.headless.{_module(args)}").run
         try:
             return await run_command(connection, args)
-        except (Unreachable, PermissionRefused) as error:
-            error.hint = plain.access_hint(connection.cluster, f"{error} {error.hint}") or error.hint
+        except BackendError as error:
+            if not isinstance(error, ApiError):  # such an error may name a service that is called like a node
+                error.hint = plain.access_hint(connection.cluster, f"{error} {error.hint}") or error.hint
             raise
 
 
