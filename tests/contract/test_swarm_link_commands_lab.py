@@ -7,6 +7,7 @@ import json
 import subprocess
 import sys
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -48,14 +49,18 @@ def shop(keyless_lab: Lab) -> Iterator[Lab]:
     assert_nothing_added(keyless_lab, before)
 
 
-def test_lists_include_the_workers(shop: Lab) -> None:
-    assert {(row["node"], row["service"]) for row in rows(shop, "ps")} == {("old", "db"), ("current", "web")}
-    assert {(row["node"], row["name"]) for row in rows(shop, "volumes")} == {
-        ("old", "db-data"),
-        ("current", "web-data"),
-    }
-    assert {row["node"] for row in rows(shop, "images") if BOX in row["tags"]} == shop.nodes.keys()
-    assert {row["node"] for row in rows(shop, "events", "-f", "type=container")} >= set(WORKERS)
+def test_lists_and_metrics_include_the_workers(shop: Lab) -> None:
+    # WHEN commands run at the same time, each with a link of its own
+    commands = (["ps"], ["volumes"], ["images"], ["events", "-f", "type=container"], ["stats", "db", "web"], ["flows"])
+    with ThreadPoolExecutor(3) as pool:
+        containers, volumes, images, events, stats, flows = pool.map(lambda args: rows(shop, *args), commands)
+    # THEN each sees both workers, and none of the links' containers
+    assert {(row["node"], row["service"]) for row in containers} == {("old", "db"), ("current", "web")}
+    assert {(row["node"], row["name"]) for row in volumes} == {("old", "db-data"), ("current", "web-data")}
+    assert {row["node"] for row in images if BOX in row["tags"]} == shop.nodes.keys()
+    assert {row["node"] for row in events} >= set(WORKERS)
+    assert {row["node"] for row in stats if row["memory"] and row["rx"]} == set(WORKERS)
+    assert ("db", "web", 80) in {(row["from"], row["to"], row["port"]) for row in flows}
 
 
 def test_exec_and_cp(shop: Lab) -> None:
@@ -77,11 +82,6 @@ def test_forward(shop: Lab) -> None:
         timed("forwarding", lambda: forward.has_printed("forwarding 127.0.0.1:18080"))
         assert "lab box" in shop.manager.run("bash", "-c", _GET.format("127.0.0.1", 18080))
         forward.quit()
-
-
-def test_stats_and_flows(shop: Lab) -> None:
-    assert {row["node"] for row in rows(shop, "stats", "db", "web") if row["memory"] and row["rx"]} == set(WORKERS)
-    assert ("db", "web", 80) in {(row["from"], row["to"], row["port"]) for row in rows(shop, "flows")}
 
 
 def test_trace_needs_no_second_consent(shop: Lab) -> None:

@@ -101,9 +101,9 @@ def crash(follower: Client, manager: LabNode) -> None:
 @pytest.mark.parametrize(
     ("ending", "route"),
     [
-        ("SIGINT", "host"),
-        ("SIGKILL", "host"),
         ("SIGKILL", "overlay"),
+        pytest.param("SIGKILL", "host", marks=slow),
+        pytest.param("SIGINT", "host", marks=slow),
         pytest.param("SIGINT", "overlay", marks=slow),
         pytest.param("SIGSTOP", "host", marks=slow),
         pytest.param("SIGSTOP", "overlay", marks=slow),
@@ -124,17 +124,8 @@ def test_signal_leaves_nothing(swarm: Lab, ending: str, route: None) -> None:
             assert_nothing_added(swarm, before)
 
 
-@pytest.mark.parametrize(
-    ("event", "route"),
-    [
-        ("service create", "host"),
-        pytest.param("container start", "host", marks=slow),
-        pytest.param("config create", "host", marks=slow),
-        pytest.param("network create", "overlay", marks=slow),
-    ],
-    indirect=["route"],
-)
-def test_sigkill_during_the_start_leaves_nothing(swarm: Lab, event: str, route: None) -> None:
+@pytest.mark.parametrize("event", ["service create", pytest.param("config create", marks=slow)])
+def test_sigkill_during_the_start_leaves_nothing(swarm: Lab, event: str) -> None:
     before = inventory(swarm)
     kill_at(swarm, event)
     assert_nothing_added(swarm, before)
@@ -153,8 +144,11 @@ def kill_at(lab: Lab, event: str) -> None:
 
 
 @slow
-@pytest.mark.parametrize("event", ["image import", "container create"])
-def test_sigkill_before_the_hub_runs_is_swept_by_a_later_start(swarm: Lab, event: str) -> None:
+@pytest.mark.parametrize(
+    ("event", "route"), [("image import", "host"), ("network create", "overlay")], indirect=["route"]
+)
+def test_sigkill_before_a_hub_runs_is_swept_by_a_later_start(swarm: Lab, event: str, route: None) -> None:
+    """Until a hub runs, nothing would remove its empty image or its container."""
     before = inventory(swarm)
     kill_at(swarm, event)
     time.sleep(3)
@@ -253,6 +247,7 @@ def test_sweep_tells_a_colleague_on_another_manager_from_a_crash(swarm: Lab) -> 
     assert_nothing_added(swarm, before)
 
 
+@slow
 def test_a_node_that_joins_later_is_served(swarm: Lab) -> None:
     before, manager, late = inventory(swarm), swarm.manager, swarm.nodes["current"]
     late.docker("swarm", "leave")

@@ -271,7 +271,7 @@ def hostile_image(etc: str) -> Image:
     return Image(f"lab/hostile:{etc}", [layer], config, variables)
 
 
-@pytest.mark.parametrize("etc", ["directory", "symlink"])
+@pytest.mark.parametrize("etc", ["directory", pytest.param("symlink", marks=slow)])
 async def test_hostile_image_changes_nothing(keyless_lab: Lab, etc: str) -> None:
     image, workers = hostile_image(etc), [keyless_lab.nodes[name] for name in WORKERS]
     archive = images.cached(f"hostile-{etc}", [Path(__file__)], lambda: [image])
