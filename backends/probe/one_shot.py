@@ -8,14 +8,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Iterable
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import Any, TypeVar
 
 from backends.errors import BackendError
 from backends.node_program import PROBE, NodeProgram, RequestFailed
-from backends.probe.probes import NodeAccess, PrivilegeMethod
-
-if TYPE_CHECKING:
-    from backends.probe.probes import NodeProbePool
+from backends.probe.probes import NodeAccess, NodeProbePool, PrivilegeMethod
 
 _Response = TypeVar("_Response")
 #: Seconds that a task may take to respond at all, and seconds after which it ends by itself.
@@ -24,18 +21,8 @@ START_TIMEOUT, LIFETIME = 30, 60
 _BATCH_DELAY = 0.05
 
 
-class OneShotTasks(Protocol):
-    """Starts one-shot tasks, as far as the user's consent to the Swarm link allows."""
-
-    def needs_one_shots(self, node_id: str) -> bool:
-        """Returns whether the consent covers a node, and its link has failed on every route."""
-
-    def run_once(self, node_id: str, input: bytes) -> AsyncGenerator[bytes, None]:
-        """Yields the output of a helper container that runs ``SHELL_LINE`` on ``input``. Raises ``BackendError``."""
-
-
-class _Batch:
-    """The ``Channel`` of one task. It collects what is written, and then starts the task with that as its input."""
+class _TaskStreams:
+    """The ``ProgramStreams`` of one task. It collects what is written, and starts the task with that input."""
 
     def __init__(self, run: Callable[[bytes], AsyncGenerator[bytes, None]], name: str) -> None:
         self._run, self._input = run, PROBE.source()
@@ -73,7 +60,7 @@ class OneShotProbes:
         self._pool, self._name_of = pool, name_of
         self._nodes: set[str] = set()
         """The nodes that get one-shot tasks."""
-        self._batches: dict[str, _Batch] = {}
+        self._batches: dict[str, _TaskStreams] = {}
         self._problems: dict[str, str] = {}
         """Why a node's task failed. Such a node gets no further task."""
 
@@ -110,7 +97,7 @@ class OneShotProbes:
             return None
         batch = self._batches.get(node_id)
         if batch is None or not batch.is_open:
-            batch = self._batches[node_id] = _Batch(
+            batch = self._batches[node_id] = _TaskStreams(
                 lambda input: tasks.run_once(node_id, input), self._name_of(node_id)
             )
         batch.requests += 1

@@ -23,7 +23,7 @@ from backends.api import (
     StreamUse,
     TcpPipe,
 )
-from backends.errors import BackendError, Unreachable
+from backends.errors import BackendError, Disconnected, Unreachable
 from backends.model import EngineInfo, Node, Snapshot
 from backends.relay.planning import RelayFailed, RouteFailed
 
@@ -32,6 +32,8 @@ if TYPE_CHECKING:
 
 #: Seconds before a failed start is retried: doubles from the first value to the second. Each try creates a service.
 _FIRST_WAIT, _MAX_WAIT = 2.0, 120.0
+#: The first wait if no route works. A firewall rarely changes, and the doctor may be using the node meanwhile.
+_FIREWALL_WAIT = 20.0
 
 
 class Relays(Protocol):
@@ -69,7 +71,9 @@ class SwitchingLink(NodeLink):
         """True while the Swarm link is wanted whatever SSH's status is."""
         self._routes = tuple(Route)
         self._retry_at, self._wait = 0.0, _FIRST_WAIT
-        self._changed = asyncio.Event()
+        """The earliest time for the next start, which is infinite if only the user retries, and the wait after it."""
+        self._changed, self._opening = asyncio.Event(), asyncio.Lock()
+        self._closed = False
         self._update()
 
     # -- for the provider -------------------------------------------------------------------------------
@@ -89,7 +93,7 @@ class SwitchingLink(NodeLink):
     @property
     def is_waiting(self) -> bool:
         """True if a failed start will be retried automatically."""
-        return 0 < self._retry_at < math.inf
+        return not self._is_relayed and 0 < self._retry_at < math.inf
 
     @property
     def has_no_route(self) -> bool:
@@ -113,27 +117,11 @@ class SwitchingLink(NodeLink):
     # -- NodeLink ---------------------------------------------------------------------------------------
 
     async def open(self) -> None:
-        while not self._is_relayed:
-            if self._relay is not None:
-                relay, self._relay = self._relay, None
-                await relay.close()
-            if self._seconds_until_start() == 0:
-                await self._start_relay()
-            elif self._login is None:
-                self._login = asyncio.create_task(self._ssh.open(), name=f"open {self._ssh.endpoint}")
-                self._login.add_done_callback(lambda _: self._changed.set())
-            elif not self._login.done():
-                self._changed.clear()
-                with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(self._seconds_until_start()):
-                        await self._changed.wait()
-            else:
-                login, self._login = self._login, None
-                if (error := login.exception()) is not None:
-                    raise (self._failure or error).with_traceback(None)
-                self._chosen, self._retry_at = False, 0.0
-                self._show(None)
-                return
+        async with self._opening:  # a change whose response was lost reconnects too
+            await self._open()
+        if self._closed:
+            await self.close()
+            raise Disconnected("The connection to the node has been closed.")
 
     async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
         return await self._link.dial(use)
@@ -156,6 +144,8 @@ class SwitchingLink(NodeLink):
             self.retry_now()
 
     async def close(self) -> None:
+        self._closed = True
+        self._changed.set()
         await self._close_ssh()
         if self._relay is not None:
             await self._relay.close()
@@ -171,6 +161,30 @@ class SwitchingLink(NodeLink):
     @property
     def _is_relayed(self) -> bool:
         return self._relay is not None and self._relay.is_up
+
+    async def _open(self) -> None:
+        while not (self._is_relayed or self._closed):
+            if self._relay is not None:
+                relay, self._relay = self._relay, None
+                self._show(RelayStatus() if self._relays.covers(self._node_id) else None)
+                await relay.close()
+            if self._seconds_until_start() == 0:
+                await self._start_relay()
+            elif self._login is None:
+                self._login = asyncio.create_task(self._ssh.open(), name=f"open {self._ssh.endpoint}")
+                self._login.add_done_callback(lambda _: self._changed.set())
+            elif not self._login.done():
+                self._changed.clear()
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(self._seconds_until_start()):
+                        await self._changed.wait()
+            else:
+                login, self._login = self._login, None
+                if (error := login.exception()) is not None:
+                    raise (self._failure or error).with_traceback(None)
+                self._chosen, self._retry_at = False, 0.0
+                self._show(None)
+                return
 
     def _seconds_until_start(self) -> float | None:
         """Returns when the Swarm link is due to start; ``None`` if it is not wanted."""
@@ -188,10 +202,14 @@ class SwitchingLink(NodeLink):
                 self._back_off()
                 self._show(None)
                 return
-            await self._close_ssh()
+            if self._failure is None:  # a mere retry must not withdraw a prompt that the user is answering
+                await self._close_ssh()
             await self._try_routes(image)
+            await self._close_ssh()
         except BackendError as error:
             known = error if isinstance(error, RelayFailed) else None
+            if isinstance(error, RouteFailed):
+                self._wait = max(self._wait, _FIREWALL_WAIT)
             self._back_off(for_good=known is not None and known.lasting)
             self._show(RelayStatus("failed", reason=known.reason if known else "got no link"), error)
             raise

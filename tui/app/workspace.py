@@ -48,6 +48,7 @@ if TYPE_CHECKING:
     from tui.actions.exec_targets import ExecTarget
     from tui.app.alarms import AlarmWatcher
     from tui.app.app import DnetApp
+    from tui.app.reaching import NodeReach
     from tui.logs.last_lines import LastLinesReader
     from tui.screens.change.flow import ChangeFlow
     from tui.screens.copies import Copies, Copy
@@ -82,7 +83,7 @@ class Workspace:
         self.overlays = (self.command, self.prompt_pane, self.dialog)
         self.inputs = (*self.overlays, self.filter_input)
         """The inputs that are offered a key before the page, in this order."""
-        self.prompts = PromptScheduler(self)
+        self.prompts: PromptScheduler = PromptScheduler(self)
         self.active_changes = ActiveChanges()
         self.typed_ahead = TypedAhead()
         self.tally, self.seen_events = Tally(), 0
@@ -111,6 +112,12 @@ class Workspace:
         from tui.screens.change.flow import ChangeFlow
 
         return ChangeFlow(self, self.active_changes)
+
+    @cached_property
+    def node_reach(self) -> NodeReach | None:
+        from tui.app.reaching import NodeReach
+
+        return NodeReach(self, self.cluster.nodes) if self.cluster.nodes is not None else None
 
     @property
     def alarms(self) -> AlarmWatcher:

@@ -15,6 +15,7 @@ from typing import Protocol
 from backends.api import Interest, Json
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.words import separate_commands
+from backends.change.names import find_node
 from backends.change.plan import ConfirmationLevel, Plan
 from backends.change.plan_summary import AtomicSequence
 from backends.change.request import Request, RequestSequence
@@ -71,6 +72,8 @@ class ChangeCallbacks:
     """
     done: Callable[[Outcome], None] | None = None
     """Called when the engine accepts the change, which may still be converging."""
+    unknown: Callable[[Outcome], None] | None = None
+    """Called instead of ``refused`` if it is unknown whether the change took effect."""
     conflict: Callable[[Outcome], None] | None = None
     """Called if the change was not sent because it conflicts with a concurrent change; see ``Outcome.retry``.
 
@@ -184,6 +187,10 @@ class ChangeFlow:
         try:
             if not change.dry:
                 self.changer.require_writable()
+            parts = change.request.parts if isinstance(change.request, RequestSequence) else (change.request,)
+            nodes = (find_node(ui.cluster.snapshot, part.node) for part in parts if part.node)
+            if not await ui.prompts.reach(node.id for node in nodes if node is not None):
+                raise PlanningCancelled
             batch = await WaitingForPlan(ui, change.request, self._underway).result(self._prepare(change))
         except PlanningCancelled:
             self._cancelled("cancelled, nothing was sent", change)
@@ -423,6 +430,8 @@ class ChangeFlow:
             self._ui.hint("")  # clear the hint that the change was sent
         if outcome.state is OutcomeState.CONFLICT:
             self._conflict(outcome, change)
+        elif outcome.state is OutcomeState.UNKNOWN and change.on.unknown is not None:
+            change.on.unknown(outcome)
         elif outcome.state is not OutcomeState.DONE and change.on.refused is not None:
             original = outcome.error.original if outcome.error is not None else ""
             change.on.refused(outcome.message, outcome.finding.flag if outcome.finding else "", original)
