@@ -48,13 +48,19 @@ def keyless_lab() -> Iterator[Lab]:
         for node in lab.engines:
             if node.spec.users:
                 node.run("rm", "-r", "/home/ops/.ssh")
+            # A node creates these shortly after it has joined, and inventories must not count them as added.
+            wait_for(lambda node=node: _has_swarm_networks(node), f"the networks of {node.name}", TIMEOUT)
         yield lab
 
 
-def timed(what: str, condition: Callable[[], object], since: float | None = None) -> None:
+def _has_swarm_networks(node: LabNode) -> bool:
+    return {"ingress", "docker_gwbridge"} <= {one["Name"] for one in listing(node, "/networks")}
+
+
+def timed(what: str, condition: Callable[[], object], since: float | None = None, timeout: float = 2 * TIMEOUT) -> None:
     """Waits for a condition, and prints how long that took from ``since`` or from now."""
     start = since or time.monotonic()
-    wait_for(lambda: bool(condition()), what, 2 * TIMEOUT)
+    wait_for(lambda: bool(condition()), what, timeout)
     print(f"{what}: {time.monotonic() - start:.1f} s")
 
 
@@ -85,7 +91,7 @@ def inventory(lab: Lab) -> set[str]:
 def assert_nothing_added(lab: Lab, before: set[str], since: float | None = None) -> None:
     """Waits until the inventory holds nothing new."""
     try:
-        timed("nothing is left", lambda: inventory(lab) <= before, since)
+        timed("nothing is left", lambda: inventory(lab) <= before, since, TIMEOUT)
     except TimeoutError:
         assert inventory(lab) - before == set()
 
