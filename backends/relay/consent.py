@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from backends.access.swarm_link import RelayPlan
+from backends.model import Node
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,5 +35,10 @@ class Consent:
             return {own.image}
         return {self.relay_image, *(plan.image for plan in self.plans.values() if plan.may_pull)} - {""}
 
-    def allows(self, plan: RelayPlan) -> bool:
-        return self.automatic or not plan.may_pull or plan.image in self.images(plan.node_id)
+    def image_for(self, plan: RelayPlan, node: Node) -> str:
+        """Returns the image to use on ``node``, whose present plan is ``plan``; empty if none is allowed."""
+        if plan.image and (self.automatic or not plan.may_pull or plan.image in self.images(node.id)):
+            return plan.image
+        # The service whose image was borrowed may have been removed.
+        agreed = self.plans.get(node.id)
+        return agreed.image if agreed is not None and agreed.may_pull and node.takes_tasks else ""

@@ -158,15 +158,18 @@ class RelayProvider(LinkProvider):
     def covers(self, node_id: str) -> bool:
         return not self._leaving and self._consent.covers(node_id)
 
-    async def image_for(self, node_id: str) -> str | None:
+    async def image_for(self, node_id: str) -> str:
         from backends.relay.planning import RelayFailed
 
-        for plan in await self._plan([node_id], self._consent.images(node_id)):
-            if plan.problem:
-                raise RelayFailed(plan.problem, plan.hint)
-            if self._consent.allows(plan):
-                return plan.image
-        return None
+        plans = await self._plan([node_id], self._consent.images(node_id))
+        if not plans:
+            raise RelayFailed("has left the swarm")
+        if image := self._consent.image_for(plans[0], self._cluster.snapshot.nodes[node_id]):
+            return image
+        if plans[0].problem:
+            raise RelayFailed(plans[0].problem, plans[0].hint)
+        hint = "To allow that, end the Swarm link and start it again."
+        raise RelayFailed("would have to pull an image", hint, detail=plans[0].image)
 
     async def connect(self, node_id: str, image: str, route: Route) -> tuple[RelayNodeLink, RelayStatus]:
         node, run = await self.run_for(node_id)
@@ -209,8 +212,7 @@ class RelayProvider(LinkProvider):
     async def run_once(self, node_id: str, input: bytes) -> AsyncGenerator[bytes, None]:
         if not self.covers(node_id):
             raise Disconnected("The Swarm link has ended.")
-        if (image := await self.image_for(node_id)) is None:
-            raise PermissionRefused("it would have to pull an image that you have not agreed to")
+        image = await self.image_for(node_id)
         node, run = await self.run_for(node_id)
         from backends.relay import one_shot
 

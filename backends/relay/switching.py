@@ -42,8 +42,8 @@ class Relays(Protocol):
     def covers(self, node_id: str) -> bool:
         """Returns whether the user's consent covers a node."""
 
-    async def image_for(self, node_id: str) -> str | None:
-        """Returns the image to borrow; ``None`` if that needs new consent. Raises ``BackendError``."""
+    async def image_for(self, node_id: str) -> str:
+        """Returns the image to borrow. Raises ``BackendError``."""
 
     async def connect(self, node_id: str, image: str, route: Route) -> tuple[RelayNodeLink, RelayStatus]:
         """Starts a relay task. Raises ``BackendError``."""
@@ -198,10 +198,7 @@ class SwitchingLink(NodeLink):
         try:
             if self._failure is None:
                 self._show(RelayStatus())
-            if (image := await self._relays.image_for(self._node_id)) is None:
-                self._back_off()
-                self._show(None)
-                return
+            image = await self._relays.image_for(self._node_id)
             if self._failure is None:  # a mere retry must not withdraw a prompt that the user is answering
                 await self._close_ssh()
             await self._try_routes(image)

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import hashlib
+import io
 import json
+import tempfile
 from pathlib import Path
 from typing import Any
 
@@ -204,3 +206,8 @@ def test_always_does_not_hold_at_the_address_of_a_guarded_context(ui: Ui, guard:
 
 def test_an_address_entry_does_not_lift_the_default_context_s_never(ui: Ui) -> None:
     assert ui.start('[contexts.default]\nvia_swarm = "never"\n[contexts."URL"]\nlabel = "x"', "-H URL").mode == "never"
+
+
+def test_always_asks_if_the_journal_s_disk_is_full(ui: Ui, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(tempfile, "TemporaryFile", lambda **_: io.FileIO("/dev/full", "w"))
+    assert ui.start(ALWAYS).mode == "ask"

@@ -10,9 +10,11 @@ number is the newest.
 from __future__ import annotations
 
 import contextlib
+import errno
 import fcntl
 import json
 import os
+import tempfile
 import time
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import asdict, dataclass, replace
@@ -189,8 +191,16 @@ class Journal:
         self._write(json.dumps({"format": FORMAT, **fields}, ensure_ascii=True, separators=(",", ":")).encode() + b"\n")
 
     def require_writable(self) -> None:
-        """Raises ``JournalWriteError`` if the file cannot be opened for writing. A full disk may go unnoticed."""
+        """Raises ``JournalWriteError`` if the file cannot be opened for writing, or its disk is full."""
         self._write(b"")
+        if self.path is None:
+            return
+        try:
+            with tempfile.TemporaryFile(dir=self.path.parent, buffering=0) as probe:
+                probe.write(b"\n")
+        except OSError as error:
+            if error.errno in (errno.ENOSPC, errno.EDQUOT):
+                raise JournalWriteError(error.errno, error.strerror, str(self.path)) from error
 
     def _write(self, data: bytes) -> None:
         if self.path is None:

@@ -14,7 +14,7 @@ from backends.api import Interest
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.errors import BackendError, PermissionRefused
-from backends.model import Kind, LinkState
+from backends.model import Kind, LinkState, Node
 from backends.relay.consent import Consent
 from backends.relay.planning import RelayFailed, RouteFailed
 from backends.swarm import SwarmCluster
@@ -162,9 +162,9 @@ async def test_no_image_is_pulled_that_the_dialog_did_not_name():
 
         w.swarm_link._plan = plan
         w.swarm_link.start([told])
-        await until(lambda: w.relay("worker-2") is None)
+        with pytest.raises(BackendError, match=r"would have to pull an image \(other:latest\)"):
+            await w.cluster.engine_at(id)
         assert w.started == []
-        assert "worker-2" in w.prompts
 
 
 async def test_ending_twice_at_once_leaves_the_node_usable():
@@ -180,10 +180,16 @@ async def test_ending_twice_at_once_leaves_the_node_usable():
 def test_consent_survives_a_reboot_and_a_second_yes_but_does_not_widen():
     pinned = RelayPlan("a", "db@sha256:0")
     consent = Consent(relay_image="small:1").adding([pinned], ["a", "b", "c"])
-    assert consent.allows(replace(pinned, may_pull=True))  # its tasks have moved away
-    assert not consent.allows(RelayPlan("a", "small:1", may_pull=True))
-    assert consent.allows(RelayPlan("later", "small:1", may_pull=True))
-    assert not consent.allows(RelayPlan("later", "other:1", may_pull=True))
+
+    def image(plan):
+        return consent.image_for(plan, Node(id=plan.node_id, state="ready"))
+
+    assert image(replace(pinned, may_pull=True)) == pinned.image  # its tasks have moved away
+    assert image(RelayPlan("a", "small:1", may_pull=True)) == ""
+    assert image(RelayPlan("later", "small:1", may_pull=True)) == "small:1"
+    assert image(RelayPlan("later", "other:1", may_pull=True)) == ""
+    consent = consent.adding([RelayPlan("tagged", "web:1", may_pull=True)], [])
+    assert image(RelayPlan("tagged", problem="has no image to borrow")) == "web:1"  # its service was removed
     consent = consent.adding([RelayPlan("b", "x@sha256:1")], ["a", "b", "c", "later"])
     assert [consent.covers(id) for id in ("a", "b", "c", "later")] == [True, True, False, True]
 
