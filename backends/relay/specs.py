@@ -50,7 +50,7 @@ trap '' USR1; kill $timer
 echo "$5" >&3
 exec "$sshd" -i -e -f /etc/sshd_config -o AllowTcpForwarding=local -o ClientAliveInterval=5 <&3 >&3
 """
-#: Serves the container's standard streams. It notices a silent client after 8 s.
+#: Serves the container's standard streams. It notices a silent client after 8 to 16 s, depending on the sshd.
 HUB = f"""\
 {_PREPARE}"$sshd" -i -e -f /etc/sshd_config -o GatewayPorts=clientspecified -o ClientAliveInterval=2 <&0 & pid=$!
 tries=30; trap 'tries=1; kill $pid' TERM

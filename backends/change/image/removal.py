@@ -94,7 +94,7 @@ def container_users(resource: Image | Volume, snapshot: Snapshot) -> tuple[str, 
         name = index.task_name(task) if task is not None else unnamed
         (running if container.state in RUNNING else stopped).append(name or container.id[:12])
     if not running and isinstance(resource, Image) and _is_borrowed(resource, snapshot):
-        running.append("the Swarm link")
+        running.append("the Swarm link (:unlink ends it)")
     return listing(running), listing(stopped)
 
 
