@@ -28,13 +28,13 @@ from tests.lab.spec import REPOSITORY, LabSpec, NodeSpec
 
 _SERVICE, _MEGABYTES = "measured", 100
 _FIREWALL = ("INPUT", "-i", "eth0", "-p", "tcp", "--syn", "--dport", "32768:65535", "-j", "DROP")
-#: Prints the proportional memory in kB of the processes of dnet-tui's containers, with their shims and without the
-#: metrics collector, which runs over SSH too.
+#: Prints the private and the proportional memory in kB of the processes of dnet-tui's containers, with their shims and
+#: without the metrics collector, which runs over SSH too.
 _MEMORY = """
 for id in $(docker ps -q --no-trunc --filter label=dnet-tui.helper); do
   pid=$(docker inspect -f '{{.State.Pid}}' $id)
   for each in $pid $(pgrep -P $pid) $(pgrep -f "shim.*$id" | grep -vx $$); do cat /proc/$each/smaps_rollup; done
-done 2>/dev/null | awk '/^Pss:/ { sum += $2 } END { print sum + 0 }'
+done 2>/dev/null | awk '/^Private_/ { own += $2 } /^Pss:/ { shared += $2 } END { print own + 0, shared + 0 }'
 """
 
 
@@ -65,18 +65,18 @@ async def _measure(way: str) -> dict[str, float]:
         result["key echo, ms"] = await _echo(cluster, key)
         result["download, MB/s"], result["upload, MB/s"] = await _download(cluster, key), await _upload(cluster, key)
         if way != "SSH":
-            result["memory on the node, MB"] = await _memory()
+            result["private memory, MB"], result["PSS, MB"] = await _memory()
             await cluster.run(worker, "true")
-            result["the same with commands on the node, MB"] = await _memory()
+            result["private memory with the helper, MB"], result["PSS with the helper, MB"] = await _memory()
             await cluster.swarm_link.end()
         return result
     finally:
         await cluster.aclose()
 
 
-async def _memory() -> float:
+async def _memory() -> list[float]:
     ssh = await asyncio.create_subprocess_exec("ssh", "worker1", "sh", stdin=-1, stdout=-1)
-    return int((await ssh.communicate(_MEMORY.encode()))[0]) * 1024 / 1e6
+    return [int(size) * 1024 / 1e6 for size in (await ssh.communicate(_MEMORY.encode()))[0].split()]
 
 
 async def _echo(cluster: SwarmCluster, key: Key) -> float:
@@ -129,7 +129,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--name", default=f"bench-{os.getpid()}")
     parser.add_argument("--nodes", type=int, default=3)
-    parser.add_argument("--runs", type=int, default=5)
+    parser.add_argument("--runs", type=int, default=3)
     parser.add_argument("--measure", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.measure:
