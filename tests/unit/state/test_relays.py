@@ -145,7 +145,9 @@ def test_plans_allow_for_the_link() -> None:
     assert all(effect.kind != "container" for effect in swarm.left([{"Id": "c1", "Labels": LABELS}], snapshot))
 
 
-@pytest.mark.parametrize(("node_id", "refused"), [("mgr", {"old:1": "is used by the Swarm link"}), ("w1", {})])
+@pytest.mark.parametrize(
+    ("node_id", "refused"), [("mgr", {"old:1": "is used by the Swarm link (:unlink ends it)"}), ("w1", {})]
+)
 def test_a_borrowed_image_is_in_use_on_its_node(node_id: str, refused: dict[str, str]) -> None:
     image = Image(image_id="sha256:9", node_id="mgr", tags=("old:1",), digests=(f"old@{DIGEST}",))
     snapshot = world(images=by_id(image))
