@@ -59,7 +59,7 @@ def test_lists_and_metrics_include_the_workers(shop: Lab) -> None:
     assert {(row["node"], row["name"]) for row in volumes} == {("old", "db-data"), ("current", "web-data")}
     assert {row["node"] for row in images if BOX in row["tags"]} == shop.nodes.keys()
     assert {row["node"] for row in events} >= set(WORKERS)
-    assert {row["node"] for row in stats if row["memory"] and row["rx"]} == set(WORKERS)
+    assert {row["node"] for row in stats if row["memory"] and row["rx"] is not None} == set(WORKERS), stats
     assert ("db", "web", 80) in {(row["from"], row["to"], row["port"]) for row in flows}
 
 

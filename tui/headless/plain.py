@@ -192,10 +192,14 @@ def _skipped_messages(nodes: Sequence[SkippedNode], cluster: Cluster) -> list[st
     by_reason: dict[tuple[str, str], dict[str, None]] = {}
     blocked = False
     for node in nodes:
-        if obstacle := _obstacle(cluster, node.node_id):
+        obstacle, error = _obstacle(cluster, node.node_id), _ssh_error(cluster, node.node_id)
+        # If the login works, a command may need no engine, and skip the node for another reason.
+        if obstacle and (
+            obstacle.step != "engine" or not (node.reason and error) or str(error).rstrip(".") in node.reason
+        ):
             blocked = True
             # The fix of a prompt is to answer it, which a script cannot. The error says what to do instead.
-            if obstacle.step in ("host key", "password") and (error := _ssh_error(cluster, node.node_id)):
+            if obstacle.step in ("host key", "password") and error:
                 node = replace(node, reason=node.reason or obstacle.reason, hint=error.hint)
             else:
                 node = replace(node, reason=obstacle.reason, hint=obstacle.fix)
