@@ -35,7 +35,8 @@ test-simulated: check ## run the linters, type checks and all tests that need no
 	$(PYTEST) -n 4 --dist worksteal -m "not lab" $(SUITES) $(ARGS)
 
 test-lab: $(DEV) ## run the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order
-	$(PYTEST) -n $(LABS) --dist loadfile --no-loadscope-reorder -m lab $(LAB_SUITES) $(ARGS)
+	$(PYTEST) -n $(LABS) --dist loadfile --no-loadscope-reorder -m "lab and not alone" $(LAB_SUITES) $(ARGS)
+	$(PYTEST) -m alone tests/walk $(ARGS) $(if $(ARGS),|| [ $$? = 5 ])
 
 newest: ## run the tests with the newest dependency versions that pyproject.toml allows, instead of the locked ones
 	@$(PYTHON) -m venv --clear .venv-newest

@@ -11,7 +11,8 @@ from tests.lab.engine_api import wait_for
 from tests.lab.lab import Lab
 from tests.walk.test_headless_walk import objects, run
 
-pytestmark = pytest.mark.lab
+# A node listens for 45 s, in which the other nodes must start their tasks. Three more labs can make that too slow.
+pytestmark = [pytest.mark.lab, pytest.mark.alone]
 _VXLAN = "-p udp -m udp --dport 4789 -j DROP"
 
 
