@@ -47,7 +47,9 @@ async def test_a_service_is_described_with_its_hardening() -> None:
     async with stage() as s:
         await s.line("docker service create -d --name vault --read-only --cap-drop ALL nginx:1.27")
         await s.until(lambda: s.outcomes == ["done"], "the service")
-        await s.pilot.press("slash", *"vault", "enter", "d")
+        await s.pilot.press("slash", *"vault", "enter")
+        await s.see("▌ vault")
+        await s.pilot.press("d")
         await s.see("read-only rootfs")
         await s.see(" -ALL")
 
