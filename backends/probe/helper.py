@@ -91,14 +91,14 @@ async def start(engine: Engine, command: tuple[str, ...]) -> ExecSession:
     return (await run(engine, command, ON_HOST))[1]
 
 
-async def hold_host(engine: Engine) -> str:
+async def hold_host(engine: Engine, labels: Mapping[str, str]) -> str:
     """Starts an idle container like that of ``start``, for ``docker exec``, and returns its ID.
 
     It exits when the connection to ``engine`` ends. Raises ``BackendError``.
     """
     host: dict[str, Json] = {**ON_HOST, "CapAdd": [*CAPABILITIES, "SYSLOG"]}  # for dmesg
     name = f"{NAME_PREFIX}helper-{secrets.token_hex(3)}"  # which keeps it out of the event log
-    return (await run(engine, ("cat",), host, name=name, kill=False))[0]
+    return (await run(engine, ("cat",), host, name=name, labels=labels, kill=False))[0]
 
 
 async def run_in_network(engine: Engine, image: str, network: str, request: ExecRequest) -> ExecSession:
@@ -190,7 +190,7 @@ async def _imported(engine: Engine, labels: Mapping[str, str]) -> AsyncIterator[
     """Imports the empty image, and yields its ID.
 
     It is removed before its container starts, which keeps the files. So SIGKILL leaves the image behind only
-    during that moment. Then the hub of the Swarm link in ``labels`` removes it, or else ``sweep``.
+    during that moment. Then the Swarm link in ``labels`` removes it, or else ``sweep``.
     """
     owner = f" {RUN_LABEL}={labels[RUN_LABEL]}" if RUN_LABEL in labels else ""
     params = {"fromSrc": "-", "changes": f"LABEL {HELPER}=1{owner}"}

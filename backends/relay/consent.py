@@ -32,12 +32,19 @@ class Consent:
     def images(self, node_id: str) -> set[str]:
         """Returns the images that a node may use even if it has to pull them."""
         if (own := self.plans.get(node_id)) is not None and own.image:
-            return {own.image}
+            return {own.image} if own.may_pull else set()
         return {self.relay_image, *(plan.image for plan in self.plans.values() if plan.may_pull)} - {""}
 
-    def image_for(self, plan: RelayPlan, node: Node) -> str:
-        """Returns the image to use on ``node``, whose present plan is ``plan``; empty if none is allowed."""
-        if plan.image and (self.automatic or not plan.may_pull or plan.image in self.images(node.id)):
+    def image_for(self, plan: RelayPlan, node: Node, last_id: str = "") -> str:
+        """Returns the image to use on ``node``, whose present plan is ``plan``; empty if none is allowed.
+
+        ``last_id`` is the ID of the image that the node's last link borrowed. A node never pulls an image ID.
+        """
+        if plan.image and not plan.may_pull:
+            return plan.image
+        if last_id and node.takes_tasks:
+            return last_id
+        if plan.image and (self.automatic or plan.image in self.images(node.id)):
             return plan.image
         # The service whose image was borrowed may have been removed.
         agreed = self.plans.get(node.id)

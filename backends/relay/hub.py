@@ -8,21 +8,24 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import shlex
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from typing import Any
 
 import asyncssh
 from asyncssh import SSHClientConnection, SSHKey
 
-from backends.api import Engine, EngineSession
-from backends.errors import Unreachable
+from backends.api import Capability, Engine, EngineSession, ExecRequest
+from backends.errors import BackendError, Unreachable
 from backends.probe import helper
 from backends.relay import specs, tunnel
-from backends.relay.planning import RouteFailed
+from backends.relay.planning import RelayFailed, RouteFailed
 from backends.ssh.channels import BufferedChannel
 
 #: Limits for callers that have proved nothing yet: seconds to send a name, its length, and callers at once.
 _NAME_TIMEOUT, _MAX_NAME, _MAX_NAMELESS = 5.0, 128, 256
+#: Seconds between heartbeats, and seconds of silence after which a hub ends. Removing everything takes 4 s more.
+_HEARTBEAT_INTERVAL, _MAX_SILENCE = 0.5, 5
 
 
 class _Call(BufferedChannel):
@@ -57,6 +60,32 @@ class _Call(BufferedChannel):
             chan.abort()
 
 
+@contextlib.asynccontextmanager
+async def _guarded(engine: Engine, label: str) -> AsyncIterator[None]:
+    """Keeps a shell on the manager that removes a half-created hub if dnet-tui is killed. Not every link has one."""
+
+    async def guard() -> None:
+        link = engine.link
+        with contextlib.suppress(BackendError):
+            if link.lacks(Capability.COMMANDS, await engine.info()) is None:
+                docker = "sudo -n docker" if link.sudo else "docker"
+                command = ("sh", "-c", specs.GUARD, "dnet-tui relay", label, docker)
+                shell = await link.shell(ExecRequest((shlex.join(command),), tty=False))
+                try:
+                    await asyncio.Future()
+                finally:
+                    with contextlib.suppress(BackendError):
+                        await shell.write(b"\n")
+                    await shell.close()
+
+    task = asyncio.create_task(guard(), name="relay guard")  # it may have to wait for an SSH session
+    try:
+        yield
+    finally:
+        task.cancel()
+        await asyncio.wait([task])
+
+
 class Hub:
     """A running hub. Closing it ends its container, and all connections through it."""
 
@@ -74,7 +103,7 @@ class Hub:
         self._expected: dict[str, Callable[[_Call], Awaitable[None]]] = {}
         self._nameless: dict[_Call, None] = {}
         """The callers that have not sent a name yet, oldest first."""
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = {asyncio.create_task(self._send_heartbeats(), name="relay heartbeat")}
 
     @classmethod
     async def start(
@@ -86,14 +115,19 @@ class Hub:
         *,
         network: str = "host",
         removes: str = "",
+        main_hub_id: str = "",
+        max_silence: int = _MAX_SILENCE,
     ) -> Hub:
         """Starts a hub on ``engine``. Raises ``BackendError``.
 
         When it ends, it removes the services, configs and networks that have the label ``removes``, if that is given.
+        Input to this hub also keeps the hub ``main_hub_id`` alive: on a slow uplink, an upload delays all heartbeats.
         """
         public = key.export_public_key().decode().strip()
-        command = specs.command(specs.MAIN_HUB if removes else specs.HUB, public, name, removes)
-        id, session = await helper.run(engine, command, specs.hub(network), name=name, labels=labels, kill=False)
+        command = specs.command(specs.MAIN_HUB if removes else specs.HUB, public, str(max_silence), name, removes)
+        async with _guarded(engine, removes) if removes else contextlib.nullcontext():
+            host = specs.hub(network, main_hub_id)
+            id, session = await helper.run(engine, command, host, name=name, labels=labels, kill=False)
         errors, remote = bytearray(), not engine.link.is_local
 
         async def read() -> bytes:
@@ -137,9 +171,16 @@ class Hub:
         async def log_in(call: _Call) -> None:
             logins.add(asyncio.current_task())
             expected = await asyncio.shield(host_key)
-            connection = await tunnel.log_in(
-                call.read, call.write, call.close, key=self._key, host_key=expected, remote=self._remote
-            )
+            try:
+                connection = await tunnel.log_in(
+                    call.read, call.write, call.close, key=self._key, host_key=expected, remote=self._remote
+                )
+            except ConnectionError as error:
+                # A login is attempted only after the host key has matched, so a stranger cannot cause this.
+                if isinstance(error.__cause__, asyncssh.PermissionDenied) and not result.done():
+                    hint = "Check whether somebody has changed the relay service, or use SSH."
+                    result.set_exception(RelayFailed("refused dnet-tui's key", hint))
+                raise
             if result.done():
                 connection.abort()
             else:
@@ -149,7 +190,7 @@ class Hub:
         try:
             yield result
         except BaseException:
-            if result.done():
+            if result.done() and result.exception() is None:
                 result.result().abort()
             raise
         finally:
@@ -162,6 +203,12 @@ class Hub:
         self._session.disconnect()
         for task in self._tasks:
             task.cancel()
+
+    async def _send_heartbeats(self) -> None:
+        """asyncssh sends its keepalives only while it receives nothing."""
+        while self.is_up:
+            self.connection.send_debug("")
+            await asyncio.sleep(_HEARTBEAT_INTERVAL)
 
     def _accept(self, host: str, port: int) -> _Call:
         call = _Call()

@@ -8,12 +8,13 @@ import json
 from collections.abc import Collection, Iterable, Sequence
 from typing import Any, NamedTuple
 
-from backends.api import Engine, Json
-from backends.change.spec import as_object, nested
+from backends.api import Engine
+from backends.change.spec import as_object
 from backends.errors import ApiError, NotFound
 from backends.model import Snapshot, Task
 from backends.model.relay import HUB_LABEL, NAME_PREFIX, RUN_LABEL, is_relay
 from backends.wire import rfc3339
+from backends.wire.task import tasks as decode_tasks
 
 #: In the order of removal.
 _COLLECTIONS = ("services", "configs", "networks")
@@ -57,40 +58,26 @@ async def find(engine: Engine) -> list[RelayObject]:
 
 async def tasks_of(engine: Engine, service_ids: Sequence[str]) -> list[Task]:
     """Returns the tasks of relay services, which ``Engine.list`` leaves out. Raises ``BackendError``."""
-    return [_task(item) for item in await _list(engine, "tasks", service=service_ids)] if service_ids else []
+    items = await _list(engine, "tasks", service=service_ids) if service_ids else []
+    return decode_tasks(json.dumps(items).encode(), with_relays=True)
 
 
-def _task(item: Json) -> Task:
-    status = as_object(nested(item, "Status"))
-    return Task(
-        id=str(nested(item, "ID")),
-        service_id=nested(item, "ServiceID") or "",
-        node_id=nested(item, "NodeID") or "",
-        image=nested(item, "Spec", "ContainerSpec", "Image") or "",
-        desired_state=nested(item, "DesiredState") or "",
-        state=status.get("State", ""),
-        message=status.get("Message", ""),
-        error=status.get("Err", ""),
-        exit_code=nested(status, "ContainerStatus", "ExitCode"),
-        updated=rfc3339.parse(nested(item, "UpdatedAt")),
-    )
+async def remove_runs(engine: Engine, runs: Collection[str]) -> list[RelayObject]:
+    """Removes the objects of ``runs``, and returns those that are still there. Raises ``BackendError``."""
 
-
-async def remove(engine: Engine, objects: Iterable[RelayObject]) -> list[RelayObject]:
-    """Removes objects, and returns those that are still in use. Raises ``BackendError``."""
-    left = []
-
-    async def delete(item: RelayObject) -> None:
+    async def delete(item: RelayObject) -> bool:
         try:
             with contextlib.suppress(NotFound):
                 await engine.call("DELETE", f"/{item.collection}/{item.id}")
         except ApiError:
-            left.append(item)
+            return False
+        return True
 
-    objects = tuple(objects)
+    objects, deleted = [item for item in await find(engine) if item.run in runs], []
     for collection in _COLLECTIONS:
-        await asyncio.gather(*(delete(item) for item in objects if item.collection == collection))
-    return left
+        deleted += await asyncio.gather(*(delete(item) for item in objects if item.collection == collection))
+    # The engine also reports an error if the hub is removing the same network at that moment.
+    return [] if all(deleted) else [item for item in await find(engine) if item.run in runs]
 
 
 def has_ended(objects: Sequence[RelayObject], tasks: Iterable[Task], hub_runs: bool | None, now: float) -> bool:
@@ -141,7 +128,7 @@ async def sweep(engine: Engine, snapshot: Snapshot, *, live: str, ended: Collect
             dead += objects
     left = dead
     for _ in range(10):  # a network is free only once its tasks are gone
-        if not (left := await remove(engine, left)):
+        if not (left := left and await remove_runs(engine, {item.run for item in left})):
             break
         await asyncio.sleep(0.5)
     return [item.name for item in dead if item not in left]

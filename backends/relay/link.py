@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from typing import Any, TypeVar, cast
 
@@ -26,8 +26,9 @@ from backends.api import (
     StreamUse,
     TcpPipe,
 )
+from backends.change.spec import as_object
 from backends.errors import ApiError, BackendError, Disconnected, TimedOut, Unreachable, WrongEngine
-from backends.model import EngineInfo, Node
+from backends.model import EngineInfo, Key, Kind, Node
 from backends.pipes import PlainPipe
 from backends.probe import helper
 from backends.relay import specs
@@ -53,14 +54,15 @@ class RelayNodeLink(NodeLink):
         node: Node,
         connection: SSHClientConnection,
         engine_for: Callable[[NodeLink], Engine],
+        labels: Mapping[str, str],
         start_hub: Callable[[Engine], Awaitable[Hub]] | None = None,
     ) -> None:
         """``start_hub`` is needed if the task is not on the node's own network. A hub there opens TCP connections."""
         self.endpoint = f"swarm://{node.name}"
         self._node, self._connection, self._engine_for, self._start_hub = node, connection, engine_for, start_hub
-        self._sessions = Sessions()
+        self._labels, self._sessions = labels, Sessions()
         self._engine: Engine | None = None
-        self._helper_id = ""
+        self._is_verified, self._helper_id = False, ""
         self._hub: Hub | None = None
         self._starting = asyncio.Lock()
 
@@ -122,21 +124,27 @@ class RelayNodeLink(NodeLink):
             raise Unreachable(f"{self._node.name} cannot reach {host}:{port}: {error.reason}.") from error
         return PlainPipe(*streams)
 
+    async def image_id(self, image: str) -> str:
+        """Returns the ID of an image on the node. Raises ``BackendError``."""
+        async with self._starting:
+            engine = await self._verified_engine()
+        return str(as_object(await engine.inspect(Key(Kind.IMAGE, image))).get("Id") or "")
+
     async def close(self) -> None:
         """Ends the task. The containers that were started through it exit, because their input ends."""
         self._connection.abort()
-        engine, self._engine = self._engine, None
+        engine, self._engine, self._is_verified = self._engine, None, False
         if engine is not None:
             await engine.aclose()
 
     async def _verified_engine(self) -> Engine:
-        if self._engine is None:
-            engine = self._engine_for(self)
+        engine = self._engine = self._engine or self._engine_for(self)
+        if not self._is_verified:
             await engine.connect()
             if (await engine.info()).swarm.node_id != self._node.id:
                 raise WrongEngine(f"The Swarm link reached an engine that is not {self._node.name}'s.")
-            self._engine = engine
-        return self._engine
+            self._is_verified = True
+        return engine
 
     async def _exec(self, request: ExecRequest) -> EngineSession:
         request = replace(
@@ -145,7 +153,7 @@ class RelayNodeLink(NodeLink):
         async with self._starting:
             engine = await self._verified_engine()
             if not (id := self._helper_id):
-                id = self._helper_id = await helper.hold_host(engine)
+                id = self._helper_id = await helper.hold_host(engine, self._labels)
         try:
             return await engine.exec(id, request)
         except ApiError:

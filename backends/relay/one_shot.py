@@ -56,8 +56,7 @@ async def output(run: RelayRun, node: Node, image: str, input: bytes) -> AsyncGe
 
     Closing the generator removes the task.
     """
-    # SIGKILL could leave an image behind, or a container that has not started yet.
-    async with run.service(node, image, command(run, input), stop_signal="SIGTERM") as service:
+    async with run.service(node, image, command(run, input)) as service:
         loop, lines = asyncio.get_running_loop(), asyncio.Queue[str]()
         reader = asyncio.create_task(_follow(run, service, lines), name=f"log of {service.name}")
         started, count, last_line = loop.time(), 0, ""

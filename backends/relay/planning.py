@@ -37,6 +37,13 @@ class RouteFailed(RelayFailed):
         super().__init__("cannot reach the manager", hint, detail=detail)
 
 
+class ImageMissing(RelayFailed):
+    """A node neither has a task's image, nor can it pull it."""
+
+    def __init__(self, image: str) -> None:
+        super().__init__("lacks the image", "Set relay_image to an image that the node has or can pull.", detail=image)
+
+
 def plan(node: Node, tasks: Iterable[Task], relay_image: str = "", prefer: Collection[str] = ()) -> RelayPlan:
     """Returns what the Swarm link would do on ``node``. Of the images that may be pulled, ``prefer`` come first."""
     if problem := _problem(node):
@@ -78,8 +85,7 @@ def task_failure(task: Task, last_output: str) -> RelayFailed | None:
     if task.is_over and task.exit_code in _EXITS:
         return RelayFailed(*_EXITS[task.exit_code], lasting=True)
     if task.is_over and "No such image" in task.error:
-        hint = "Set relay_image to an image that the node has or can pull."
-        return RelayFailed("lacks the image", hint, detail=task.image)
+        return ImageMissing(task.image)
     if task.is_over:
         detail = f"{task.error or task.message} {last_output}".strip()
         return RelayFailed("could not run the task", _USE_SSH, detail=detail)

@@ -30,6 +30,8 @@ _log = logging.getLogger(__name__)
 _SWEEP_INTERVAL = 30.0
 #: Seconds that quitting waits for the removal, or for a sweep. The hub finishes the removal in any case.
 _LEAVE_TIMEOUT = 5.0
+#: Seconds of silence that a hub on another node tolerates. It ends with that node's link in any case.
+_NODE_HUB_SILENCE = 600
 
 
 class RelayCluster(LinkListener, Protocol):
@@ -54,9 +56,10 @@ class RelayProvider(LinkProvider):
     ) -> None:
         self._cluster, self._logins, self._engine_for, self._policy = cluster, logins, engine_for, policy
         self.refusal = policy.refusal if policy.mode is ViaSwarm.NEVER else ""
-        self.relay_image = policy.image
         self._consent = Consent(policy.mode is ViaSwarm.ALWAYS, policy.image)
         self._links: dict[str, SwitchingLink] = {}
+        self._image_ids: dict[str, str] = {}
+        """For each node, the ID of the pinned image that it last borrowed. The image's tasks may move away."""
         self._started: dict[str, str] = {}
         """ID → name of the nodes whose start has been recorded."""
         self._run: RelayRun | None = None
@@ -92,6 +95,10 @@ class RelayProvider(LinkProvider):
     @property
     def automatic(self) -> bool:
         return self._consent.automatic
+
+    @property
+    def relay_image(self) -> str:
+        return self._policy.image
 
     @property
     def served(self) -> frozenset[str]:
@@ -131,6 +138,10 @@ class RelayProvider(LinkProvider):
     def on_changes(self, changes: Changes) -> None:
         """Retries the nodes whose situation has changed, and looks for leftovers."""
         snapshot = self._cluster.snapshot
+        if Kind.NODE in changes.kinds and snapshot.nodes:
+            for known in (self._links, self._conditions, self._image_ids):
+                for id in known.keys() - snapshot.nodes.keys():
+                    del known[id]
         if snapshot.relays:
             own = self._run.id if self._run is not None else ""
             is_due = asyncio.get_running_loop().time() >= self._next_sweep
@@ -164,24 +175,37 @@ class RelayProvider(LinkProvider):
         plans = await self._plan([node_id], self._consent.images(node_id))
         if not plans:
             raise RelayFailed("has left the swarm")
-        if image := self._consent.image_for(plans[0], self._cluster.snapshot.nodes[node_id]):
+        node = self._cluster.snapshot.nodes[node_id]
+        if image := self._consent.image_for(plans[0], node, self._image_ids.get(node_id, "")):
             return image
         if plans[0].problem:
             raise RelayFailed(plans[0].problem, plans[0].hint)
         hint = "To allow that, end the Swarm link and start it again."
         raise RelayFailed("would have to pull an image", hint, detail=plans[0].image)
 
-    async def connect(self, node_id: str, image: str, route: Route) -> tuple[RelayNodeLink, RelayStatus]:
+    async def connect(
+        self, node_id: str, image: str, route: Route, on_stall: Callable[[], None]
+    ) -> tuple[RelayNodeLink, RelayStatus]:
         node, run = await self.run_for(node_id)
         from backends.relay.hub import Hub
         from backends.relay.link import RelayNodeLink
+        from backends.relay.planning import ImageMissing
 
         async def start_hub(engine: Engine) -> Hub:
-            return await Hub.start(engine, run.key, run.new_name(), run.labels)
+            return await Hub.start(engine, run.key, run.new_name(), run.labels, max_silence=_NODE_HUB_SILENCE)
 
-        service, connection = await run.connect(node, image, route)
+        async def note_image_id() -> None:
+            self._image_ids[node_id] = await link.image_id(image)
+
+        try:
+            service, connection = await run.connect(node, image, route, on_stall)
+        except ImageMissing:
+            self._image_ids.pop(node_id, None)
+            raise
         key = connection.get_server_host_key()
-        link = RelayNodeLink(node, connection, self._engine_for, None if route is Route.HOST else start_hub)
+        link = RelayNodeLink(node, connection, self._engine_for, run.labels, None if route is Route.HOST else start_hub)
+        if "@" in image:
+            run.spawn(note_image_id())
         return link, RelayStatus("up", route, service.name, image, key.get_fingerprint() if key else "")
 
     async def run_for(self, node_id: str) -> tuple[Node, RelayRun]:
@@ -194,11 +218,11 @@ class RelayProvider(LinkProvider):
         snapshot = self._cluster.snapshot
         if not self.covers(node_id) or node_id not in snapshot.nodes or snapshot.engine is None:
             raise Disconnected("The Swarm link has ended.")
-        self._record_start([node_id])
         if self._run is not None and (self._run.has_ended or self._run.manager.node_id != snapshot.node_id):
             self._ended_runs.add(self._run.id)
             self._run.disconnect()
-            self._run = None
+            self._run, self._started = None, {}
+        self._record_start([node_id])
         if self._run is None:
             self._run = RelayRun(self._cluster.engine, snapshot.engine.swarm)
             self._start_sweep()
@@ -260,12 +284,10 @@ class RelayProvider(LinkProvider):
             run.disconnect()
             await run.settle()
             engine = self._cluster.engine
-            left = await leftovers.remove(
-                engine, [one for one in await leftovers.find(engine) if one.run in self._ended_runs]
-            )
+            left = await leftovers.remove_runs(engine, self._ended_runs)
             if wait:
                 await run.wait_for_hubs()
-                left = await leftovers.remove(engine, left)
+                left = await leftovers.remove_runs(engine, self._ended_runs)
             stuck = ", ".join(one.name for one in left if wait or one.collection == "services")
             problem = f"The Swarm link was closed, but {stuck} could not be removed." if stuck else ""
         except BackendError as error:

@@ -24,12 +24,12 @@ from backends.relay.planning import RelayFailed, RouteFailed
 from backends.ssh.config import local_user
 
 _T = TypeVar("_T")
-#: Seconds that a task tries to reach the hub. A lost SYN is sent again after 1 s; an overlay first learns its peers.
-_CONNECT_SECONDS = {Route.HOST: 1.5, Route.OVERLAY: 8.0}
+#: Seconds after which a task that has not reached the hub counts as stalled. An overlay first learns its peers.
+_STALL_SECONDS = {Route.HOST: 0.2, Route.OVERLAY: 3.0}
 #: Seconds that a task may take to start, including a pull, and seconds between checks of its state.
 _START_TIMEOUT, _POLL_INTERVAL = 90.0, 0.3
-#: Seconds for the login at a task that is running, on top of ``_CONNECT_SECONDS``.
-_LOGIN_TIMEOUT = 15.0
+#: Seconds for the login at a task that is running, including its attempts to reach the hub.
+_LOGIN_TIMEOUT = 24.0
 _MAX_STARTING = 32
 
 
@@ -57,13 +57,14 @@ class RelayRun:
         self.key = asyncssh.generate_private_key("ecdsa-sha2-nistp256")
         """The only key that hubs and tasks accept. It never leaves this process."""
         self.labels = {RUN_LABEL: self.id, HUB_LABEL: manager.node_id, USER_LABEL: local_user()}
+        self._label = f"{RUN_LABEL}={self.id}"
         self._numbers = itertools.count(1)
         self._shared: dict[str, asyncio.Task[Any]] = {}
         """What the nodes share: hubs, the overlay, each route's ``_Rendezvous``, and each architecture's config."""
         self._hubs: list[Hub] = []
         """The main hub comes first."""
         self._tasks: set[asyncio.Task[Any]] = set()
-        self._starting = asyncio.Semaphore(_MAX_STARTING)
+        self._starting = {route: asyncio.Semaphore(_MAX_STARTING) for route in Route}
         self._closed = False
 
     @property
@@ -73,42 +74,38 @@ class RelayRun:
     def new_name(self) -> str:
         return f"{NAME_PREFIX}{self.id}-{next(self._numbers)}"
 
-    async def connect(self, node: Node, image: str, route: Route) -> tuple[StartedService, SSHClientConnection]:
-        """Starts a task on a node, and logs in to it. The service is removed when the connection ends."""
+    async def connect(
+        self, node: Node, image: str, route: Route, on_stall: Callable[[], None]
+    ) -> tuple[StartedService, SSHClientConnection]:
+        """Starts a task on a node, and logs in to it. The service is removed when the connection ends.
+
+        ``on_stall`` is called if the task runs, but does not reach the hub at once.
+        """
         place, _ = await asyncio.gather(self._once(route, lambda: self._prepare(route)), self._entry(node))
         # The caller's name is random, so that a stranger cannot even make us attempt a login.
         token, public = secrets.token_hex(16), self.key.export_public_key().decode().strip()
-        seconds = _CONNECT_SECONDS[route]
         host_key: asyncio.Future[SSHKey] = asyncio.get_running_loop().create_future()
         async with contextlib.AsyncExitStack() as stack:
             async with (
-                self._starting,
+                self._starting[route],
                 place.hub.listen(place.address) as port,
                 place.hub.expect(token, host_key) as login,
             ):
-                command = specs.command(specs.TASK, public, place.address, str(port), str(seconds), token)
+                stall = str(_STALL_SECONDS[route])
+                command = specs.command(specs.TASK, public, place.address, str(port), token, stall, self._label)
                 service = await stack.enter_async_context(self.service(node, image, command, place.network))
-                await self._watch(service, login, host_key, seconds + _LOGIN_TIMEOUT)
-            self._spawn(self._hold(login.result(), stack.pop_all()))
+                await self._watch(service, login, host_key, on_stall)
+            self.spawn(self._hold(login.result(), stack.pop_all()))
         return service, login.result()
 
     @contextlib.asynccontextmanager
     async def service(
-        self, node: Node, image: str, command: Sequence[str], network: str = "host", stop_signal: str = "SIGKILL"
+        self, node: Node, image: str, command: Sequence[str], network: str = "host"
     ) -> AsyncIterator[StartedService]:
         """Runs a ``specs.command`` once on a node. Its service is removed, in the background, at the end."""
         config, name = await self._entry(node), self.new_name()
-        spec = specs.service(
-            name,
-            self.labels,
-            node=node,
-            image=image,
-            network=network,
-            config=config,
-            args=command,
-            stop_signal=stop_signal,
-        )
-        creating = self._spawn(self._create("services", spec))
+        spec = specs.service(name, self.labels, node=node, image=image, network=network, config=config, args=command)
+        creating = self.spawn(self._create("services", spec))
         try:
             yield StartedService(await asyncio.shield(creating), name)
         except ApiError as error:
@@ -116,7 +113,7 @@ class RelayRun:
                 self._shared.pop(node.architecture, None)
             raise
         finally:
-            self._spawn(self._remove(name, creating))
+            self.spawn(self._remove(name, creating))
 
     async def output(self, service: StartedService) -> AsyncIterator[str]:
         """Yields the lines that a service's task prints.
@@ -127,6 +124,14 @@ class RelayRun:
             async for batch in batches:
                 for line in batch.lines:
                     yield line.text
+
+    def spawn(self, work: Coroutine[Any, Any, _T]) -> asyncio.Task[_T]:
+        """Runs ``work`` in the background. Its error is dropped, unless somebody awaits it."""
+        task = asyncio.create_task(work, name=f"relay {self.id}")
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        task.add_done_callback(lambda _: task.cancelled() or task.exception())  # its waiters may have left
+        return task
 
     def disconnect(self) -> None:
         """Ends the run: its tasks exit, and the main hub removes everything."""
@@ -152,7 +157,7 @@ class RelayRun:
         self._raise_if_ended()
         task = self._shared.get(key)
         if task is None or (task.done() and task.exception()):
-            task = self._shared[key] = self._spawn(create())
+            task = self._shared[key] = self.spawn(create())
         await asyncio.wait([task])
         self._raise_if_ended()
         result: _T = task.result()
@@ -160,9 +165,9 @@ class RelayRun:
 
     async def _main_hub(self) -> Hub:
         name = f"{NAME_PREFIX}{self.id}"
-        return await self._once("hub", lambda: self._start_hub(name, removes=f"{RUN_LABEL}={self.id}"))
+        return await self._once("hub", lambda: self._start_hub(name, removes=self._label))
 
-    async def _start_hub(self, name: str, **options: str) -> Hub:
+    async def _start_hub(self, name: str, **options: Any) -> Hub:
         self._hubs.append(hub := await Hub.start(self.engine, self.key, name, self.labels, **options))
         if self._closed:
             hub.close()
@@ -183,7 +188,8 @@ class RelayRun:
             network = await self._once(
                 "network", lambda: self._create("networks", specs.overlay(self.new_name(), self.labels))
             )
-            hub = await self._once("overlay hub", lambda: self._start_hub(self.new_name(), network=network))
+            options = {"network": network, "main_hub_id": hub.container_id}
+            hub = await self._once("overlay hub", lambda: self._start_hub(self.new_name(), **options))
             inspected = await self.engine.inspect(Key(Kind.CONTAINER, hub.container_id))
         except ApiError as error:
             raise RouteFailed(str(error)) from error
@@ -200,9 +206,13 @@ class RelayRun:
     # -- one node's service -----------------------------------------------------------------------------
 
     async def _watch(
-        self, service: StartedService, login: asyncio.Future[Any], host_key: asyncio.Future[SSHKey], limit: float
+        self,
+        service: StartedService,
+        login: asyncio.Future[Any],
+        host_key: asyncio.Future[SSHKey],
+        on_stall: Callable[[], None],
     ) -> None:
-        """Reads the task's host key, and waits for ``login``, at most ``limit`` seconds once the task is running."""
+        """Reads the task's host key, and waits for ``login``."""
         loop, last_line = asyncio.get_running_loop(), ""
 
         async def read_log() -> None:
@@ -210,7 +220,9 @@ class RelayRun:
             while True:
                 with contextlib.suppress(BackendError, asyncssh.KeyImportError):
                     async for line in self.output(service):
-                        if not line.startswith(specs.HOST_KEY):
+                        if line == specs.STALLED:
+                            on_stall()
+                        elif not line.startswith(specs.HOST_KEY):
                             last_line = line[:200]
                         elif not host_key.done():
                             host_key.set_result(asyncssh.import_public_key(line.removeprefix(specs.HOST_KEY)))
@@ -224,7 +236,7 @@ class RelayRun:
                     if not login.done() and (failure := planning.task_failure(task, last_line)):
                         raise failure
                     if task.state == "running":
-                        deadline = min(deadline, loop.time() + limit)
+                        deadline = min(deadline, loop.time() + _LOGIN_TIMEOUT)
                     state = f"{task.state} {task.error}".strip()
                 if loop.time() > deadline and not login.done():
                     if host_key.done():
@@ -251,13 +263,6 @@ class RelayRun:
                 return
             except BackendError:
                 await asyncio.sleep(1.0)
-
-    def _spawn(self, work: Coroutine[Any, Any, _T]) -> asyncio.Task[_T]:
-        task = asyncio.create_task(work, name=f"relay {self.id}")
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-        task.add_done_callback(lambda _: task.cancelled() or task.exception())  # its waiters may have left
-        return task
 
     def _raise_if_ended(self) -> None:
         if self.has_ended:

@@ -20,6 +20,8 @@ NO_SSHD, NO_ROUTE, NO_DOCKER = 3, 4, 5
 SOCKET = "/run/docker.sock"
 #: Starts the line in a task's log that holds its public host key.
 HOST_KEY = "host key: "
+#: The line in a task's log that says that it has not reached the hub yet, and the seconds that it goes on trying.
+STALLED, CONNECT_SECONDS = "stalled", 6
 #: sshd needs these to drop privileges and to end its unprivileged child.
 _CAPABILITIES = ("CAP_SETUID", "CAP_SETGID", "CAP_SYS_CHROOT", "CAP_KILL")
 #: Fits into WireGuard and cloud networks, where Docker's default would lose large packets.
@@ -40,37 +42,66 @@ ssh-keygen -q -t ecdsa -N '' -C '' -f /etc/key || exit
 printf '%s\\n' 'HostKey /etc/key' 'AuthorizedKeysFile /etc/client' 'AuthenticationMethods publickey' \\
   'StrictModes no' 'LoginGraceTime 20' 'PermitTTY no' 'LogLevel ERROR' >/etc/sshd_config
 """
-#: Connects to the hub at $2 port $3 within $4 seconds, sends the name $5, and serves that one connection.
+#: Removes what has the label $label, and sets $left if something stays. It is POSIX sh, on one line.
+_REMOVE = (
+    'remove() { ids=$($docker "$@" -q --filter "label=$label") && '
+    '{ [ -z "$ids" ] || $docker "$1" rm $ids; } || left=1; }; '
+    "remove_unstarted() { remove container ls --all --filter status=created; remove image ls --all; }"
+)
+_DOCKER = f"docker -H unix://{SOCKET}"
+#: Connects to the hub at $2 port $3, sends the name $4, and serves that one connection. It reports a stall after $5
+#: seconds. At the end, it removes the helper container with the label $6 that a killed dnet-tui was just creating.
 TASK = f"""\
+trap exit TERM
 {_PREPARE}echo "{HOST_KEY}$(</etc/key.pub)"
 trap 'exit {NO_ROUTE}' USR1
-(sleep "$4"; kill -USR1 $$) & timer=$!
+(sleep "$5"; echo {STALLED}; sleep {CONNECT_SECONDS}; kill -USR1 $$) & timer=$!
 until exec 3<>"/dev/tcp/$2/$3"; do sleep .1; done 2>/dev/null
 trap '' USR1; kill $timer
-echo "$5" >&3
-exec "$sshd" -i -e -f /etc/sshd_config -o AllowTcpForwarding=local -o ClientAliveInterval=5 <&3 >&3
+echo "$4" >&3
+"$sshd" -i -e -f /etc/sshd_config -o AllowTcpForwarding=local -o ClientAliveInterval=5 <&3 >&3 & pid=$!
+exec 3>&-; trap 'kill $pid 2>/dev/null' TERM; wait $pid; status=$?
+docker='{_DOCKER}' label=$6; {_REMOVE}
+sleep .2; remove_unstarted >/dev/null 2>&1
+exit $status
 """
-#: Serves the container's standard streams. It notices a silent client after 8 to 16 s, depending on the sshd.
+#: Serves the container's standard streams, until no hub that shares its /dev/shm has had input for $2 seconds. sshd's
+#: own ClientAlive check is late by a factor of two in some versions, and waits for its other connections to be idle.
 HUB = f"""\
-{_PREPARE}"$sshd" -i -e -f /etc/sshd_config -o GatewayPorts=clientspecified -o ClientAliveInterval=2 <&0 & pid=$!
+{_PREPARE}input=/dev/shm/$RANDOM$RANDOM; mkfifo $input || exit
+dd bs=128k of=$input <&0 2>/dev/null &
+"$sshd" -i -e -f /etc/sshd_config -o GatewayPorts=clientspecified <$input & pid=$!
+watch() {{
+  for ((quiet = 0; quiet < $1 * 2; quiet++)); do
+    : >/run/checked; sleep .5
+    for input in /dev/shm/*; do [ $input -nt /run/checked ] && quiet=-1; done
+  done
+  kill $pid
+}}
+watch "$2" >/dev/null &
 tries=30; trap 'tries=1; kill $pid' TERM
 wait $pid
 """
-#: A hub that removes everything with the label $3 when it ends. It first checks that it can: $2 is its own name.
+#: A hub that removes everything with the label $4 when it ends. It first checks that it can: $3 is its own name.
+#: It lets the tasks exit first, since a node waits 2 s longer to remove a task that was still running.
 MAIN_HUB = f"""\
-export DOCKER_HOST=unix://{SOCKET}
-docker container inspect "$2" >/dev/null || exit {NO_DOCKER}
+docker='{_DOCKER}' label=$4; {_REMOVE}
+$docker container inspect "$3" >/dev/null || exit {NO_DOCKER}
 {HUB}exec >/dev/null 2>&1
-label=$3
-remove() {{ ids=$(docker "$@" -q --filter "label=$label") && {{ [ -z "$ids" ] || docker "$1" rm $ids; }} || left=1; }}
+((tries == 1)) || sleep .8
 for ((try = 0; try < tries; try++)); do
   left=
-  remove service ls; remove config ls
-  remove container ls --all --filter status=created; remove image ls --all; remove network ls
+  remove service ls; remove config ls; remove_unstarted; remove network ls
   [ "$left" ] || break
   sleep $((try / 8 * 3)).5
 done
 """
+#: Runs on the manager while the main hub is created. If its input ends without a line, it removes what has the label
+#: $1, with the command $2.
+GUARD = (
+    f'label=$1 docker="$2 -H unix:///var/run/docker.sock"; {_REMOVE}; exec >/dev/null 2>&1; '
+    "read -r line || for try in 1 2 3; do sleep 1; remove_unstarted; done"
+)
 
 
 def command(script: str, *args: str) -> tuple[str, ...]:
@@ -95,10 +126,11 @@ def _own_directories(root: str) -> list[Json]:
     return [*(_tmpfs(f"{root}/{name}") for name in ("etc", "run", "var")), _bind("/var/run/docker.sock", root + SOCKET)]
 
 
-def hub(network: str) -> dict[str, Json]:
-    """Returns the ``HostConfig`` of a hub container."""
+def hub(network: str, main_hub_id: str = "") -> dict[str, Json]:
+    """Returns the ``HostConfig`` of a hub container. It shares ``/dev/shm`` with the main hub, if that is given."""
     return {
         "NetworkMode": network,
+        "IpcMode": f"container:{main_hub_id}" if main_hub_id else "shareable",
         "ReadonlyRootfs": True,
         "CapDrop": ["ALL"],
         "CapAdd": list(_CAPABILITIES),
@@ -133,7 +165,6 @@ def service(
     network: str,
     config: tuple[str, str],
     args: Sequence[str],
-    stop_signal: str = "SIGKILL",
 ) -> Json:
     """Returns the spec of a service that runs ``args`` once, on one node, with the node's own programs.
 
@@ -150,7 +181,7 @@ def service(
         "User": "0:0",
         "Init": False,
         "Healthcheck": {"Test": ["NONE"]},
-        "StopSignal": stop_signal,
+        "StopSignal": "SIGTERM",
         "ReadOnly": True,
         "CapabilityDrop": ["ALL"],
         "CapabilityAdd": list(_CAPABILITIES),

@@ -26,6 +26,7 @@ from backends.api import (
 from backends.errors import BackendError, Disconnected, Unreachable
 from backends.model import EngineInfo, Node, Snapshot
 from backends.relay.planning import RelayFailed, RouteFailed
+from backends.relay.race import first_route
 
 if TYPE_CHECKING:
     from backends.relay.link import RelayNodeLink
@@ -45,8 +46,10 @@ class Relays(Protocol):
     async def image_for(self, node_id: str) -> str:
         """Returns the image to borrow. Raises ``BackendError``."""
 
-    async def connect(self, node_id: str, image: str, route: Route) -> tuple[RelayNodeLink, RelayStatus]:
-        """Starts a relay task. Raises ``BackendError``."""
+    async def connect(
+        self, node_id: str, image: str, route: Route, on_stall: Callable[[], None]
+    ) -> tuple[RelayNodeLink, RelayStatus]:
+        """Starts a relay task, like ``RelayRun.connect``. Raises ``BackendError``."""
 
 
 class SwitchingLink(NodeLink):
@@ -212,20 +215,16 @@ class SwitchingLink(NodeLink):
             raise
 
     async def _try_routes(self, image: str) -> None:
-        for route in self._routes:
+        async def attempt(route: Route, on_stall: Callable[[], None]) -> tuple[RelayNodeLink, RelayStatus]:
             self._show(RelayStatus(route=route, image=image))
-            try:
-                self._relay, status = await self._relays.connect(self._node_id, image, route)
-            except RouteFailed:
-                if route is self._routes[-1]:
-                    raise
-            else:
-                self._routes = (route, *(other for other in Route if other is not route))
-                self._chosen = True
-                # A link that breaks at once must not create services without a pause.
-                self._retry_at, self._wait = asyncio.get_running_loop().time() + _FIRST_WAIT, _FIRST_WAIT
-                self._show(status)
-                return
+            return await self._relays.connect(self._node_id, image, route, on_stall)
+
+        self._relay, status = await first_route(self._routes, attempt, lambda loser: loser[0].close())
+        self._routes = tuple(sorted(Route, key=lambda route: route is not status.route))
+        self._chosen = True
+        # A link that breaks at once must not create services without a pause.
+        self._retry_at, self._wait = asyncio.get_running_loop().time() + _FIRST_WAIT, _FIRST_WAIT
+        self._show(status)
 
     def _back_off(self, *, for_good: bool = False) -> None:
         self._retry_at = math.inf if for_good else asyncio.get_running_loop().time() + self._wait

@@ -81,8 +81,8 @@ _TASKS = ListDecoder(_TaskWire)
 _NONE = Resources()
 
 
-def tasks(data: bytes) -> list[Task]:
-    """Decodes a list of tasks, including ended ones, but not those of Swarm links.
+def tasks(data: bytes, *, with_relays: bool = False) -> list[Task]:
+    """Decodes a list of tasks, including ended ones. Those of Swarm links are left out, unless ``with_relays``.
 
     Raises ``BadResponse`` if ``data`` is not a list.
 
@@ -102,7 +102,7 @@ def tasks(data: bytes) -> list[Task]:
         container_id = container.ContainerID if container else ""
         if spec is not None:
             if spec.ContainerSpec is not None:
-                if (labels := spec.ContainerSpec.Labels) is not None and labels.run is not None:
+                if (labels := spec.ContainerSpec.Labels) is not None and labels.run is not None and not with_relays:
                     continue
                 image = spec.ContainerSpec.Image
             elif spec.PluginSpec is not None:

@@ -102,10 +102,10 @@ def crash(follower: Client, manager: LabNode) -> None:
     ("ending", "route"),
     [
         ("SIGKILL", "overlay"),
+        ("SIGSTOP", "host"),
         pytest.param("SIGKILL", "host", marks=slow),
         pytest.param("SIGINT", "host", marks=slow),
         pytest.param("SIGINT", "overlay", marks=slow),
-        pytest.param("SIGSTOP", "host", marks=slow),
         pytest.param("SIGSTOP", "overlay", marks=slow),
     ],
     indirect=["route"],
@@ -124,39 +124,38 @@ def test_signal_leaves_nothing(swarm: Lab, ending: str, route: None) -> None:
             assert_nothing_added(swarm, before)
 
 
-@pytest.mark.parametrize("event", ["service create", pytest.param("config create", marks=slow)])
-def test_sigkill_during_the_start_leaves_nothing(swarm: Lab, event: str) -> None:
+@pytest.mark.parametrize(
+    ("node", "event", "route"),
+    [
+        ("manager1", "image import", "host"),
+        ("manager1", "service create", "host"),
+        pytest.param("manager1", "container create", "host", marks=slow),
+        pytest.param("manager1", "config create", "host", marks=slow),
+        pytest.param("manager1", "network create", "overlay", marks=slow),
+        pytest.param("old", "image import", "host", marks=slow),
+        pytest.param("current", "image import", "overlay", marks=slow),
+    ],
+    indirect=["route"],
+)
+def test_sigkill_during_the_start_leaves_nothing(swarm: Lab, node: str, event: str, route: None) -> None:
+    """On a worker, the image is that of the helper container for metrics."""
     before = inventory(swarm)
-    kill_at(swarm, event)
-    assert_nothing_added(swarm, before)
+    kill_at(swarm, swarm.nodes[node], event)
+    since = time.monotonic()
+    time.sleep(1.0)  # a request may still be in progress
+    assert_nothing_added(swarm, before, since)
 
 
-def kill_at(lab: Lab, event: str) -> None:
-    """Starts dnet-tui, and kills it when the manager reports an event such as ``service create``."""
-    argv = ["docker", "-H", f"unix://{lab.manager.socket}", "events", "--format={{.Type}} {{.Action}}"]
+def kill_at(lab: Lab, node: LabNode, event: str) -> None:
+    """Starts dnet-tui, and kills it when a node reports an event such as ``service create``."""
+    argv = ["docker", "-H", f"unix://{node.socket}", "events", "--format={{.Type}} {{.Action}}"]
     now = time.time()
     with subprocess.Popen([*argv, f"--since={now}", f"--until={now + TIMEOUT}"], stdout=subprocess.PIPE) as events:
         try:
-            with client(lab.manager, *_FOLLOW):
+            with client(lab.manager, "stats", "web", "--follow", "--json", "--timeout=60"):
                 assert f"{event}\n".encode() in events.stdout
         finally:
             events.kill()
-
-
-@slow
-@pytest.mark.parametrize(
-    ("event", "route"), [("image import", "host"), ("network create", "overlay")], indirect=["route"]
-)
-def test_sigkill_before_a_hub_runs_is_swept_by_a_later_start(swarm: Lab, event: str, route: None) -> None:
-    """Until a hub runs, nothing would remove its empty image or its container."""
-    before = inventory(swarm)
-    kill_at(swarm, event)
-    time.sleep(3)
-    print("left:", inventory(swarm) - before)
-    if inventory(swarm) - before:
-        time.sleep(60)  # until then, it may belong to a start in progress
-        dnet(swarm, "ps")
-    assert_nothing_added(swarm, before)
 
 
 @pytest.mark.parametrize(

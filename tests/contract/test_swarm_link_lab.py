@@ -117,8 +117,7 @@ async def test_link_contract(keyless_lab: Lab, route: Route) -> None:
     checks.sort(key=lambda check: check is contract.test_link_can_be_reopened_and_closed_twice)
 
     async def check_all(cluster: SwarmCluster, node: LabNode) -> None:
-        node.api("POST", "/containers/create?name=shell", {"Image": BOX, "HostConfig": {"NetworkMode": "none"}})
-        node.api("POST", "/containers/shell/start")
+        await asyncio.to_thread(node.docker, "run", "-d", "--name=shell", "--network=none", BOX)
         try:
             engine: Any = await cluster.engine_at(id_of(cluster.snapshot, node.name))
             link: NodeLink = engine.link
@@ -126,11 +125,11 @@ async def test_link_contract(keyless_lab: Lab, route: Route) -> None:
             values = {"engine": engine, "link": link, "make_socket": sockets_in(node.pid)}
             for check in checks:
                 if check is checks[-1]:
-                    assert open_ports(node) <= {"22", "4789", "7946"}
+                    assert await asyncio.to_thread(open_ports, node) <= {"22", "4789", "7946"}
                 await check(*(values[name] for name in inspect.signature(check).parameters))
         finally:
-            node.api("DELETE", "/containers/shell?force=1")
-            node.docker("volume", "rm", "-f", "through-the-link")
+            await asyncio.to_thread(node.api, "DELETE", "/containers/shell?force=1")
+            await asyncio.to_thread(node.docker, "volume", "rm", "-f", "through-the-link")
 
     with firewall(lab, "host", "REJECT") if route is Route.OVERLAY else contextlib.nullcontext():
         async with swarm(lab) as cluster:
@@ -169,9 +168,9 @@ async def test_wrong_identity_is_refused(keyless_lab: Lab, wrong: str) -> None:
         task = service["TaskTemplate"]
         command = task["ContainerSpec"]["Command"]
         if wrong == "client key":
-            command[-5] = other_key()
+            command[-6] = other_key()
         elif wrong == "host key":
-            command[-7] = f"echo '{specs.HOST_KEY}{other_key()}'; exec >/dev/null\n{command[-7]}"
+            command[-8] = f"echo '{specs.HOST_KEY}{other_key()}'; exec >/dev/null\n{command[-8]}"
         else:
             task["Placement"]["Constraints"] = ["node.hostname==current"]
 
@@ -183,6 +182,7 @@ async def test_wrong_identity_is_refused(keyless_lab: Lab, wrong: str) -> None:
         with pytest.raises(Unreachable) as refusal:
             await cluster.engine_at(node_id)
         print(refusal.value)
+        assert ("refused dnet-tui's key" in str(refusal.value)) == (wrong == "client key")
         with contextlib.suppress(BackendError):
             assert (await cluster.run(node_id, "hostname")).stdout == b"old\n"
         if wrong == "node":  # as with SSH, a wrong engine is not contacted again until the link is started anew
@@ -208,7 +208,7 @@ async def test_early_strangers_neither_get_in_nor_block_the_node(keyless_lab: La
 
     def arrive(service: Any) -> None:
         """Strangers who have read the service's spec connect before its task exists."""
-        public, address, port, _, token = service["TaskTemplate"]["ContainerSpec"]["Command"][-5:]
+        public, address, port, token = service["TaskTemplate"]["ContainerSpec"]["Command"][-6:-2]
         names.append(service["Name"])
 
         def call(data: bytes) -> socket.socket:
@@ -289,9 +289,10 @@ async def test_hostile_image_changes_nothing(keyless_lab: Lab, etc: str) -> None
             assert relay_of(cluster, node.name).image == image.tag
             state = listing(node, f"/containers/{task['Id']}/json")["State"]
             assert "Health" not in state
-            process = f"/proc/{state['Pid']}"
-            assert "trap" not in node.run("cat", f"{process}/environ", f"{process}/maps").lower()
-            node.run("cmp", f"{process}/exe", "/usr/sbin/sshd")
+            sshd = node.run("pgrep", "-P", str(state["Pid"]), "sshd").strip()
+            for pid, program in ((state["Pid"], "/bin/bash"), (sshd, "/usr/sbin/sshd")):
+                assert "trap" not in node.run("cat", f"/proc/{pid}/environ", f"/proc/{pid}/maps").lower()
+                node.run("cmp", f"/proc/{pid}/exe", program)
 
 
 @contextlib.contextmanager
@@ -306,6 +307,11 @@ def registries(lab: Lab) -> Iterator[list[str]]:
 
 async def test_pinned_image_is_not_pulled(keyless_lab: Lab) -> None:
     lab, tag = keyless_lab, f"{ADDRESS}/pinned:1"
+
+    def have_moved() -> bool:
+        tasks = listing(lab.manager, "/tasks")
+        return not any(task["Status"]["State"] == "running" for task in tasks if "pinned:1" in str(task))
+
     with registries(lab) as requests:
         # GIVEN a service whose image is pinned by digest
         for name in WORKERS:
@@ -322,6 +328,14 @@ async def test_pinned_image_is_not_pulled(keyless_lab: Lab) -> None:
                 plans = await consent(cluster, *WORKERS)
                 assert {(plan.image, plan.may_pull) for plan in plans} == {(f"{tag}@{digest}", False)}
                 await until(lambda: live(cluster, *WORKERS), "the Swarm link")
+                # WHEN its tasks have moved away, and the link is lost THEN it returns, with the image's ID
+                await asyncio.to_thread(
+                    lab.manager.docker, "service", "update", "-d", "--constraint-add=node.id==x", "pinned"
+                )
+                await asyncio.to_thread(timed, "moved", have_moved)
+                await asyncio.to_thread(lab.manager.docker, "service", "rm", relay_of(cluster, "old").service)
+                await until(lambda: relay_of(cluster, "old").image.startswith("sha256:"), "the image's ID")
+                await until(lambda: relay_of(cluster, "old").phase == "up", "the next task")
             assert requests == []
         finally:
             lab.manager.docker("service", "rm", "pinned")

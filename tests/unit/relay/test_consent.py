@@ -17,6 +17,7 @@ from backends.errors import BackendError, PermissionRefused
 from backends.model import Kind, LinkState, Node
 from backends.relay.consent import Consent
 from backends.relay.planning import RelayFailed, RouteFailed
+from backends.relay.race import first_route
 from backends.swarm import SwarmCluster
 from backends.transport.base import transport_for
 from backends.transport.local import SocketLink
@@ -52,7 +53,7 @@ class World:
 
     def __init__(self, server, mode):
         self.server, self.with_key, self.prompts = server, {"worker-1"}, set()
-        self.started, self.failures = [], {}
+        self.started, self.failures, self.stalled = [], {}, {}
         engine = SdkEngine(transport_for(EndpointSpec(f"unix://{server.socket_path}")))
         policy, interest = RelayPolicy(mode, "Forbidden."), Interest(kinds=frozenset({Kind.NODE}))
         self.cluster = SwarmCluster(engine, logins=self, engine_for=SdkEngine, relay=policy, interest=interest)
@@ -65,9 +66,15 @@ class World:
     async def aclose(self):
         pass
 
-    async def _connect(self, node_id, image, route):
+    async def _connect(self, node_id, image, route, on_stall):
         node = self.cluster.snapshot.nodes[node_id]
         self.started.append((node.name, route))
+        if route in self.stalled:
+            on_stall()
+            try:
+                await self.stalled[route].wait()
+            finally:
+                del self.stalled[route]
         if failure := self.failures.get(route):
             raise failure
         await (link := Link(self, node)).open()
@@ -139,6 +146,40 @@ async def test_the_overlay_follows_the_host_network():
         assert [route for _, route in w.started] == [Route.HOST, Route.OVERLAY]
 
 
+async def test_the_overlay_does_not_wait_for_a_stalled_host_network():
+    async with world() as w:
+        w.stalled[Route.HOST] = asyncio.Event()
+        await w.agree("worker-2")
+        await w.cluster.engine_at(w.id("worker-2"))
+        assert (w.relay("worker-2").route, w.stalled) == (Route.OVERLAY, {})
+
+
+async def test_a_stalled_host_network_may_still_win():
+    async with world() as w:
+        w.stalled[Route.HOST], w.failures[Route.OVERLAY] = asyncio.Event(), RouteFailed()
+        await w.agree("worker-2")
+        await until(lambda: len(w.started) == 2)
+        w.stalled[Route.HOST].set()
+        await w.cluster.engine_at(w.id("worker-2"))
+        assert w.relay("worker-2").route is Route.HOST
+
+
+async def test_of_two_routes_that_succeed_at_once_one_is_closed():
+    closed = []
+
+    async def attempt(route, on_stall):
+        on_stall()
+        if route is Route.HOST:
+            await asyncio.sleep(0)
+        return route
+
+    async def close(route):
+        closed.append(route)
+
+    assert {await first_route(tuple(Route), attempt, close), *closed} == set(Route)
+    assert len(closed) == 1
+
+
 async def test_after_a_lasting_failure_ssh_is_possible_and_only_the_user_retries():
     async with world() as w:
         w.failures[Route.HOST] = RelayFailed("has no sshd", lasting=True)
@@ -181,10 +222,12 @@ def test_consent_survives_a_reboot_and_a_second_yes_but_does_not_widen():
     pinned = RelayPlan("a", "db@sha256:0")
     consent = Consent(relay_image="small:1").adding([pinned], ["a", "b", "c"])
 
-    def image(plan):
-        return consent.image_for(plan, Node(id=plan.node_id, state="ready"))
+    def image(plan, last_id=""):
+        return consent.image_for(plan, Node(id=plan.node_id, state="ready"), last_id)
 
-    assert image(replace(pinned, may_pull=True)) == pinned.image  # its tasks have moved away
+    assert image(pinned, "sha256:1") == pinned.image
+    assert image(replace(pinned, may_pull=True), "sha256:1") == "sha256:1"  # its tasks have moved away
+    assert image(replace(pinned, may_pull=True)) == ""  # and it has been pruned
     assert image(RelayPlan("a", "small:1", may_pull=True)) == ""
     assert image(RelayPlan("later", "small:1", may_pull=True)) == "small:1"
     assert image(RelayPlan("later", "other:1", may_pull=True)) == ""

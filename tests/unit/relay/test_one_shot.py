@@ -28,7 +28,7 @@ class RelayRun:
         return "name"
 
     @contextlib.asynccontextmanager
-    async def service(self, node, image, command, stop_signal):
+    async def service(self, node, image, command):
         try:
             yield StartedService("id", "name")
         finally:
@@ -39,7 +39,9 @@ class RelayRun:
             yield line
 
     async def call(self, method, path, params):
-        return [{"Status": {"State": "failed", "ContainerStatus": {"ExitCode": self._code}}}]
+        return [
+            {"ID": "t", "Status": {"State": "failed", "ContainerStatus": {"ContainerID": "c", "ExitCode": self._code}}}
+        ]
 
 
 @pytest.mark.parametrize(("code", "message"), [(1, "ended: the disk is full"), (one_shot.NO_PYTHON, "no Python 3")])
