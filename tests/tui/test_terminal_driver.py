@@ -185,6 +185,55 @@ def test_a_second_sigcont_leaves_the_terminal_in_raw_mode() -> None:
         assert terminal.when(lambda data: _LEFT in data, offset=offset)
 
 
+def _signalled_by_a_key(action: str) -> TerminalProgram:
+    """Runs the program with every key replaced by ``action``, in which ``send`` runs a signal's handler at once."""
+    code = (
+        "from signal import SIGCONT, SIGTSTP, raise_signal as send\n"
+        "from tui.cli import main; from tui.app.workspace import Workspace\n"
+        f"def press(self, key):\n    {action}\n"
+        f"Workspace.press = press; main({_RUN[3:]!r})"
+    )
+    return TerminalProgram([sys.executable, "-c", code], columns=120, rows=36)
+
+
+def test_stops_on_a_signal_that_interrupts_a_write() -> None:
+    # GIVEN a SIGTSTP that arrives while the output queue is locked, as it is for each frame
+    with _signalled_by_a_key("with self.app._driver._writer_thread._queue.mutex: send(SIGTSTP)") as terminal:
+        assert terminal.when(shown)
+        terminal.send(b"j")
+        # THEN the terminal is restored, and the program stops until it is continued
+        assert terminal.when(lambda data: _LEFT in data)
+        until_stopped(terminal)
+        offset = terminal.written
+        terminal.process.send_signal(signal.SIGCONT)
+        assert terminal.when(shown, offset=offset)
+
+
+def test_sigcont_cancels_a_stop_that_has_not_happened_yet() -> None:
+    # GIVEN a program that is stopped and continued while it is busy
+    with _signalled_by_a_key("send(SIGTSTP); send(SIGCONT); self.hint('Still running')") as terminal:
+        assert terminal.when(shown)
+        terminal.send(b"j")
+        # THEN it keeps the terminal, and does not wait for another SIGCONT
+        assert terminal.when(lambda data: "Still running" in screen(data))
+        assert _LEFT not in terminal.since(0)
+
+
+def test_a_stop_during_exit_leaves_the_terminal_restored() -> None:
+    # GIVEN a SIGTSTP that arrives after the app has released the terminal for good
+    action = "app, end = self.app, self.app._shutdown; app._shutdown = lambda: send(SIGTSTP) or end(); app.exit()"
+    with _signalled_by_a_key(action) as terminal:
+        assert terminal.when(shown)
+        offset = terminal.written
+        terminal.send(b"j")
+        until_stopped(terminal)
+        # WHEN it is continued, THEN it exits without taking the terminal again
+        terminal.process.send_signal(signal.SIGCONT)
+        assert terminal.process.wait(60) == 0
+        terminal.rest()
+        assert b"\x1b[?1049h" not in terminal.since(offset)
+
+
 def test_exits_when_the_terminal_is_closed() -> None:
     # GIVEN a program that gets no signal when its terminal goes away
     program = TerminalProgram(_RUN, columns=120, rows=36)

@@ -82,6 +82,8 @@ class HandoverDriver(LinuxDriver):
     _handed_over = False
     _handing_over = False
     """Whether the terminal is currently being handed over to another program."""
+    _stop_requested = False
+    """Whether a SIGTSTP is waiting for the event loop."""
     _finishing: asyncio.Task[None] | None = None
 
     def __init__(
@@ -149,17 +151,52 @@ class HandoverDriver(LinuxDriver):
         """
         if self._handed_over:
             self._wait_for_foreground()
-        if self._handed_over:  # the SIGCONT handler also calls this, and may have done so by now
             self._handed_over = False
             super().resume_application_mode()
         with contextlib.suppress(RuntimeError):  # the loop may have been closed meanwhile
             self._loop.call_soon_threadsafe(self._repaint)
 
+    def _sigtstp_application(self, *_: object) -> None:
+        """Handles SIGTSTP by asking the event loop to stop the process.
+
+        A signal handler can interrupt the main thread anywhere, even while it holds the lock of the output queue.
+        Textual's handlers write to that queue, and then wait for the lock forever.
+        """
+        self._stop_requested = True
+        if self._loop.is_running():
+            self._loop.call_soon_threadsafe(self._stop_process)
+        else:
+            self._stop_process()
+
+    def _sigcont_application(self, *_: object) -> None:
+        """Handles SIGCONT by asking the event loop to repaint. Cancels a pending stop, as the kernel does."""
+        self._stop_requested = False
+        if self._loop.is_running():
+            self._loop.call_soon_threadsafe(self._continued)
+
+    def _has_terminal(self) -> bool:
+        """Whether the app is using the terminal: it has started, has not handed it over and is not exiting."""
+        return self._key_thread is not None and self._key_thread.is_alive()
+
+    def _stop_process(self) -> None:
+        """Stops the process until SIGCONT. If the app has the terminal, it is released for that time."""
+        release = self._stop_requested and self._has_terminal()
+        if release:
+            self.suspend_application_mode()
+        if self._stop_requested:  # SIGCONT may have arrived meanwhile
+            self._stop_requested = False
+            signal.raise_signal(signal.SIGSTOP)
+        if release:
+            self.resume_application_mode()
+
+    def _continued(self) -> None:
+        if self._has_terminal():
+            self.resume_application_mode()
+
     def _wait_for_foreground(self) -> None:
         """Blocks until this process is in the terminal's foreground.
 
-        In the background, ``tcdrain`` stops the process with SIGTTOU. So would ``tcsetattr``, but it could undo the raw
-        mode that our SIGCONT handler sets.
+        In the background, ``tcdrain`` stops the process with SIGTTOU.
         """
         while True:
             try:
