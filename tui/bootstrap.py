@@ -27,7 +27,7 @@ from tui.options import StartOptions, UsageError
 from tui.start.first_requests import FirstRequests, first_kinds
 from tui.start.settings import banner_of, choose_theme
 from tui.start.startup import Startup
-from tui.start.swarm_link import journal_recorder, relay_policy
+from tui.start.swarm_link import journal_problem, journal_recorder, relay_policy
 
 if TYPE_CHECKING:
     from backends.api import Interest
@@ -164,13 +164,8 @@ class Composition:
             config_missing=own_container.config_missing(),
             requested=named and self._options.via_swarm,
         )
-        if policy.mode is ViaSwarm.ALWAYS:
-            from backends.change.run.journal import Journal
-
-            try:
-                Journal(self._journal).require_writable()
-            except OSError:  # nothing goes unrecorded without a question
-                return replace(policy, mode=ViaSwarm.ASK)
+        if policy.mode is ViaSwarm.ALWAYS and journal_problem(self._journal):
+            return replace(policy, mode=ViaSwarm.ASK)  # nothing goes unrecorded without a question
         return policy
 
     def _swarm(

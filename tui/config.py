@@ -21,14 +21,23 @@ from backends import folders
 from backends.state.alarms import CHANNELS, RULES, Rule
 from tui.actions.keys.names import parse_key
 from tui.actions.keys.presets import PRESETS
+from tui.config_guards import (
+    GUARDS,
+    ContextSettings,
+    Mark,
+    ViaSwarmSetting,
+    guarded_contexts,
+    intended_guard,
+    is_address,
+    is_misplaced_guard,
+    misspelled_contexts,
+    settings_at,
+)
 from tui.text.spelling import nearest
 
 Theme = Literal["auto", "dark", "light", "ansi"]
 Color = Literal["auto", "truecolor", "256", "16", "none"]
 Switch = Literal["auto", "yes", "no"]
-Mark = Literal["", "production", "staging"]
-#: Strictest first.
-ViaSwarmSetting = Literal["never", "ask", "always"]
 
 if TYPE_CHECKING:
     from backends.access.target import NodeMapping
@@ -36,15 +45,6 @@ if TYPE_CHECKING:
     from tui.actions.custom_commands import CustomCommand
     from tui.actions.keys.keymap import Keymap
 
-#: Settings that block changes: where each belongs in the file, and other names that users might try.
-GUARDS = {
-    "readonly": (
-        '"readonly" at the top level or in [contexts.NAME]',
-        {"ro", "rdonly", "rw", "writable", "writeable", "protected"},
-    ),
-    "mark": ('"mark" in [contexts.NAME] to label a context', {"production", "prod", "staging"}),
-    "via_swarm": ('"via_swarm" at the top level or in [contexts.NAME]', {"swarmlink", "useswarm", "relay", "viarelay"}),
-}
 #: Clearer messages for the most common errors, by the TOML parser's message.
 _CAUSES = {
     "Illegal character '\\n'": "A quote is not closed",
@@ -64,18 +64,6 @@ _BROKEN_SCHEME = re.compile(r"(?:unix|tcp|ssh|https?):(?!//)/?\D", re.IGNORECASE
 _HOP = re.compile(r"(?:[^@\s]+@)?(?:\[[^\]\s]+\]|[^:@\s\[\]-][^:@\s\[\]]*)(?::(\d{1,5}))?")
 #: With ``slow_link``: frames per second, and the bytes per second left of 64 kbit/s after SSH and TCP overhead.
 SLOW_FPS, SLOW_RATE = 2, 7000
-
-
-class ContextSettings(Struct, frozen=True, kw_only=True):
-    """One ``[contexts.NAME]`` section of the user's config file. NAME is a docker context or an engine address."""
-
-    mark: Mark = ""
-    readonly: bool = False
-    label: str = ""
-    """Shown instead of the context's name; empty shows the name."""
-    via_swarm: ViaSwarmSetting | Literal[""] = ""
-    """Empty follows the general setting, as does ``relay_image``."""
-    relay_image: str = ""
 
 
 class AlarmSettings(Struct, frozen=True, kw_only=True):
@@ -144,29 +132,7 @@ class Settings:
 
         They come from the config file's ``[contexts.NAME]`` sections.
         """
-        names = [name for name in self.contexts if name.casefold() == spec.context.casefold()]
-        names = [spec.context] if spec.context in names else names
-        # A different login at the same address is the same engine.
-        addresses = [name for name in self.contexts if is_address(name) and spec.is_at(name)]
-        same = [name for name, url in self.context_urls.items() if name not in names and spec.is_at(url)]
-        modes = {"never" for name in (*names, *addresses, *same) if self.contexts[name].via_swarm == "never"}
-        if any(
-            one.readonly or one.mark == "production" or one.via_swarm == "ask"
-            for one in map(self.contexts.__getitem__, same)
-        ):
-            modes.add("ask")
-        addresses = [name for name in addresses if name.rstrip("/") == spec.url] or addresses
-        if addresses and spec.context == "default":
-            names = []
-        entries = [self.contexts[name] for name in (*names, *addresses)]
-        modes.update(one.via_swarm for one in entries)
-        return ContextSettings(
-            via_swarm=next((mode for mode in get_args(ViaSwarmSetting) if mode in modes), ""),
-            relay_image=next((one.relay_image for one in entries if one.relay_image), ""),
-            mark=next((one.mark for one in entries if one.mark), ""),
-            readonly=any(one.readonly for one in entries),
-            label=next((one.label for one in entries if one.label), ""),
-        )
+        return settings_at(spec, self.contexts, self.context_urls)
 
 
 class SettingsProblem(Struct, frozen=True):
@@ -195,24 +161,17 @@ def load_user_config() -> tuple[Settings, tuple[SettingsProblem, ...]]:
     from backends.contexts import list_contexts
 
     config, problems = load(Path(folders.config_file()), os.environ)
-    named = {name: one for name, one in config.contexts.items() if not is_address(name)}
-    marked = [name for name, one in named.items() if one.mark or one.readonly or one.via_swarm in ("never", "ask")]
-    if not marked:
+    guarded = guarded_contexts(config.contexts)
+    if not guarded:
         return config, problems
     entries = list_contexts(os.environ, Path(folders.home()))
     urls = {entry.name.casefold(): entry.url for entry in entries if not entry.problem and entry.name != "default"}
-    config = replace(config, context_urls={name: urls[name.casefold()] for name in marked if name.casefold() in urls})
-    local = {entry.name.casefold(): entry.name for entry in entries}
-    unconfigured = [name for folded, name in local.items() if folded not in {one.casefold() for one in config.contexts}]
-    for name in marked:
-        near = next((one for one in unconfigured if _same_name(_letters(name), _letters(one))), "")
-        if name.casefold() not in local and near:
-            where = f"{folders.abbreviate(folders.config_file())}: contexts.{name}"
-            problem = SettingsProblem(where, f"There is no such docker context. Did you mean {near}?", True)
-            problems = (*problems, problem)
-            config = replace(
-                config, readonly_reason=config.readonly_reason or f"Changes are refused because of {problem}"
-            )
+    config = replace(config, context_urls={name: urls[name.casefold()] for name in guarded if name.casefold() in urls})
+    for name, near in misspelled_contexts(config.contexts, [entry.name for entry in entries]):
+        where = f"{folders.abbreviate(folders.config_file())}: contexts.{name}"
+        problem = SettingsProblem(where, f"There is no such docker context. Did you mean {near}?", True)
+        problems = (*problems, problem)
+        config = replace(config, readonly_reason=config.readonly_reason or f"Changes are refused because of {problem}")
     return config, problems
 
 
@@ -271,11 +230,6 @@ def keymap_of(config: Settings) -> tuple[Keymap, list[str]]:
     return keymap, [f"keys: {clash.where}: {clash.text}" for clash in keymap.clashes]
 
 
-def is_address(name: str) -> bool:
-    """Returns whether a ``contexts`` key is an engine address rather than a docker context name."""
-    return ":" in name or "/" in name
-
-
 def _lookalike_note(row: str) -> str:
     """Returns a note if ``row`` contains a Unicode lookalike of a space or quote, as often pasted from web pages."""
     odd = next((char for char in row if not char.isascii() and unicodedata.category(char) in _LOOKALIKES), "")
@@ -301,58 +255,6 @@ def _line_of(text: str, at: _SettingPath) -> int:
             if value is not None:
                 return start
     return 0
-
-
-def _guard(name: str, value: Any) -> str:
-    """Guesses which safety setting an invalid config entry meant; returns its name, or ``""``.
-
-    For example, ``env = "prod"`` probably meant ``mark = "production"``, which requires stricter confirmations.
-    """
-    letters = _letters(name)
-    if "readonly" in letters or (isinstance(value, str) and "readonly" in _letters(value)):
-        return "readonly"
-    if "viaswarm" in letters:
-        return "via_swarm"
-    for guard, (_, others) in GUARDS.items():
-        if _is_typo(letters, _letters(guard)) or (letters in others and not isinstance(value, dict)):
-            return guard
-    if isinstance(value, str):
-        return "mark" if value.casefold() in GUARDS["mark"][1] else ""
-    inner = [value] if isinstance(value, dict) else value if isinstance(value, list) else []
-    rows = (row for table in inner if isinstance(table, dict) for row in table.items())
-    return next(filter(None, (_guard(*row) for row in rows)), "")
-
-
-def _letters(name: str) -> str:
-    return re.sub(r"[\W_]", "", name).casefold()
-
-
-def _misplaced(name: str, value: Any) -> bool:
-    """Returns whether an entry under ``[keys]`` is a misplaced safety setting, such as ``readonly = true``.
-
-    This happens easily: a line appended to the config file ends up in its last TOML table.
-    """
-    return _guard(name, value) == "readonly" or bool(_guard("", value))
-
-
-def _is_typo(word: str, correct: str) -> bool:
-    """Returns whether ``word`` is ``correct`` with at most one missing, extra, wrong or misplaced letter.
-
-    Both words must start with the same letter.
-    """
-
-    def without_one(text: str) -> set[str]:
-        return {text, *(text[:at] + text[at + 1 :] for at in range(len(text)))}
-
-    return word[:1] == correct[0] and bool(without_one(word) & without_one(correct))
-
-
-def _same_name(word: str, correct: str) -> bool:
-    """Returns whether ``word`` looks like a misspelling of a Docker context's name: ``prdo`` for ``prod``.
-
-    The check is strict, because a similar name such as ``prod2`` may be a real context on another machine.
-    """
-    return _is_typo(word, correct) and (correct == "default" or sorted(word) == sorted(correct))
 
 
 class _Fault(Struct, frozen=True):
@@ -558,12 +460,12 @@ class _SettingsReader:
             try:
                 values[name] = reader(value, (*at, name))
             except ValueError as error:
-                self._add_fault((*at, name), str(error), _guard(name, value))
+                self._add_fault((*at, name), str(error), intended_guard(name, value))
         return values
 
     def _unknown(self, at: _SettingPath, value: Any, known: Mapping[str, object]) -> None:
         # A node's user or host may be named prod. A context's only boolean is a guard, however it is spelled.
-        guard = _guard(at[-1], "" if at[0] == "nodes" and isinstance(value, str) else value)
+        guard = intended_guard(at[-1], "" if at[0] == "nodes" and isinstance(value, str) else value)
         guard = guard or ("readonly" if at[0] == "contexts" and isinstance(value, bool) else "")
         if not guard and value == "never" and not nearest(at[-1], ("color", "ascii", "mouse")):
             guard = "via_swarm"  # the only setting with this value, though users try it for the display too
@@ -576,7 +478,7 @@ class _SettingsReader:
         self._add_fault(at, text, guard)
 
     def _add_fault(self, at: _SettingPath, text: str, guard: str = "") -> None:
-        misplaced = at[-1] == "readonly" or _guard(at[-1], None) == "via_swarm"  # in whichever table
+        misplaced = at[-1] == "readonly" or intended_guard(at[-1], None) == "via_swarm"  # in whichever table
         self.faults.append(_Fault(at, text, bool(guard) or misplaced))
 
     def _named(
@@ -587,10 +489,10 @@ class _SettingsReader:
             for name, inner in _table(value, f"[{at[0]}.NAME]").items():
                 try:
                     entries[name] = read(
-                        _table(inner, f"[{at[0]}.{'NAME' if _guard(name, None) else name}]"), (*at, name)
+                        _table(inner, f"[{at[0]}.{'NAME' if intended_guard(name, None) else name}]"), (*at, name)
                     )
                 except ValueError as error:
-                    self._add_fault((*at, name), str(error), _guard(name, inner))
+                    self._add_fault((*at, name), str(error), intended_guard(name, inner))
             return entries
 
         return reader
@@ -599,7 +501,7 @@ class _SettingsReader:
         bindings = {}
         for path, binding in _flat(_table(value, "[keys]"), at):
             keys = [binding] if isinstance(binding, str) else binding
-            if _misplaced(path[-1], binding):
+            if is_misplaced_guard(path[-1], binding):
                 self._unknown(path, binding, {})
                 continue
             if not isinstance(keys, list) or not all(isinstance(key, str) for key in keys):
@@ -695,7 +597,7 @@ def _with_environment(config: Settings, environ: Mapping[str, str], problems: li
     table |= {
         name.upper().removeprefix("DNET_TUI_").lower(): _BOOLS.get(given.strip().lower(), given)
         for name, given in environ.items()
-        if name.upper().startswith("DNET_TUI_") and name not in known and _guard(name[9:], given)
+        if name.upper().startswith("DNET_TUI_") and name not in known and intended_guard(name[9:], given)
     }
     if table.get("via_swarm", "never") != "never":  # a variable must not lift the guard, or give consent
         del table["via_swarm"]
@@ -705,7 +607,7 @@ def _with_environment(config: Settings, environ: Mapping[str, str], problems: li
     invalid = {fault.at[0] for fault in reader.faults}
     for fault in reader.faults:
         name, text = f"DNET_TUI_{fault.at[0].upper()}", fault.text
-        if name not in known and _guard(fault.at[0], "") == "readonly":
+        if name not in known and intended_guard(fault.at[0], "") == "readonly":
             text = "Unknown variable; use DNET_TUI_READONLY."
         problems.append(SettingsProblem(name, text, fault.guard))
     return replace(config, **{name: getattr(overrides, name) for name in table if name not in invalid})

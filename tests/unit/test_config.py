@@ -14,7 +14,8 @@ from hypothesis import strategies as st
 from backends.access.target import NodeMapping
 from backends.contexts import EndpointSpec, resolve
 from backends.state.alarms import RULES
-from tui.config import ContextSettings, Settings, keymap_of, load
+from tui.config import Settings, keymap_of, load
+from tui.config_guards import ContextSettings
 from tui.headless.config import SAMPLE
 
 

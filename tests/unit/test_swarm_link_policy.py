@@ -204,6 +204,12 @@ def test_always_does_not_hold_at_the_address_of_a_guarded_context(ui: Ui, guard:
     assert ui.start(f"{ALWAYS}[contexts.prod]\n{guard}", "-c dev").mode == "always"
 
 
+@pytest.mark.parametrize(("line", "mode", "name"), [("-H URL", "ask", "prod"), ("-c dev", "always", "")])
+def test_flag_asks_for_the_name_at_the_address_of_production(ui: Ui, line: str, mode: str, name: str) -> None:
+    policy = ui.start('[contexts.prod]\nmark = "production"', f"{line} --via-swarm")
+    assert (policy.mode, policy.confirmation) == (mode, name)
+
+
 def test_an_address_entry_does_not_lift_the_default_context_s_never(ui: Ui) -> None:
     assert ui.start('[contexts.default]\nvia_swarm = "never"\n[contexts."URL"]\nlabel = "x"', "-H URL").mode == "never"
 

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import time
+from dataclasses import replace
 
+from backends.api import Interest
 from backends.capture.capture import DEFAULT_FILE_MIB, Capture, interest, running
 from backends.capture.options import CaptureOptions
 from backends.capture.packet_log import DeliveryStatus, Packet
@@ -12,7 +14,7 @@ from backends.errors import BackendError
 from backends.model import Kind
 from tui.headless import plain
 from tui.headless.arguments import Arguments
-from tui.headless.find_container import resolve_name
+from tui.headless.find_container import needed_nodes, resolve_name
 from tui.headless.probes import start_probes
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
 from tui.options import UsageError
@@ -40,13 +42,18 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         raise UsageError(str(problem)) from None
     if args.size and not (args.size.isdecimal() and int(args.size)):
         raise UsageError(f"--size takes a number of MiB, not {args.size}")
-    result = await settle(cluster, _NEED, args.timeout)
+    need = replace(_NEED, only=await needed_nodes(cluster, args.positionals, "", args.timeout))
+    cluster.watch(Interest(kinds=need.kinds))
+    result = await settle(cluster, need, args.timeout)
     keys = [resolve_name(result.snapshot, word, _KINDS, result.skipped) for word in args.positionals]
     cluster.watch(interest(result.snapshot))
-    result = await settle(cluster, _NEED, args.timeout)
+    result = await settle(cluster, need, args.timeout)
     containers = running(result.snapshot, keys)
     if not containers:
         raise BackendError(f"no container of {' and '.join(args.positionals)} is running.")
+    listed = filter(None, map(result.snapshot.containers.get, containers))
+    if need.only is not None and not args.port and any(one.network_mode == "host" for one in listed):
+        await settle(cluster, _NEED, args.timeout)  # a later replica is refused only if its container is listed
     inaccessible = [one.method is None for one in await start_probes(cluster, set(containers.values()))]
     if all(inaccessible):
         return 1

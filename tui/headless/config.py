@@ -8,7 +8,8 @@ from pathlib import Path
 
 from backends import folders
 from backends.contexts import list_contexts
-from tui.config import Settings, SettingsProblem, is_address, keymap_of
+from tui.config import Settings, SettingsProblem, keymap_of
+from tui.config_guards import is_address
 from tui.headless import plain
 from tui.text.clean import clean
 

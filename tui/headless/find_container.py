@@ -12,11 +12,13 @@ from backends.errors import BackendError, NotFound
 from backends.model import Container, Key, Kind, Snapshot, Task
 from backends.state.relations import relations
 from backends.state.wording import listing
+from tui.actions.exec_targets import exec_targets
 from tui.actions.shell import container_for
 from tui.details.container import container_name
 from tui.details.objects import all_of, containers_shown_as, find, is_connected, keys_named, name_of
+from tui.headless.needed_nodes import manager_snapshot, nodes_of, nodes_of_service
 from tui.headless.plain import SkippedNode
-from tui.headless.settle import RequiredData, settle, skipped_nodes
+from tui.headless.settle import RequiredData, settle, skipped_nodes, starts_links
 from tui.options import UsageError
 
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER})
@@ -53,10 +55,10 @@ class Finder:
         if stopped and key.id in snapshot.containers:
             return snapshot.containers[key.id]
         result = container_for(snapshot, key, needs)
-        if isinstance(result, str) and key.kind is Kind.SERVICE:
-            # Only its tasks show where else it runs.
-            snapshot = await self._with_tasks(key, node)
-            result = container_for(snapshot, key, needs)
+        for first_only in (True, False) if starts_links(self._cluster) else (False,):
+            if isinstance(result, str) and key.kind is Kind.SERVICE:
+                # Only its tasks show where else it runs.
+                result = container_for(await self._with_tasks(key, node, first_only=first_only), key, needs)
         if isinstance(result, str):
             raise _refused(result)
         return result
@@ -96,9 +98,13 @@ class Finder:
         snapshot = (await settle(self._cluster, _PRIMARY_ONLY, self._timeout)).snapshot
         narrow, keys = _lookup(snapshot, name, node, kinds)
         missing: tuple[SkippedNode, ...] = ()
-        if not _unique(narrow, keys):
+        is_settled = _unique(narrow, keys)
+        if starts_links(self._cluster):  # a task's node has not been contacted yet, and services need none
+            is_settled = (is_settled and keys[0].kind is not Kind.TASK) or Kind.CONTAINER not in kinds
+        if not is_settled:
             # Wait for other nodes only now, so that a hanging node does not delay swarm-wide names.
-            result = await settle(self._cluster, replace(_ALL_NODES, only=node_id(snapshot, node)), self._timeout)
+            only = _only(snapshot, node) or await needed_nodes(self._cluster, (name,), node, self._timeout)
+            result = await settle(self._cluster, replace(_ALL_NODES, only=only), self._timeout)
             snapshot, missing = result.snapshot, result.skipped
             narrow, keys = _lookup(snapshot, name, node, kinds)
         if not keys and Kind.TASK in kinds and snapshot.is_manager and not snapshot.manager_problem:
@@ -108,14 +114,37 @@ class Finder:
             narrow, keys = _lookup(snapshot, name, node, kinds)
         return resolve_name(narrow, name, kinds, missing, node), narrow
 
-    async def _with_tasks(self, key: Key, node: str) -> Snapshot:
+    async def _with_tasks(self, key: Key, node: str, *, first_only: bool = False) -> Snapshot:
+        """Loads a service's tasks and containers. With ``first_only``, the node of its best replica is enough."""
         snapshot = self._cluster.snapshot
         if snapshot.is_manager and not snapshot.manager_problem:
             services = frozenset({key.id})
             self._cluster.watch(Interest(kinds=_KINDS, services=services))
-            need = replace(_ALL_NODES, only=node_id(snapshot, node), services=services)
+            need = replace(_ALL_NODES, only=_only(snapshot, node), services=services)
+            if starts_links(self._cluster):
+                snapshot = on_node(
+                    (await settle(self._cluster, replace(need, everywhere=False), self._timeout)).snapshot, node
+                )
+                targets = exec_targets(snapshot, key, can_connect=True) if first_only else ""
+                only = nodes_of_service(snapshot, key.id) if isinstance(targets, str) else {targets[0].node_id}
+                need = replace(need, only=frozenset(only))
             snapshot = (await settle(self._cluster, need, self._timeout)).snapshot
         return on_node(snapshot, node)
+
+
+async def needed_nodes(cluster: Cluster, names: Sequence[str], node: str, limit: float) -> frozenset[str] | None:
+    """Returns the IDs of the nodes to search for ``names``, given ``--node``. It may replace the cluster's interest.
+
+    ``None`` means all, as always if the Swarm link cannot start.
+    """
+    if not names or not starts_links(cluster):
+        return None
+    snapshot = await manager_snapshot(cluster, limit)
+    return _only(snapshot, node) or nodes_of(snapshot, names)
+
+
+def _only(snapshot: Snapshot, node: str) -> frozenset[str] | None:
+    return frozenset({found}) if (found := node_id(snapshot, node)) else None
 
 
 def _lookup(snapshot: Snapshot, name: str, node: str, kinds: tuple[Kind, ...]) -> tuple[Snapshot, list[Key]]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Collection, Sequence
+from dataclasses import replace
 from functools import partial
 
 from backends.api import Interest
@@ -18,8 +19,9 @@ from tui.details.objects import get
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.columns import write
-from tui.headless.find_container import node_id, on_node, resolve_name
+from tui.headless.find_container import needed_nodes, node_id, on_node, resolve_name
 from tui.headless.lists import filter_of, ordered
+from tui.headless.needed_nodes import nodes_of
 from tui.headless.plain import SkippedNode
 from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for_change
 from tui.locations import Location
@@ -40,7 +42,8 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     filter = filter_of(args.filter, TOP)
     if args.command == "stats" and not args.positionals:
         raise UsageError("stats needs the name of a service, task or container; dnet-tui top shows the busiest")
-    result = await settle(cluster, _NEED, args.timeout)
+    only = await needed_nodes(cluster, args.positionals, args.node, args.timeout)
+    result = await settle(cluster, replace(_NEED, only=only), args.timeout)
     cluster.watch(Interest(kinds=_NEED.kinds, load=True, all_load=True))
     seen, missing = 0.0, result.skipped
     reported: tuple[SkippedNode, ...] | None = None
@@ -66,6 +69,13 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
             return 3 if reported else 0
         seen = ctx.now
         await asyncio.sleep(_PAUSE)
+        if (
+            only is not None
+            and not args.node
+            and (new := (nodes_of(cluster.snapshot, args.positionals) or only) - only)
+        ):
+            only |= new  # a replica has moved
+            missing = (*missing, *(await settle(cluster, replace(_NEED, only=new), args.timeout)).skipped)
 
 
 async def wait_for_metrics(

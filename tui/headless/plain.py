@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 
 from backends.api import Json
 from backends.errors import BackendError
+from backends.quoting import command_line
 from backends.state.wording import listing
 from tui.text.clean import clean
 from tui.text.fit import cut_line, width
@@ -211,7 +212,8 @@ def _skipped_messages(nodes: Sequence[SkippedNode], cluster: Cluster) -> list[st
     if blocked and cluster.nodes is not None:
         link, ways = cluster.nodes.swarm_link, []
         if not link.refusal and not link.automatic:
-            ways.append("add --via-swarm, which starts a temporary service with root rights on these nodes")
+            options = command_line("--via-swarm --confirm", link.confirmation) if link.confirmation else "--via-swarm"
+            ways.append(f"add {options}, which starts a temporary service with root rights on these nodes")
         if cluster.nodes.local:
             manager = cluster.snapshot.node_name(cluster.snapshot.node_id)
             ways.append(f"run dnet-tui on a machine that has your SSH keys, with -H ssh://USER@{manager}")

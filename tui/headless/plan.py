@@ -32,7 +32,8 @@ from backends.redaction import redacted_text
 from backends.state.fold.inputs import LOCAL_KINDS
 from tui.headless import plain
 from tui.headless.arguments import Arguments
-from tui.headless.settle import ConnectedCluster, RequiredData, settle, settle_progress, wait_for_change
+from tui.headless.needed_nodes import manager_snapshot, node_of_container
+from tui.headless.settle import ConnectedCluster, RequiredData, settle, settle_progress, starts_links, wait_for_change
 from tui.text.clean import clean
 
 #: Exit code for an invalid or unconfirmed command.
@@ -77,6 +78,7 @@ async def prepare(connection: ConnectedCluster, args: Arguments, journal: Journa
     request = _parse(args, environment)
     if request is None:
         return None
+    request = await _with_known_node(connection, request, args.timeout)
     await _wait_for_target_node(connection, request, args.timeout)
     changer = Changer(connection.cluster, journal, connection.context, connection.readonly)
     try:
@@ -91,6 +93,17 @@ async def prepare(connection: ConnectedCluster, args: Arguments, journal: Journa
         _print_errors(prepared, args.positionals)
         return None
     return changer, prepared
+
+
+async def _with_known_node(connection: ConnectedCluster, request: Request, limit: float) -> Request:
+    """Sets the node of a command on containers whose names are unique in the swarm, if a search could start links."""
+    verb, cluster = verb_of(request), connection.cluster
+    on_containers = verb.needs_target_node_only and any(kind is Kind.CONTAINER for kind, _ in named_objects(request))
+    if request.node or verb.node is None or not on_containers or not starts_links(cluster):
+        return request
+    snapshot = await manager_snapshot(cluster, limit)
+    nodes = {node_of_container(snapshot, name) for name in request.subjects}
+    return replace(request, node=nodes.pop()) if len(nodes) == 1 and nodes <= snapshot.nodes.keys() else request
 
 
 async def _wait_for_target_node(connection: ConnectedCluster, request: Request, limit: float) -> None:

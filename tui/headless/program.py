@@ -18,6 +18,7 @@ from importlib import import_module
 from pathlib import Path
 
 from backends import docker_config, folders, own_container
+from backends.access.swarm_link import ViaSwarm
 from backends.api import Interest
 from backends.change.run import shutdown
 from backends.cluster import EngineCluster
@@ -26,7 +27,8 @@ from backends.engine.client import SdkEngine
 from backends.errors import ApiError, BackendError, ReadOnly
 from backends.model import Kind
 from backends.swarm import open_swarm
-from tui.config import ContextSettings, Settings, load_user_config
+from tui.config import Settings, load_user_config
+from tui.config_guards import ContextSettings
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.failure import report_failure
@@ -192,6 +194,7 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
                 connect_nodes=config.ssh,
                 failover=args.follow and spec.scheme != "unix",  # other commands must act on the engine that was named
                 relay=relay,
+                on_demand=relay.mode is ViaSwarm.ALWAYS and _names_its_targets(args),
             )
         cluster.watch(interest)
         stack.push_async_callback(cluster.aclose)
@@ -204,6 +207,13 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
         if args.command not in ("recover", "exec", "check"):
             stack.callback(_mention_unfinished, connection, args)
         yield connection
+
+
+def _names_its_targets(args: Arguments) -> bool:
+    """Returns whether a subcommand may need only some nodes. ``settle`` then contacts those."""
+    if args.command == "exec" and args.nodes:
+        return bool(args.node)
+    return args.command in ("exec", "cp", "forward", "plan", "do", "stats", "capture")
 
 
 def _mention_unfinished(connection: ConnectedCluster, args: Arguments) -> None:

@@ -31,10 +31,13 @@ class RequiredData:
     """Object kinds that must load, or the command fails."""
     everywhere: bool = False
     """True to query each node's own engine; false if the managers have all the data."""
-    only: str = ""
-    """If set, wait only for the engine of the node with this ID."""
+    only: frozenset[str] | None = None
+    """If set, ``everywhere`` applies only to the nodes with these IDs."""
     services: frozenset[str] = frozenset()
     """IDs of the services whose tasks must be loaded."""
+
+    def covers(self, node_id: str) -> bool:
+        return self.only is None or node_id in self.only
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,7 +118,7 @@ def _pending(snapshot: Snapshot, node: Node, need: RequiredData) -> bool:
     link = snapshot.links.get(node.id)
     if link is None or link.state in _NOT_LIVE:
         return False
-    if need.only and node.id != need.only:
+    if not need.covers(node.id):
         return False
     own = need.kinds & LOCAL_KINDS
     return link.state is LinkState.CONNECTING or any((kind, node.id) not in snapshot.listed_on for kind in own)
@@ -135,6 +138,8 @@ def skipped_nodes(
             if node.state != "ready" and need.required & _OF_TASKS:
                 # The managers cannot reach it either, so its tasks are as it last reported them.
                 skipped.append(SkippedNode(node.name, node.id, f"{node.state}; its tasks may have changed"))
+        elif not need.covers(node.id):
+            continue
         elif node.id in late:
             skipped.append(SkippedNode(node.name, node.id, f"no response within {limit:g} s"))
         elif link is None:
@@ -199,6 +204,20 @@ def starting_links(cluster: Cluster) -> frozenset[str]:
     return frozenset(id for id, one in statuses if one and one.relay and one.relay.phase == "starting")
 
 
+def starts_links(cluster: Cluster) -> bool:
+    """Returns whether contacting a node may start the Swarm link on it, so that only needed nodes should be."""
+    return cluster.nodes is not None and cluster.nodes.swarm_link.automatic
+
+
+async def _contact(cluster: Cluster, only: frozenset[str] | None) -> None:
+    if cluster.nodes is None or not starts_links(cluster):
+        return  # ``watch`` has contacted all nodes
+    if only is None:
+        cluster.nodes.connect_all()
+    for node_id in sorted((only or frozenset()) - cluster.snapshot.links.keys()):
+        await cluster.nodes.try_again(node_id)
+
+
 async def settle(cluster: Cluster, need: RequiredData, limit: float) -> Settled:
     """Waits until the cluster data described by ``need`` has loaded.
 
@@ -206,13 +225,15 @@ async def settle(cluster: Cluster, need: RequiredData, limit: float) -> Settled:
     that dnet-tui connects to directly is unreachable, times out, or cannot provide the data.
     """
     deadline, ssh, expired = time.monotonic() + limit, cluster.nodes is not None, False
+    if need.everywhere:
+        await _contact(cluster, need.only)
     while True:
         snapshot = cluster.snapshot
         progress = settle_progress(snapshot, need)
         if progress.failed is not None:
             raise progress.failed
         if need.everywhere:
-            starting = {id for id in starting_links(cluster) if need.only in ("", id)}
+            starting = {id for id in starting_links(cluster) if need.covers(id)}
             progress = replace(progress, pending=progress.pending | starting)
         if progress.complete or expired:
             break

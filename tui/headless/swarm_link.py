@@ -15,12 +15,13 @@ from backends.access.swarm_link import RelayPolicy, RelayRecord, ViaSwarm
 from backends.contexts import EndpointSpec, engine_label
 from backends.errors import BackendError
 from backends.model import Snapshot
+from backends.quoting import command_line
 from backends.state.wording import listing
 from tui.config import Settings
 from tui.headless import plain
 from tui.headless.arguments import LINK_TIMEOUT, Arguments
 from tui.options import StartOptions, UsageError
-from tui.start.swarm_link import journal_recorder, relay_policy
+from tui.start.swarm_link import journal_problem, journal_recorder, production_names, relay_policy
 
 _WHAT = "a temporary service with root rights"
 #: Seconds over which nodes are gathered for one notice: SSH fails on each at a slightly different time.
@@ -43,7 +44,7 @@ async def script_policy(
         config_missing=own_container.config_missing(),
         requested=options.via_swarm,
     )
-    names = (config.marks(spec).label or spec.context, spec.context)
+    names = production_names(config, spec)
     policy = decide()
     if policy.mode is ViaSwarm.ASK and decide(confirmed=True).mode is ViaSwarm.ALWAYS:  # production
         confirmed = any(name in args.confirmations for name in names)
@@ -54,7 +55,7 @@ async def script_policy(
         args.confirm = next((word for word in reversed(args.confirmations) if word not in names), args.confirm)
     path = Path(folders.state(), "journal.jsonl")
     if policy.mode is ViaSwarm.ALWAYS and not await _journal_allows(path, args, requested=options.via_swarm):
-        policy = replace(policy, mode=ViaSwarm.ASK)
+        policy = replace(policy, mode=ViaSwarm.NEVER, refusal="The journal cannot be written.")
     if policy.mode is ViaSwarm.ALWAYS and not args.timeout_given and args.command != "check":
         args.timeout = LINK_TIMEOUT
     announce = options.via_swarm and args.command != "check"
@@ -65,8 +66,10 @@ async def _confirm_by_name(names: tuple[str, ...], args: Arguments) -> None:
     """Asks for one of the context's ``names``. Raises ``UsageError`` unless the user types it."""
     if not plain.can_ask():
         also = " too" if args.confirm else ""
-        raise UsageError(f"--via-swarm: this context is marked production; it needs --confirm {names[0]}{also}")
-    plain.note(f"--via-swarm starts {_WHAT} on each node that SSH does not reach.")
+        raise UsageError(
+            f"--via-swarm: this context is marked production; it needs {command_line('--confirm', names[0])}{also}"
+        )
+    plain.note(f"--via-swarm starts {_WHAT} on each needed node that SSH does not reach.")
     plain.note("It bypasses their SSH rules and login records.")
     if await plain.prompt(f"This context is marked production. Type {names[0]}: ") not in names:
         raise UsageError("cancelled; nothing was started")
@@ -74,20 +77,16 @@ async def _confirm_by_name(names: tuple[str, ...], args: Arguments) -> None:
 
 async def _journal_allows(path: Path, args: Arguments, *, requested: bool) -> bool:
     """Returns whether the link can be recorded, or the user does without. Raises ``BackendError`` if ``requested``."""
-    from backends.change.run.journal import Journal
-
-    try:
-        Journal(path).require_writable()
-    except OSError as error:
-        if args.without_journal:
-            return True
-        text = f"{error} The Swarm link is not started; --without-journal starts it anyway."
-        if not requested:
-            plain.print_message(text)
-            return False
-        question = f"{error} Start the Swarm link without a journal entry? [y/N] "
-        if not plain.can_ask() or (await plain.prompt(question)).lower() not in ("y", "yes"):
-            raise BackendError(text) from None
+    problem = journal_problem(path)
+    if not problem or args.without_journal:
+        return True
+    text = f"{problem} The Swarm link is not started; --without-journal starts it anyway."
+    if not requested:
+        plain.print_message(text)
+        return False
+    question = f"{problem} Start the Swarm link without a journal entry? [y/N] "
+    if not plain.can_ask() or (await plain.prompt(question)).lower() not in ("y", "yes"):
+        raise BackendError(text)
     return True
 
 

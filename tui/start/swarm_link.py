@@ -56,13 +56,38 @@ def relay_policy(
     if refusal and requested:
         raise UsageError(f"--via-swarm is refused. {refusal}")
     wanted = requested or (marks.via_swarm or config.via_swarm) == "always"
-    automatic = wanted and (confirmed or marks.mark != "production")
+    names = production_names(config, spec)
+    automatic = wanted and (confirmed or not names)
     return RelayPolicy(
         mode=ViaSwarm.NEVER if refusal else ViaSwarm.ALWAYS if automatic else ViaSwarm.ASK,
         refusal=refusal,
         image=marks.relay_image or config.relay_image,
         sweep=not locked and not config_missing,
+        confirmation=names[0] if names else "",
     )
+
+
+def production_names(config: Settings, spec: EndpointSpec) -> tuple[str, ...]:
+    """Returns the names that confirm the Swarm link, the one to ask for first; empty outside production.
+
+    The engine also counts as production if it is at the address of a docker context with that mark.
+    """
+    marks = config.marks(spec)
+    if marks.mark == "production":
+        return marks.label or spec.context, spec.context
+    alias = marks.production_alias
+    return (config.contexts[alias].label or alias, alias) if alias else ()
+
+
+def journal_problem(path: Path | None) -> str:
+    """Returns why the journal at ``path`` could not record the Swarm link; empty if it can."""
+    from backends.change.run.journal import Journal
+
+    try:
+        Journal(path).require_writable()
+    except OSError as error:
+        return str(error)
+    return ""
 
 
 def journal_recorder(

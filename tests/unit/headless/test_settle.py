@@ -69,7 +69,7 @@ def test_waits_for_nodes_that_may_still_respond(
     # THEN only nodes with a listing still to come are awaited
     assert settle_progress(snapshot, NEED).pending == pending
     # THEN not where only one node matters, or none but ours
-    assert settle_progress(snapshot, replace(NEED, only="n3")).pending == frozenset()
+    assert settle_progress(snapshot, replace(NEED, only=frozenset({"n3"}))).pending == frozenset()
     assert settle_progress(snapshot, replace(NEED, everywhere=False)).pending == frozenset()
 
 

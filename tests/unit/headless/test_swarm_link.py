@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import re
+import shlex
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
@@ -19,7 +21,8 @@ from backends.contexts import resolve
 from backends.errors import BackendError
 from backends.model import EMPTY, Kind, LinkState, Node
 from tests.unit.headless.test_settle import NEED, link, loaded
-from tui.config import ContextSettings, Settings
+from tui.config import Settings
+from tui.config_guards import ContextSettings
 from tui.headless import arguments, plain
 from tui.headless.arguments import Arguments
 from tui.headless.plain import SkippedNode
@@ -38,7 +41,7 @@ def _no_terminal(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
 
 
 async def decide(line: str, **settings: Any) -> tuple[RelayPolicy, Arguments]:
-    options = parse(line.split())
+    options = parse(shlex.split(line))
     args = arguments.parse(options)
     spec = resolve("unix:///nowhere.sock", None, {}, Path(folders.home()))
     return await script_policy(options, Settings(**settings), spec, args, lambda: EMPTY), args
@@ -68,6 +71,28 @@ async def test_production_needs_the_name(line: str) -> None:
         await decide(line, contexts=PRODUCTION)
 
 
+async def test_production_holds_at_the_address_of_its_context() -> None:
+    prod = {"contexts": {"prod": PRODUCTION["default"]}, "context_urls": {"prod": "unix:///nowhere.sock"}}
+    for line in ("ps --via-swarm", "ps --via-swarm --confirm default"):
+        with pytest.raises(UsageError, match="it needs --confirm shop"):
+            await decide(line, **prod)
+    assert (await decide("ps", via_swarm="always", **prod))[0].mode == "ask"
+    for line in ("ps --via-swarm --confirm shop", "ps --confirm prod"):
+        assert (await decide(line, via_swarm="always", **prod))[0].mode == "always"
+
+
+@pytest.mark.parametrize("setting", ["ask", "always"])
+@pytest.mark.parametrize("context", [ContextSettings(), ContextSettings(mark="production", label="Shop EU")])
+async def test_hinted_options_work(setting: str, context: ContextSettings) -> None:
+    # GIVEN the hint for a node that SSH does not reach
+    settings = {"via_swarm": setting, "contexts": {"default": context}}
+    policy, _ = await decide("ps", **settings)
+    cluster = cluster_with({"n2": NodeAccessStatus(obstacle=NO_KEY)}, confirmation=policy.confirmation)
+    (options,) = re.findall(r"add (.*), which starts", plain.access_hint(cluster, "web.1 runs on w1."))
+    # WHEN its options are added THEN the link may start
+    assert (await decide(f"ps {options}", **settings))[0].mode == "always"
+
+
 async def test_name_can_be_typed(monkeypatch: pytest.MonkeyPatch) -> None:
     replies = ["shop", "yes"]
     monkeypatch.setattr(plain, "can_ask", lambda: True)
@@ -86,7 +111,7 @@ async def test_unwritable_journal_stops_the_link(tmp_path: Path) -> None:
     (tmp_path / "state").write_text("")
     with pytest.raises(BackendError, match="--without-journal starts it anyway"):
         await decide("ps --via-swarm")
-    assert (await decide("ps", via_swarm="always"))[0].mode == "ask"
+    assert (await decide("ps", via_swarm="always"))[0].mode == "never"  # so that no hint suggests the option
     assert (await decide("ps --via-swarm --without-journal"))[0].mode == "always"
 
 
@@ -102,11 +127,11 @@ async def test_start_and_failed_end_are_reported(line: str, announced: bool, cap
     assert [e.outcome for e in Journal(Path(folders.state(), "journal.jsonl")).tail()] == ["requested", "unknown"]
 
 
-def cluster_with(statuses: dict[str, NodeAccessStatus], refusal: str = "") -> Any:
+def cluster_with(statuses: dict[str, NodeAccessStatus], refusal: str = "", confirmation: str = "") -> Any:
     snapshot = loaded(links={"n2": link(LinkState.DENIED)})
     snapshot = replace(snapshot, nodes={**snapshot.nodes, "n4": Node(id="n4", hostname="w3", state="ready")})
     served = frozenset(id for id, status in statuses.items() if status.relay)
-    swarm_link = SimpleNamespace(refusal=refusal, automatic=False, served=served)
+    swarm_link = SimpleNamespace(refusal=refusal, automatic=False, served=served, confirmation=confirmation)
     return SimpleNamespace(
         snapshot=snapshot, nodes=SimpleNamespace(local=True, access_status=statuses.get, swarm_link=swarm_link)
     )

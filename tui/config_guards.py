@@ -1,0 +1,143 @@
+"""The guards in the configuration: which of them apply to an engine, and whether an invalid entry is a mistyped one."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Literal, get_args
+
+from msgspec import Struct
+
+if TYPE_CHECKING:
+    from backends.contexts import EndpointSpec
+
+Mark = Literal["", "production", "staging"]
+#: Strictest first.
+ViaSwarmSetting = Literal["never", "ask", "always"]
+
+#: Settings that block changes: where each belongs in the file, and other names that users might try.
+GUARDS = {
+    "readonly": (
+        '"readonly" at the top level or in [contexts.NAME]',
+        {"ro", "rdonly", "rw", "writable", "writeable", "protected"},
+    ),
+    "mark": ('"mark" in [contexts.NAME] to label a context', {"production", "prod", "staging"}),
+    "via_swarm": ('"via_swarm" at the top level or in [contexts.NAME]', {"swarmlink", "useswarm", "relay", "viarelay"}),
+}
+
+
+class ContextSettings(Struct, frozen=True, kw_only=True):
+    """One ``[contexts.NAME]`` section of the user's config file. NAME is a docker context or an engine address."""
+
+    mark: Mark = ""
+    readonly: bool = False
+    label: str = ""
+    """Shown instead of the context's name; empty shows the name."""
+    via_swarm: ViaSwarmSetting | Literal[""] = ""
+    """Empty follows the general setting, as does ``relay_image``."""
+    relay_image: str = ""
+    production_alias: str = ""
+    """Not a setting: another docker context that has the engine's address and is marked as production."""
+
+
+def is_address(name: str) -> bool:
+    """Returns whether a ``contexts`` key is an engine address rather than a docker context name."""
+    return ":" in name or "/" in name
+
+
+def settings_at(
+    spec: EndpointSpec, contexts: Mapping[str, ContextSettings], urls: Mapping[str, str]
+) -> ContextSettings:
+    """Combines the ``contexts`` that apply to the engine at ``spec``.
+
+    ``urls`` has the addresses of the guarded docker contexts. Their limits on the Swarm link hold at these addresses.
+    """
+    names = [name for name in contexts if name.casefold() == spec.context.casefold()]
+    names = [spec.context] if spec.context in names else names
+    # A different login at the same address is the same engine.
+    addresses = [name for name in contexts if is_address(name) and spec.is_at(name)]
+    same = [name for name, url in urls.items() if name not in names and spec.is_at(url)]
+    modes = {"never" for name in (*names, *addresses, *same) if contexts[name].via_swarm == "never"}
+    if any(contexts[name].readonly or contexts[name].via_swarm == "ask" for name in same):
+        modes.add("ask")
+    addresses = [name for name in addresses if name.rstrip("/") == spec.url] or addresses
+    if addresses and spec.context == "default":
+        names = []
+    entries = [contexts[name] for name in (*names, *addresses)]
+    modes.update(one.via_swarm for one in entries)
+    return ContextSettings(
+        via_swarm=next((mode for mode in get_args(ViaSwarmSetting) if mode in modes), ""),
+        relay_image=next((one.relay_image for one in entries if one.relay_image), ""),
+        mark=next((one.mark for one in entries if one.mark), ""),
+        readonly=any(one.readonly for one in entries),
+        label=next((one.label for one in entries if one.label), ""),
+        production_alias=next((name for name in same if contexts[name].mark == "production"), ""),
+    )
+
+
+def guarded_contexts(contexts: Mapping[str, ContextSettings]) -> list[str]:
+    """Returns the names of the docker contexts that have a guard."""
+    named = ((name, one) for name, one in contexts.items() if not is_address(name))
+    return [name for name, one in named if one.mark or one.readonly or one.via_swarm in ("never", "ask")]
+
+
+def misspelled_contexts(contexts: Mapping[str, ContextSettings], existing: Sequence[str]) -> Iterator[tuple[str, str]]:
+    """Yields each guarded name that looks like a misspelling of an ``existing`` docker context, and that context."""
+    local, configured = {name.casefold(): name for name in existing}, {name.casefold() for name in contexts}
+    unconfigured = [name for folded, name in local.items() if folded not in configured]
+    for name in guarded_contexts(contexts):
+        near = next((one for one in unconfigured if _same_name(_letters(name), _letters(one))), "")
+        if name.casefold() not in local and near:
+            yield name, near
+
+
+def intended_guard(name: str, value: Any) -> str:
+    """Guesses which safety setting an invalid config entry meant; returns its name, or ``""``.
+
+    For example, ``env = "prod"`` probably meant ``mark = "production"``, which requires stricter confirmations.
+    """
+    letters = _letters(name)
+    if "readonly" in letters or (isinstance(value, str) and "readonly" in _letters(value)):
+        return "readonly"
+    if "viaswarm" in letters:
+        return "via_swarm"
+    for guard, (_, others) in GUARDS.items():
+        if _is_typo(letters, _letters(guard)) or (letters in others and not isinstance(value, dict)):
+            return guard
+    if isinstance(value, str):
+        return "mark" if value.casefold() in GUARDS["mark"][1] else ""
+    inner = [value] if isinstance(value, dict) else value if isinstance(value, list) else []
+    rows = (row for table in inner if isinstance(table, dict) for row in table.items())
+    return next(filter(None, (intended_guard(*row) for row in rows)), "")
+
+
+def _letters(name: str) -> str:
+    return re.sub(r"[\W_]", "", name).casefold()
+
+
+def is_misplaced_guard(name: str, value: Any) -> bool:
+    """Returns whether an entry under ``[keys]`` is a misplaced safety setting, such as ``readonly = true``.
+
+    This happens easily: a line appended to the config file ends up in its last TOML table.
+    """
+    return intended_guard(name, value) == "readonly" or bool(intended_guard("", value))
+
+
+def _is_typo(word: str, correct: str) -> bool:
+    """Returns whether ``word`` is ``correct`` with at most one missing, extra, wrong or misplaced letter.
+
+    Both words must start with the same letter.
+    """
+
+    def without_one(text: str) -> set[str]:
+        return {text, *(text[:at] + text[at + 1 :] for at in range(len(text)))}
+
+    return word[:1] == correct[0] and bool(without_one(word) & without_one(correct))
+
+
+def _same_name(word: str, correct: str) -> bool:
+    """Returns whether ``word`` looks like a misspelling of a Docker context's name: ``prdo`` for ``prod``.
+
+    The check is strict, because a similar name such as ``prod2`` may be a real context on another machine.
+    """
+    return _is_typo(word, correct) and (correct == "default" or sorted(word) == sorted(correct))

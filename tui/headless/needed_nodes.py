@@ -1,0 +1,67 @@
+"""Works out from the manager's data which nodes a command needs, so that the Swarm link starts on no others."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from backends.api import Interest
+from backends.cluster_api import Cluster
+from backends.model import Kind, Snapshot, Task
+from backends.state.relations import relations
+from tui.details.objects import keys_named
+from tui.headless.settle import RequiredData, settle
+
+_NEED = RequiredData(frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.TASK}), frozenset({Kind.CONTAINER}))
+#: Length of the IDs that docker prints. A shorter prefix may match something else on another node, or be a name there.
+_SHORT_ID = 12
+
+
+async def manager_snapshot(cluster: Cluster, limit: float) -> Snapshot:
+    """Loads the tasks and the primary engine's containers, which is all that the functions here read."""
+    cluster.watch(Interest(kinds=_NEED.kinds))
+    return (await settle(cluster, _NEED, limit)).snapshot
+
+
+def node_of_container(snapshot: Snapshot, name: str) -> str:
+    """Returns the node ID for a container's ID, or for the full name of a task's container, which ends in the task ID.
+
+    Empty for any other name, since every node may have a container with it.
+    """
+    containers, tasks = snapshot.containers.values(), snapshot.tasks.values()
+    found = {one.node_id for one in containers if _is_id(name, one.id) or (one.task_id and one.name == name)}
+    found |= {one.node_id for one in tasks if _is_id(name, one.container_id) or _container_name(snapshot, one) == name}
+    return found.pop() if len(found) == 1 else ""
+
+
+def nodes_of_service(snapshot: Snapshot, service_id: str) -> frozenset[str]:
+    return frozenset(task.node_id for task in relations(snapshot).tasks_of(service_id) if not task.is_over)
+
+
+def nodes_of(snapshot: Snapshot, names: Iterable[str]) -> frozenset[str] | None:
+    """Returns the IDs of the nodes that hold the named containers, tasks or services; ``None`` if it could be any."""
+    found = [_nodes_of_name(snapshot, name) for name in names]
+    return None if None in found else frozenset(id for ids in found for id in ids or ())
+
+
+def _nodes_of_name(snapshot: Snapshot, name: str) -> frozenset[str] | None:
+    if node_id := node_of_container(snapshot, name):
+        return frozenset({node_id})
+    if keys_named(snapshot, name, Kind.CONTAINER):
+        return None  # another node may have one with the same name
+    if tasks := [key.id for key in keys_named(snapshot, name, Kind.TASK)] or _with_id(snapshot.tasks, name):
+        return frozenset(snapshot.tasks[id].node_id for id in tasks)
+    services = [key.id for key in keys_named(snapshot, name, Kind.SERVICE)] or _with_id(snapshot.services, name)
+    return nodes_of_service(snapshot, services[0]) if len(services) == 1 else None
+
+
+def _container_name(snapshot: Snapshot, task: Task) -> str | None:
+    service = snapshot.services.get(task.service_id)
+    return f"{service.name}.{task.slot or task.node_id}.{task.id}" if service is not None else None
+
+
+def _is_id(name: str, id: str) -> bool:
+    return len(name) >= _SHORT_ID and id.startswith(name)
+
+
+def _with_id(ids: Iterable[str], name: str) -> list[str]:
+    return [id for id in ids if _is_id(name, id)]
