@@ -59,11 +59,13 @@ class SwarmCluster(EngineCluster):
         providers: Sequence[LinkProvider] = (),
         relay: RelayPolicy | None = None,
         failover: bool = True,
+        on_demand: bool = False,
     ) -> None:
         """Creates a cluster around ``engine``. With ``connect_nodes=False``, no other node is contacted.
 
         The ``providers`` are asked for each other node's link in this order, and ``logins`` last. The Swarm link stands
         in for ``logins`` as far as ``relay`` allows. With ``failover``, another manager can replace ``engine``.
+        With ``on_demand``, ``watch`` contacts no node; only requests to a node and ``connect_all`` do.
         """
         super().__init__(engine, interest=interest)
         self._logins, self._engine_for, self._connect_nodes = logins, engine_for, connect_nodes
@@ -75,6 +77,7 @@ class SwarmCluster(EngineCluster):
         self._links: dict[str, NodeLink] = {}
         """The links to the other nodes that have been contacted, by node ID."""
         self._connect_all = self._syncing = False
+        self._on_demand = on_demand
         self._leaving: set[asyncio.Task[None]] = set()
         self._notify_timer: asyncio.TimerHandle | None = None
         self._first_link, self._may_switch = engine.link, failover and connect_nodes
@@ -129,7 +132,7 @@ class SwarmCluster(EngineCluster):
         The first time that the UI needs per-node data, such as volumes, this connects to all nodes.
         """
         super().watch(interest)
-        if interest.load or interest.traffic or interest.kinds & PER_NODE:
+        if not self._on_demand and (interest.load or interest.traffic or interest.kinds & PER_NODE):
             self.connect_all()
 
     def connect_all(self) -> None:
@@ -391,6 +394,7 @@ def open_swarm(
     providers: Sequence[LinkProvider] = (),
     relay: RelayPolicy | None = None,
     failover: bool = True,
+    on_demand: bool = False,
 ) -> SwarmCluster:
     """Creates the ``SwarmCluster`` for the Docker endpoint ``spec``, without connecting yet.
 
@@ -408,4 +412,5 @@ def open_swarm(
         providers=providers,
         relay=relay,
         failover=failover,
+        on_demand=on_demand,
     )

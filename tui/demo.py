@@ -93,6 +93,7 @@ class DemoNodes:
     remote = local = automatic = False
     relay_image = ""
     waiting = ()
+    confirmation = ""
     _OBSTACLE = SshObstacle(
         SshStep.KEY, "no SSH key (simulated)", "Log in to the manager with ssh -A, so that your agent's keys are used."
     )

@@ -81,6 +81,8 @@ class RelayPolicy(Struct, frozen=True):
     """The setting ``relay_image``."""
     sweep: bool = False
     """Whether leftovers of other runs may be removed. False in a read-only session."""
+    confirmation: str = ""
+    """In production, the name with which the user confirms the start."""
     record: Callable[[RelayRecord], None] = lambda record: None
     """Writes to the journal. It must not raise."""
 
@@ -91,6 +93,10 @@ class SwarmLink(Protocol):
     @property
     def refusal(self) -> str:
         """A sentence that says why the link cannot be started at all; empty if it can."""
+
+    @property
+    def confirmation(self) -> str:
+        """See ``RelayPolicy.confirmation``."""
 
     @property
     def automatic(self) -> bool:

@@ -56,6 +56,7 @@ class RelayProvider(LinkProvider):
     ) -> None:
         self._cluster, self._logins, self._engine_for, self._policy = cluster, logins, engine_for, policy
         self.refusal = policy.refusal if policy.mode is ViaSwarm.NEVER else ""
+        self.confirmation = policy.confirmation
         self._consent = Consent(policy.mode is ViaSwarm.ALWAYS, policy.image)
         self._links: dict[str, SwitchingLink] = {}
         self._image_ids: dict[str, str] = {}

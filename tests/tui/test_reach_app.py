@@ -43,6 +43,7 @@ class Swarm(FakeNodes):
     """Workers without SSH, and their ``SwarmLink``. The test decides when a started link is up."""
 
     refusal, automatic, relay_image = "", False, ""
+    confirmation = ""
 
     def __init__(self, workers: int = 2, **session: Any) -> None:
         super().__init__(QuestionQueue(), {})
@@ -187,8 +188,10 @@ async def test_wait_ends_with_esc_or_with_the_reason_of_a_failure() -> None:
         assert not fake.shells
 
 
-async def test_production_asks_for_its_name() -> None:
-    fake = Swarm(mark="production", context="prod")
+@pytest.mark.parametrize("by_address", [False, True])
+async def test_production_asks_for_its_name(by_address: bool) -> None:
+    fake = Swarm(context="default") if by_address else Swarm(mark="production", context="prod")
+    fake.confirmation = "prod" if by_address else ""
     async with fake.running() as pilot:
         await pilot.press("A")
         await fake.shows(pilot, "Type prod to continue")

@@ -39,7 +39,9 @@ class FakeNodes:
     tested: list[NodeMapping] = field(default_factory=list)
     remote: bool = False
     local: bool = True
-    swarm_link: Any = field(default_factory=lambda: SimpleNamespace(served=frozenset(), automatic=False, refusal=""))
+    swarm_link: Any = field(
+        default_factory=lambda: SimpleNamespace(served=frozenset(), automatic=False, refusal="", confirmation="")
+    )
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:

@@ -6,7 +6,6 @@ import contextlib
 import getpass
 import os
 from collections.abc import Callable, Iterable, Sequence
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 from backends import own_container
@@ -24,6 +23,7 @@ from tui.render import RenderContext
 from tui.screens.reaching import HostKeyList, ReachDialog, WaitingForNodes
 from tui.screens.tasks import wait_until
 from tui.screens.yes_no import YesNo
+from tui.start.swarm_link import journal_problem
 
 if TYPE_CHECKING:
     from tui.app.prompting import PromptScheduler
@@ -52,17 +52,6 @@ def own_machine_command(snapshot: Snapshot, *, local: bool) -> str:
             address, port = connection[2:]
             host = (f"[{address}]" if ":" in address else address) + ("" if port == "22" else f":{port}")
     return command_line("dnet-tui -H", f"ssh://{user}@{host}")
-
-
-def _is_writable(journal: Path | None) -> bool:
-    from backends.change.run.journal import Journal
-
-    try:
-        if journal is not None:
-            Journal(journal).require_writable()
-    except OSError:
-        return False
-    return True
 
 
 class NodeReach:
@@ -210,13 +199,14 @@ class NodeReach:
         except BackendError as error:
             plans, refusal = (), f"{error} {error.hint}".strip()
         self._workspace.hint("")
+        name = session.context if session.mark == "production" else link.confirmation
         return Choices(
             obstacles=obstacles,
             plans=plans,
             refusal=refusal,
             relay_image=link.relay_image,
-            journaled=_is_writable(session.journal),
-            letters=session.mark != "production" or all(plan.problem for plan in plans),
+            journaled=not journal_problem(session.journal),
+            confirmation="" if all(plan.problem for plan in plans) else name,
             helpers=bool(plans) and self._cluster.inside.helpers is None,
             command="" if nodes.remote else own_machine_command(ctx.snapshot, local=nodes.local),
             again=again,

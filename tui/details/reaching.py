@@ -38,8 +38,8 @@ class Choices(Struct, frozen=True, kw_only=True):
     relay_image: str = ""
     journaled: bool = True
     """False if the journal cannot be written."""
-    letters: bool = True
-    """False if letters do not choose, because a name must be typed."""
+    confirmation: str = ""
+    """The name that must be typed, in production. Letters then do not choose."""
     helpers: bool = False
     """Whether the consent also covers the helper containers of network tests."""
     command: str = ""
@@ -76,7 +76,8 @@ def choice_rows(choices: Choices, ctx: RenderContext, cells: int) -> Sequence[Li
 
     def choice(key: str, title: str, note: str = "") -> None:
         sheet.gap()
-        sheet.text((f"{key if choices.letters else '':<3}", "accent bold"), (title, "strong bold"), (note, "muted"))
+        key = "" if choices.confirmation else key
+        sheet.text((f"{key:<3}", "accent bold"), (title, "strong bold"), (note, "muted"))
 
     add(reasons, "look")
     if choices.servable:

@@ -32,7 +32,7 @@ class ReachDialog(ConfirmDialog):
     def __init__(
         self, ui: PageUi, answer: Callable[[bool], None], choices: Choices, needed: Collection[str], *, optional: bool
     ) -> None:
-        super().__init__(ui, answer, None if choices.letters else ui.session.context)
+        super().__init__(ui, answer, choices.confirmation or None)
         self._choices, self._needed, self._optional = choices, needed, optional
         self.status = "simulated" if ui.session.demo else "not started yet"
         self.instead: Literal["", "ssh", "obsolete"] = ""
