@@ -24,8 +24,9 @@ MANAGER_PORT, GOSSIP_PORT = 2377, 7946
 GOSSIP_TCP, GOSSIP_UDP, ESP = f"{GOSSIP_PORT} tcp", f"{GOSSIP_PORT} udp", "ESP"
 #: Seconds that a packet may take.
 PACKET_TIMEOUT = 1.2
-#: If requests are slow: the most seconds that a target waits for packets, and seconds between its reports.
-SLOW_LISTEN, _REPORT_INTERVAL = 45.0, 0.3
+#: If requests are slow: the most seconds that a target waits for packets, and seconds between its reports. The wait
+#: covers two starts of a one-shot task, and ends before the task's lifetime and the probe's ``SILENCE`` do.
+SLOW_LISTEN, _REPORT_INTERVAL = 80.0, 0.3
 #: Source node, target node and the name of a port.
 PortCheck = tuple[str, str, str]
 
@@ -109,6 +110,8 @@ async def run_checks(
     """
     marker, results, sent_at = f"dnet{secrets.token_hex(4)}", dict[PortCheck, str](), dict[str, float]()
     unsent: dict[PortCheck, str] = {}
+    ordered_at: dict[str, float] = {}
+    """For the text of each packet, when its source was first asked to send it."""
     skipped = {check: "its address is unknown" for check in checks if not addresses[check[1]]}
     connecting, sending, receiving = (dict[str, list[PortCheck]]() for _ in range(3))
     for check in checks:
@@ -134,6 +137,7 @@ async def run_checks(
     async def send(node: str, own: list[PortCheck]) -> None:
         await asyncio.gather(*(event.wait() for event in started.values()))
         packets, copies = [(*destination(check), text(check)) for check in own], 3 if retry else 1
+        ordered_at.update(dict.fromkeys(map(text, own), time.monotonic()))
         for attempt, batch in enumerate([packets * copies] if slow else [packets] * copies):
             await asyncio.sleep(PACKET_TIMEOUT / 4 if attempt else 0)
             problems = await testers[node].send(batch)
@@ -144,17 +148,21 @@ async def run_checks(
         ports = sorted({destination(check)[1] for check in own})
         seconds = max(limit, PACKET_TIMEOUT * (2 if retry else 1))
         values: dict[str, object] = {"port": 0, "ports": ports, "marker": marker, "marks": len(own), "limit": seconds}
-        asked = time.monotonic()
+        began = time.monotonic()
+        """The earliest time at which the node can have begun to listen."""
 
         def is_decided(check: PortCheck, seen: responses.SniffResult) -> bool:
-            # The node began to listen after it was asked, and the packet left before its sender confirmed that.
-            return (
-                asked + seen.seconds > sent_at.get(check[0], math.inf) + _REPORT_INTERVAL
-                if slow
-                else check[0] in sent_at
-            )
+            if not slow:
+                return check[0] in sent_at
+            # The packet left before its sender confirmed that.
+            return began + seen.seconds > sent_at.get(check[0], math.inf) + _REPORT_INTERVAL
 
         def is_complete(seen: responses.SniffResult) -> bool:
+            nonlocal began
+            # A report is younger than the order for any packet in it. Without this, the node would have to listen on
+            # for as long as it took to start.
+            orders = (ordered_at.get(payload, -math.inf) for _, _, _, payload, _ in seen.packets)
+            began = max(began, max(orders, default=-math.inf) - seen.seconds)
             return all(check in skipped or is_decided(check, seen) for check in own)
 
         if slow:

@@ -15,8 +15,9 @@ from backends.node_program import PROBE, NodeProgram, RequestFailed
 from backends.probe.probes import NodeAccess, NodeProbePool, PrivilegeMethod
 
 _Response = TypeVar("_Response")
-#: Seconds that a task may take to respond at all, and seconds after which it ends by itself.
-START_TIMEOUT, LIFETIME = 30, 60
+#: Seconds that a task may take to respond at all, and seconds after which it ends by itself. A task that listens for
+#: packets must outlast two starts: that of the last task to listen, and then that of the last task to send.
+START_TIMEOUT, LIFETIME = 30, 90
 #: Seconds for which a task waits for more requests.
 _BATCH_DELAY = 0.05
 

@@ -81,7 +81,7 @@ async def output(run: RelayRun, node: Node, image: str, input: bytes) -> AsyncGe
                     last_line = line[:200]
         finally:
             reader.cancel()
-    raise TimedOut("its one-shot task sent no response; check that docker service logs works for this node")
+    raise TimedOut("its one-shot task timed out; check the node's load, and that docker service logs works for it")
 
 
 async def _follow(run: RelayRun, service: StartedService, lines: asyncio.Queue[str]) -> None:

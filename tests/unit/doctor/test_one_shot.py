@@ -4,15 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import json
+import socket
+from types import SimpleNamespace
 
 import pytest
 
+from backends import swarm_ports
 from backends.access.swarm_link import Route, ViaSwarm
+from backends.doctor import examine as examining
 from backends.doctor.examine import examine
+from backends.doctor.measure import Measurements
 from backends.errors import BackendError, Unsupported
 from backends.faults.fault import FaultCause
+from backends.on_node import probe, sniffing
 from backends.probe import responses
-from backends.probe.one_shot import OneShotProbes
+from backends.probe.one_shot import LIFETIME, START_TIMEOUT, OneShotProbes
 from backends.probe.probes import NodeProbePool, PrivilegeMethod
 from backends.relay.planning import RelayFailed, RouteFailed
 from backends.swarm_ports import PortTester, run_checks
@@ -92,6 +98,76 @@ async def test_a_packet_is_missing_only_if_its_target_listened_long_enough(liste
     check, testers = ("a", "b", "4789 udp"), dict.fromkeys("ab", PortTester(request))
     results, skipped = await run_checks([check], testers, {"b": "192.0.2.1"}, retry=False, slow=True)
     assert (results.get(check), check in skipped) == (result, result is None)
+
+
+@pytest.mark.parametrize("sees_a_packet", [True, False])
+async def test_port_tests_finish_if_each_task_starts_just_in_time(monkeypatch, sees_a_packet):
+    # GIVEN that the tasks of the target and of one sender start as late as they may, on a simulated clock
+    clock, packets = SimpleNamespace(now=0.0, sent=0.0, listens=True), []
+    monkeypatch.setattr(swarm_ports, "time", SimpleNamespace(monotonic=lambda: clock.now))
+
+    async def listen(kind, do, *, started, until, limit, interval, **values):
+        assert limit < min(LIFETIME, probe.SILENCE)
+        clock.now = began = START_TIMEOUT
+        started.set()
+        while not until(seen := kind(packets=tuple(packets), seconds=clock.now - began)) and seen.seconds < limit:
+            clock.now += interval
+            await asyncio.sleep(0)
+        clock.listens = False
+        return seen
+
+    async def send_at_once(kind, do, to):
+        packets.extend([("arrived", "", "", to[0][2], 1)] * sees_a_packet)
+        return kind(problems=("",))
+
+    async def send_late(kind, do, to):
+        clock.sent = clock.now + START_TIMEOUT
+        for _ in iter(lambda: clock.listens and clock.now < clock.sent, False):
+            await asyncio.sleep(0)
+        return kind(problems=("",))
+
+    testers = {"fast": PortTester(send_at_once), "late": PortTester(send_late), "b": PortTester(listen)}
+    checks = [("fast", "b", "4789 udp"), ("late", "b", "4789 udp")]
+    results, skipped = await run_checks(checks, testers, {"b": "192.0.2.1"}, retry=False, slow=True)
+    assert (list(results.values()), skipped) == (["filtered" if sees_a_packet else "lost", "lost"], {})
+    # THEN any packet that the target has seen spares it from listening on for the length of its own start
+    assert (clock.now < clock.sent + 2) == sees_a_packet
+
+
+def test_a_listener_ignores_packets_that_are_not_from_its_own_test(monkeypatch):
+    # GIVEN packets that were queued before the socket had its filter, and one of another run
+    pairs = [socket.socketpair(type=socket.SOCK_DGRAM) for _ in range(3)]
+    header = b"\x45" + bytes(8) + b"\x11" + bytes(18)
+    for data in (header + b"gossip", b"\0", header + b"dnet2 a 7946 udp", header + b"dnet1 a 7946 udp"):
+        pairs[1][1].send(data)
+    unused = (own for own, _ in pairs)
+    monkeypatch.setattr(sniffing, "attach", lambda *_: None)
+    monkeypatch.setattr(sniffing, "socket", SimpleNamespace(**{**vars(socket), "socket": lambda *_: next(unused)}))
+    monkeypatch.setattr(probe, "write_part", lambda *_, **part: None)
+    try:
+        seen = probe.HANDLERS["sniff"]({"port": 0, "limit": 30, "marks": 1, "marker": "dnet1"})
+    finally:
+        for _, other in pairs:
+            other.close()
+    # THEN they neither end the wait nor get into the task's log
+    assert [packet[3] for packet in seen["packets"]] == ["dnet1 a 7946 udp"]
+
+
+@pytest.mark.parametrize("unfinished_round", [0, 1])
+async def test_a_blocked_port_is_reported_if_only_one_round_tests_all_nodes(monkeypatch, unfinished_round):
+    rounds = iter(range(2))
+
+    async def measure(probes, view, pairs):
+        ids = [w.id(name) for name in ("worker-1", "worker-2", "worker-3")]
+        tested = ids[:2] if next(rounds) == unfinished_round else ids
+        checks = [(a, b, port) for a in tested for b in tested if a != b for port in ("7946 udp", "4789 udp")]
+        return Measurements({check: "lost" if check[1:] == (ids[0], "4789 udp") else "ok" for check in checks})
+
+    monkeypatch.setattr(examining, "measure", measure)
+    async with world() as w:
+        w.cluster.inside.one_shots = Tasks(lambda request: {"forwards": True})
+        report = await examine(w.cluster)
+    assert [fault.fix_on for fault in report.faults if fault.cause is FaultCause.VXLAN_BLOCKED] == ["worker-1"]
 
 
 @pytest.mark.parametrize(("failure", "needed"), [(RouteFailed(), True), (RelayFailed("lacks the image"), False)])
