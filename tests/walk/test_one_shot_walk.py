@@ -1,19 +1,35 @@
-"""The doctor on a real swarm without SSH, whose firewalls leave the Swarm link no route."""
+"""The doctor of a user without root or an SSH key, on a real swarm whose firewalls leave the Swarm link no route."""
 
 from __future__ import annotations
 
 import contextlib
+import os
 import subprocess
+from collections.abc import Iterator
 
 import pytest
 
+from tests.lab import lab as labs
 from tests.lab.engine_api import wait_for
+from tests.lab.fixtures import require_lab
 from tests.lab.lab import Lab
-from tests.walk.test_headless_walk import objects, run
+from tests.lab.relay import as_ops
+from tests.lab.spec import LabSpec, NodeSpec, NodeUser
+from tests.walk.test_headless_walk import objects
 
-# A node listens for 45 s, in which the other nodes must start their tasks. Three more labs can make that too slow.
+# Each task must respond within 30 s, and a node starts six of them.
 pytestmark = [pytest.mark.lab, pytest.mark.alone]
 _VXLAN = "-p udp -m udp --dport 4789 -j DROP"
+
+
+@pytest.fixture(scope="module")
+def swarm() -> Iterator[Lab]:
+    """A swarm with the sample. The user ``ops`` is in the manager's group docker, and has no SSH key."""
+    require_lab()
+    nodes = (NodeSpec("manager1", role="manager", users=(NodeUser("ops"),)), NodeSpec("worker1"), NodeSpec("worker2"))
+    with labs.borrowed(LabSpec(f"oneshot-{os.getpid()}", nodes)) as lab:
+        lab.manager.run("rm", "-r", "/home/ops/.ssh")
+        yield lab
 
 
 def _inventory(lab: Lab) -> list[str]:
@@ -24,22 +40,22 @@ def _inventory(lab: Lab) -> list[str]:
     return "".join(found).split()
 
 
-def test_doctor_names_the_firewalls_by_one_shot_tasks(lab: Lab) -> None:
+def test_doctor_names_the_firewalls_by_one_shot_tasks(swarm: Lab) -> None:
     def in_front(*argv: str) -> None:
-        subprocess.run(["nsenter", "-t", str(lab.manager.wire), "-n", *argv], check=True)
+        subprocess.run(["nsenter", "-t", str(swarm.manager.wire), "-n", *argv], check=True)
 
     # GIVEN that only the swarm's ports are open, and 4789 is dropped on worker1 and in front of worker2
     strict = "INPUT -i eth0 -p tcp --syn -m multiport ! --dports 2377,7946 -j REJECT"
-    rules = [(node.run, strict) for node in lab.engines]
+    rules = [(node.run, strict) for node in swarm.engines]
     rules += [
-        (lab.nodes["worker1"].run, f"INPUT {_VXLAN}"),
-        (in_front, f"FORWARD -d {lab.nodes['worker2'].address} {_VXLAN}"),
+        (swarm.nodes["worker1"].run, f"INPUT {_VXLAN}"),
+        (in_front, f"FORWARD -d {swarm.nodes['worker2'].address} {_VXLAN}"),
     ]
     with contextlib.ExitStack() as stack:
         for execute, rule in rules:
             execute("iptables", "-I", *rule.split())
             stack.callback(execute, "iptables", "-D", *rule.split())
-        result = run(lab, "doctor", "--json", "--via-swarm")
+        result = subprocess.run(as_ops(swarm.manager, "doctor", "--json"), capture_output=True, timeout=120)
 
     # THEN each worker is named with its cause; the lab's kernel lacks ip_vs
     findings = [one for one in objects(result) if one["cause"] != "kernel-module"]
@@ -54,4 +70,4 @@ def test_doctor_names_the_firewalls_by_one_shot_tasks(lab: Lab) -> None:
     assert result.returncode == 1
     assert b"worker1 and worker2 were examined by one-shot tasks" in result.stderr
     assert b"could not be queried" not in result.stderr
-    wait_for(lambda: not _inventory(lab), "the removal of everything that dnet-tui created", 30)
+    wait_for(lambda: not _inventory(swarm), "the removal of everything that dnet-tui created", 30)
