@@ -131,10 +131,14 @@ async def examine(cluster: Cluster) -> DoctorReport:
     view, measured = await _collect(cluster, probes, ())
     faults = _faults(view, measured)
     if any(fault.cause not in _PERSISTENT for fault in faults):
-        # A starting or stopping task briefly looks like a fault.
-        await asyncio.sleep(_RECHECK_DELAY)
+        # A starting or stopping task briefly looks like a fault. The starts of one-shot tasks are delay enough.
+        one_shot, tested = view.one_shot, measured.port_checks.keys()
+        await asyncio.sleep(0 if one_shot else _RECHECK_DELAY)
         pairs = {frozenset(path[:2]) for path in measured.pings}
         view, measured = await _collect(cluster, probes, pairs)
+        if one_shot and tested != measured.port_checks.keys():
+            # A task was too slow in one round, so the same blocked port has another message, or none, in the first.
+            faults += [one for one in connectivity.faults(view, measured) if one.cause is not FaultCause.NODE_DOWN]
         before = {fault.message for fault in faults}
         faults = [fault for fault in _faults(view, measured) if fault.message in before]
     order = list(FaultCause)

@@ -51,6 +51,7 @@ HANDLERS: "dict[str, Callable[[dict[str, Any]], dict[str, Any]]]" = {
         lambda **part: write_part(request, **part),
         request.get("marks", 0),
         request.get("interval", 0),
+        request.get("marker", ""),
     ),
     "mark": ports.mark,
 }

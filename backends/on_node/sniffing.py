@@ -100,35 +100,41 @@ def connect_attempts(seconds: float) -> "dict[str, Any]":
 
 
 def sniff(
-    port: int, seconds: float, report: "Callable[..., None]", marks: int = 0, interval: float = 0
+    port: int, seconds: float, report: "Callable[..., None]", marks: int = 0, interval: float = 0, marker: str = ""
 ) -> "dict[str, Any]":
     """Counts overlay network packets before and after this node's firewall, to show whether it drops them.
 
-    ``marks`` is the number of distinct test packets to wait for. With 0, ordinary traffic is counted instead.
-    ``report`` gets the result so far: at the start, and then every ``interval`` seconds unless that is 0.
+    ``marks`` is the number of distinct test packets to wait for, which contain ``marker``. With 0, ordinary traffic is
+    counted instead. ``report`` gets the result so far: at the start, and then every ``interval`` seconds unless that
+    is 0. A result has all packets of its first ``seconds``, however long this process had to wait for a CPU.
     """
     packet_socket = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ALL))
     attach(packet_socket, _MARKED if marks else overlay_filter(port))
     raw_sockets = [socket.socket(socket.AF_INET, socket.SOCK_RAW, kind) for kind in (socket.IPPROTO_UDP, _ESP)]
     for sock in raw_sockets if marks else ():
         attach(sock, _MARKED)
-    start = time.monotonic()
+    start = read_until = time.monotonic()
     end, due = start + seconds, start + (interval or float("inf"))
     counts = {}  # type: dict[tuple[str, ...], int]
 
     def result() -> "dict[str, Any]":
-        return {"packets": [list(key) + [count] for key, count in counts.items()], "seconds": time.monotonic() - start}
+        return {"packets": [list(key) + [count] for key, count in counts.items()], "seconds": read_until - start}
 
     report(**result())
     try:
         while time.monotonic() < end and not (marks and sum(key[0] == "passed" for key in counts) >= marks):
-            wait = max(0.0, min(end, due) - time.monotonic())
+            now = time.monotonic()
+            wait = max(0.0, min(end, due) - now)
             readable = select.select([packet_socket] + raw_sockets, [], [], wait)[0]
-            if not readable and time.monotonic() >= due:  # a report must not miss a packet that is queued
-                report(**result())
-                due = time.monotonic() + interval
+            if not readable:
+                read_until = now + wait
+                if time.monotonic() >= due:
+                    report(**result())
+                    due = time.monotonic() + interval
             for sock in readable:
                 data, sender = sock.recvfrom(256)
+                if marker.encode() not in data:  # it is from another test, or was queued before the filter was attached
+                    continue
                 stage = "passed"
                 if sock is packet_socket:
                     stage = "sent" if sender[2] == socket.PACKET_OUTGOING else "arrived"
