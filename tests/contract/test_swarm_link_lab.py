@@ -10,6 +10,7 @@ import subprocess
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlencode
 
 import asyncssh
 import pytest
@@ -307,10 +308,10 @@ def registries(lab: Lab) -> Iterator[list[str]]:
 
 async def test_pinned_image_is_not_pulled(keyless_lab: Lab) -> None:
     lab, tag = keyless_lab, f"{ADDRESS}/pinned:1"
+    of_service = urlencode({"filters": '{"service": ["pinned"]}'})
 
     def have_moved() -> bool:
-        tasks = listing(lab.manager, "/tasks")
-        return not any(task["Status"]["State"] == "running" for task in tasks if "pinned:1" in str(task))
+        return not any(task["Status"]["State"] == "running" for task in listing(lab.manager, f"/tasks?{of_service}"))
 
     with registries(lab) as requests:
         # GIVEN a service whose image is pinned by digest

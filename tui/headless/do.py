@@ -57,7 +57,7 @@ def journal_of(connection: ConnectedCluster, args: Arguments) -> Journal:
         if args.without_journal:
             plain.print_message(f"{error} This change is not recorded in the journal.")
             return True
-        return plain.can_ask() and plain.agrees(f"{error} Send it without a journal entry?")
+        return plain.can_ask() and await plain.agrees(f"{error} Send it without a journal entry?")
 
     return Journal(connection.journal_path, without_journal)
 
@@ -77,7 +77,7 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
             return FAILED
         confirmed = False
         try:
-            confirmed = _confirm(plan, args, production)
+            confirmed = await _confirm(plan, args, production)
         finally:
             if not confirmed:
                 _note_cancelled(batch)
@@ -120,13 +120,13 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
     return _CODES.get(result.status, FAILED)
 
 
-def _confirm(plan: Plan, args: Arguments, production: bool) -> bool:
+async def _confirm(plan: Plan, args: Arguments, production: bool) -> bool:
     """Asks the user to confirm a docker command if it needs confirmation, and returns whether to proceed.
 
     Raises ``UsageError`` if confirmation is needed and there is no terminal.
     """
     if plan.fatal or (production and plan.verdict >= ConfirmationLevel.CONFIRM):
-        return _confirm_by_name(plan, args)
+        return await _confirm_by_name(plan, args)
     if plan.verdict is ConfirmationLevel.DO or args.yes:
         return True
     if not plain.can_ask():
@@ -134,11 +134,11 @@ def _confirm(plan: Plan, args: Arguments, production: bool) -> bool:
         raise UsageError(f"{plan.title}: {message} Cannot ask without a terminal; use --yes")
     if plan.verdict is ConfirmationLevel.CONFIRM:
         _note_plan(plan)
-        return plain.ask(f"{plan.title}? Type yes: ").lower() == "yes"
-    return plain.agrees(f"{plan.message} Continue?")
+        return (await plain.prompt(f"{plan.title}? Type yes: ")).lower() == "yes"
+    return await plain.agrees(f"{plan.message} Continue?")
 
 
-def _confirm_by_name(plan: Plan, args: Arguments) -> bool:
+async def _confirm_by_name(plan: Plan, args: Arguments) -> bool:
     why = "the swarm would lose quorum" if plan.fatal else "this context is marked production"
     if args.confirm:
         if args.confirm != plan.confirmation_text:
@@ -148,7 +148,7 @@ def _confirm_by_name(plan: Plan, args: Arguments) -> bool:
         instead = ", not --yes" if args.yes else ""
         raise UsageError(f"{plan.title}: {why}; it needs --confirm {plan.confirmation_text}{instead}")
     _note_plan(plan)
-    return plain.ask(f"{why[0].upper()}{why[1:]}. Type {plan.confirmation_text}: ") == plan.confirmation_text
+    return await plain.prompt(f"{why[0].upper()}{why[1:]}. Type {plan.confirmation_text}: ") == plan.confirmation_text
 
 
 def _note_plan(plan: Plan) -> None:

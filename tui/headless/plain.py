@@ -138,15 +138,8 @@ def can_ask() -> bool:
     return os.isatty(0) and os.isatty(2)
 
 
-def ask(question: str) -> str:
-    """Prints ``question`` on stderr and returns the line that the user enters."""
-    sys.stderr.write(clean(question))
-    sys.stderr.flush()
-    return sys.stdin.readline().strip()
-
-
 async def prompt(question: str) -> str:
-    """Reads a line from the terminal without blocking the event loop, so that ctrl-c works."""
+    """Reads a line from the terminal without blocking the event loop, so that ctrl-c works and links stay up."""
     sys.stderr.write(clean(question))
     sys.stderr.flush()
     loop, typed = asyncio.get_running_loop(), asyncio.Event()
@@ -158,8 +151,8 @@ async def prompt(question: str) -> str:
     return os.fsdecode(os.read(0, 4096)).strip()
 
 
-def agrees(question: str) -> bool:
-    return ask(f"{question} [y/N] ").lower() in ("y", "yes")
+async def agrees(question: str) -> bool:
+    return (await prompt(f"{question} [y/N] ")).lower() in ("y", "yes")
 
 
 def print_error(error: BackendError) -> None:

@@ -180,7 +180,7 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
         if readonly and args.allow_helper:
             raise UsageError("a read-only session cannot start a helper container; omit --allow-helper")
         if not demo and _makes_changes(args) and own_container.config_missing():
-            _confirm_without_config(args)
+            await _confirm_without_config(args)
         if demo:
             cluster: EngineCluster = _demo(options.scene, interest)
         else:
@@ -236,7 +236,7 @@ def _makes_changes(args: Arguments) -> bool:
     return args.command in _CHANGING
 
 
-def _confirm_without_config(args: Arguments) -> None:
+async def _confirm_without_config(args: Arguments) -> None:
     """Asks for confirmation before changing the cluster from a container that lacks the user's config file.
 
     Without that file, safeguards such as read-only mode do not apply. If there is no terminal to ask on, ``--yes`` is
@@ -249,7 +249,7 @@ def _confirm_without_config(args: Arguments) -> None:
         raise UsageError(f"{own_container.NO_GUARDS} {own_container.CONFIG_HINT} Use --yes to continue anyway.")
     plain.note(own_container.NO_GUARDS)
     plain.note(own_container.CONFIG_HINT)
-    if not plain.agrees("Continue without safeguards?"):
+    if not await plain.agrees("Continue without safeguards?"):
         raise UsageError("cancelled; nothing was changed")
 
 
