@@ -41,7 +41,7 @@ from tui.screens.join.force_dialog import JoinAnyway
 from tui.screens.overwrite import OverwriteDialog
 from tui.screens.picker import ReplicaPicker
 from tui.screens.prompt import Prompt
-from tui.screens.reaching import HostKeyList, ReachDialog
+from tui.screens.reaching import HostKeyList, MissingKey, ReachDialog
 from tui.screens.yes_no import YesNo
 
 #: Keys that open dialogs, and all others but ``y``, ``n`` and those that move the focus.
@@ -94,6 +94,7 @@ async def dialogs(s: Stage) -> list[Callable[[], Dialog | YesNo]]:
         lambda: HelperConsentDialog(workspace, (), ignore, optional=True),
         lambda: ReachDialog(workspace, ignore, Choices(obstacles={}, plans=(RelayPlan("n"),)), (), optional=False),
         lambda: HostKeyList(workspace, ignore, ()),
+        lambda: MissingKey(workspace, ignore, {}),
         lambda: JoinAnyway(workspace, stub, ignore),
         lambda: ReplicaPicker(workspace, service.key, (), stub),
         lambda: UnknownHostKeyDialog(workspace.prompts, stub),

@@ -19,7 +19,9 @@ from backends.access.swarm_link import RelayPlan, RelayStatus, Route
 from backends.api import ExecRequest, ExecSession
 from backends.engine.client import SdkEngine
 from backends.errors import Unreachable
-from backends.model import Changes, Key, Kind, LinkState, RelayService, Task
+from backends.forwards import Forward
+from backends.model import Changes, Container, Event, EventSource, Key, Kind, LinkState, RelayService, Task
+from backends.ssh.obstacles import UNKNOWN_HOST_KEY
 from tests.tui.stage import FakeCluster, ManualClock, live, make_app, screen_text
 from tests.tui.test_helper_consent_app import FakeInside
 from tests.tui.test_ssh_prompts_app import FakeNodes, until
@@ -28,10 +30,14 @@ from tests.unit.ssh import reach_world as world
 from tui.app import reaching
 from tui.app.app import DnetApp
 from tui.demo import WITHOUT_SSH, DemoCluster, DemoTransport
+from tui.details.events import event_line
+from tui.details.objects import NODE_LOCAL
 from tui.frame import input_guard
 from tui.frame.questions import QuestionQueue
 from tui.locations import Location
+from tui.screens.copies import Copy
 from tui.screens.helper_consent import prepare_node_access
+from tui.text.span import plain
 
 NO_KEY = SshObstacle(SshStep.KEY, "no SSH key or agent", "Log in with ssh -A.")
 TASK = Key(Kind.TASK, "task-far")
@@ -128,7 +134,7 @@ async def test_shell_continues_after_one_yes_that_covers_only_the_nodes_on_scree
     fake.set("n3", LinkState.CONNECTING, obstacle=None)
     async with fake.running() as pilot:
         # GIVEN nodes without SSH THEN only the header mentions them
-        await fake.shows(pilot, "2 unreached (A)")
+        await fake.shows(pilot, "nodes 4, 2 unreached (A)")
         assert fake.app.workspace.dialog.content is None
         await pilot.press("x")
         text = await fake.shows(pilot, CONSENT)
@@ -246,6 +252,14 @@ async def test_ssh_asks_about_all_host_keys_together_and_then_for_the_password()
         await pilot.pause()
         assert "pending login" not in await fake.shows(pilot, CONSENT)
         await pilot.press("s")
+        # THEN a user without a key gets the missing step first, and can go back
+        text = await fake.shows(pilot, "SSH needs a key", NO_KEY.fix, "Use a password")
+        assert world.NEW not in text
+        await pilot.press("escape")
+        assert "just tried" not in await fake.shows(pilot, CONSENT)
+        await pilot.press("s")
+        await fake.shows(pilot, "SSH needs a key")
+        await pilot.press("y")
         assert (await fake.shows(pilot, "Trust 2 unknown host keys?")).count(world.NEW) == 2
         await pilot.press("y")
         assert await asyncio.gather(*keys) == [YES, YES]
@@ -264,6 +278,19 @@ async def test_ssh_asks_about_all_host_keys_together_and_then_for_the_password()
         assert await password == "q"
         fake.set("n2", LinkState.LIVE, obstacle=None)
         assert await reaching_next
+
+
+async def test_ssh_with_a_key_goes_straight_to_the_host_keys() -> None:
+    fake = Swarm(1)
+    fake.set("n1", LinkState.CONNECTING, obstacle=UNKNOWN_HOST_KEY)
+    async with fake.running() as pilot:
+        key = fake.ask("n1", world.HOST_KEY)
+        await pilot.press("x")
+        await fake.shows(pilot, CONSENT)
+        await pilot.press("s")
+        await fake.shows(pilot, "Trust 1 unknown host key?")
+        await pilot.press("y")
+        assert await key == YES
 
 
 async def test_cancelling_the_dialog_cancels_a_command_for_all_nodes() -> None:
@@ -314,14 +341,97 @@ async def test_network_test_goes_on_after_a_no_and_does_not_ask_again() -> None:
         "df",
         "all nodes -- id",
         "docker -H ssh://worker-1 pull nginx",
+        "docker -H ssh://worker-1 stop solo",
+        "docker -H ssh://worker-1 volume rm solo",
+        "docker -H ssh://worker-1 network rm solo",
+        "docker stop solo",
+        "docker logs solo",
+        "stop web.9",
     ],
 )
 async def test_whatever_needs_the_node_raises_the_dialog(line: str) -> None:
     fake = Swarm()
+    fake.update(listed={**fake.cluster.snapshot.listed, **dict.fromkeys(NODE_LOCAL, 1.0)})
     async with fake.running() as pilot:
         fake.app.workspace.edit_command(line)
         await pilot.press("enter")
         await fake.shows(pilot, CONSENT)
+
+
+async def test_a_name_on_an_unreached_node_is_looked_up_there_after_a_yes() -> None:
+    fake = Swarm(1)
+    async with fake.running() as pilot:
+        # GIVEN a likely typing error THEN its correction comes before the dialog, and a no returns to the line
+        fake.app.workspace.edit_command("exec webb -- id")
+        await pilot.press("enter")
+        await fake.shows(pilot, "Did you mean web?")
+        await pilot.press("enter")
+        await fake.shows(pilot, CONSENT)
+        await pilot.press("escape")
+        await fake.shows(pilot, ":exec webb -- id")
+        await pilot.press("escape")
+        # WHEN the node has the container THEN the command goes on by itself
+        fake.app.workspace.edit_command("exec solo -- id")
+        await pilot.press("enter")
+        await fake.shows(pilot, CONSENT)
+        await pilot.press("y")
+        await fake.shows(pilot, "Connecting to worker-1")
+        fake.up("n1")
+        assert fake.app.workspace.searched == NODE_LOCAL
+        solo = Container(id="ctr-solo", name="solo", node_id="n1", state="running")
+        fake.update(containers=by_id(solo), listed_on={(kind, "n1"): 1.0 for kind in NODE_LOCAL})
+        await fake.shows(pilot, "the shell was requested")
+        assert (fake.shells, fake.app.workspace.searched) == ([solo.key], frozenset())
+
+
+async def test_a_change_finds_its_container_on_a_node_that_is_reached_later() -> None:
+    cluster = DemoCluster(DemoTransport("demo"), SdkEngine, without_ssh=WITHOUT_SSH)
+    app = make_app(cluster=cluster, view="nodes", demo=True)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, app, f"{TITLE} 1 node")
+        node_id = next(node.id for node in cluster.snapshot.nodes.values() if node.name == "worker-3")
+        tasks: Any = await cluster.engine.list(Kind.TASK)
+        task = next(task for task in tasks if task.node_id == node_id and task.state == "running")
+        app.workspace.change(f"docker kill {task.container_id}", targets=())
+        await until(pilot, app, CONSENT)
+        await pilot.press("y")
+        await until(pilot, app, "-H ssh://worker-3 kill")
+
+
+async def test_ending_the_link_warns_about_the_forwards_and_copies_that_use_it() -> None:
+    fake = Swarm(view="nodes")
+    fake.up("n1")
+    fake.ending.set()
+    async with fake.running() as pilot:
+        workspace = fake.app.workspace
+        for number, node_id in enumerate(("n1", "n2")):
+            workspace.forwards.open[number] = Forward(number, "web.9", node_id, 80, "127.0.0.1", 8080 + number)
+        workspace.copies.all += [
+            Copy("a", 0, "n1"),
+            Copy("b", 0, "n1"),
+            Copy("c", 0, "n2"),
+            Copy("d", 0, "n1", outcome="done"),
+        ]
+        await pilot.press("D")
+        await fake.shows(pilot, "End the Swarm link?", "This interrupts 1 port forward and 2 file copies.")
+        await pilot.press("n")
+        assert fake.served == {"n1"}
+        await pilot.press("D")
+        await fake.shows(pilot, "End the Swarm link?")
+        await pilot.press("y")
+        await fake.shows(pilot, "the Swarm link has ended")
+        assert not fake.served
+        workspace.forwards.open.clear()
+        workspace.copies.all.clear()
+
+
+async def test_marks_in_events_name_their_node() -> None:
+    fake = Swarm(view="events")
+    async with fake.running() as pilot:
+        for node_id, text in (("n1", "after 3 s"), ("n2", "worker-2 is gone")):
+            fake.cluster.emit(Event.marker(EventSource.STREAM, 1.0, node_id, text, type="stream", action="back"))
+        assert "worker-2: " not in await fake.shows(pilot, "worker-1: after 3 s", "worker-2 is gone")
+        assert "worker-1: after 3 s" in plain(event_line(fake.cluster.events.entries[0], fake.app.workspace.ctx, 80))
 
 
 async def test_views_name_the_key_and_show_the_link_until_it_has_ended() -> None:

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.lab import lab as labs
+from tests.lab.engine_api import wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.lab import Lab
 from tests.lab.spec import LabSpec, NodeSpec, NodeUser
@@ -68,6 +69,18 @@ def test_one_dialog_leads_to_a_shell_on_a_worker(swarm: Lab) -> None:
         app.type("exit")
         app.keys("Enter")
         app.wait("━━ Nodes")
+        # WHEN somebody removes the helper container THEN its commands end, and the metrics start again in another
+        worker = swarm.nodes["worker1"]
+        app.answer("s")
+        app.wait("exit or ctrl+] to return")
+        app.type("echo $((6*7))s")
+        app.keys("Enter")
+        app.wait("42s")
+        worker.docker("rm", "-f", worker.docker("ps", "-q", "-f", "name=dnet-tui-relay-helper-").strip())
+        app.wait("the shell has ended")
+        app.answer("Enter")
+        app.wait("━━ Nodes")
+        wait_for(lambda: "dnet-tui metrics" in worker.run("ps", "-eo", "args"), "the metrics collector", 60)
         # WHEN one key ends it THEN nothing is left
         app.answer("D")
         app.wait("the Swarm link has ended")

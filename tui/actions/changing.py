@@ -18,7 +18,7 @@ from backends.state.relations import relations
 from backends.state.wording import listing, short_image
 from tui.actions.handlers import ChangeHandler, Prompts, can_change_row, program_command, selected
 from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines, LineBuilder
-from tui.details.objects import find, format_kinds, get, name_of
+from tui.details.objects import ELSEWHERE, NODE_LOCAL, find, format_kinds, get, name_of, unreached_nodes
 
 if TYPE_CHECKING:
     from backends.change.cli.flag_error import FlagError
@@ -31,8 +31,6 @@ _REMOVABLE = (
     *(Kind.SERVICE, Kind.NETWORK, Kind.NODE, Kind.CONTAINER, Kind.STACK),
     *(Kind.CONFIG, Kind.SECRET, Kind.VOLUME, Kind.IMAGE),
 )
-#: Node-local kinds: their names are only unique on one node.
-_NODE_LOCAL = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.NETWORK})
 
 
 def request_of(line: str, api_version: str = "") -> Request | tuple[FlagError, ...]:
@@ -72,6 +70,7 @@ def preview_line(line: str, snapshot: Snapshot) -> LinePreview:
     from backends.change.cli.flag_error import BadCommand
     from backends.change.line import position_of
     from backends.change.names import find_node
+    from backends.change.network.users import seen_from
     from backends.change.plan import preview
     from backends.change.pruning import Prune, with_default_filters
     from backends.change.request import Request
@@ -90,14 +89,33 @@ def preview_line(line: str, snapshot: Snapshot) -> LinePreview:
         if request.node and (node is None or node.id != snapshot.node_id):
             return LinePreview(_NEEDS_ENGINE)
         predictable = _can_predict(request, snapshot)
+    elif request.node and (node := find_node(snapshot, request.node)) and node.id in unreached_nodes(snapshot):
+        # The node's objects are unknown, and those of other nodes say nothing about them.
+        listed = {kind: at for kind, at in snapshot.listed.items() if kind not in NODE_LOCAL}
+        snapshot, predictable = replace(seen_from(snapshot, node.id), listed=listed, containers={}), False
     result = preview(request, snapshot, env=environment)
     if result.errors:
         error = result.errors[0]
-        return LinePreview(format_error(error), True, *position_of(line, error.flag, error.message))
+        text = format_error(error) + ELSEWHERE * may_be_elsewhere(request, error, snapshot)
+        return LinePreview(text, True, *position_of(line, error.flag, error.message))
     required = _REQUIRED_KIND.get(result.command.split()[1])
     if not result.lines or not predictable or (required is not None and required not in snapshot.listed):
         return LinePreview(_NEEDS_ENGINE)
     return LinePreview(result.message + " Requires typing its name to confirm." * result.fatal)
+
+
+def may_be_elsewhere(request: Request, error: FlagError | Diagnostic, snapshot: Snapshot) -> bool:
+    """Returns whether ``error`` is about an object that a node which is not connected may have."""
+    from backends.change.request import RequestSequence
+    from backends.change.verbs import verb_of
+
+    parts = request.parts if isinstance(request, RequestSequence) else (request,)
+    return (
+        any(error.flag == kind.name for kind in NODE_LOCAL)
+        and any(words in error.message for words in ("No such", "not found", "could not be queried"))
+        and any(not part.node and verb_of(part).node is not None for part in parts)
+        and bool(unreached_nodes(snapshot))
+    )
 
 
 def _can_predict(request: Prune, snapshot: Snapshot) -> bool:
@@ -206,7 +224,7 @@ def lines_of(snapshot: Snapshot, keys: Iterable[Key], *args: str) -> tuple[str, 
     """
     groups: dict[str, list[str]] = {}
     for key in keys:
-        if key.kind not in _NODE_LOCAL:
+        if key.kind not in NODE_LOCAL:
             groups.setdefault("", []).append(name_in_line(snapshot, key))
             continue
         name, node_id = name_of(snapshot, key), getattr(get(snapshot, key), "node_id", "")

@@ -21,7 +21,7 @@ from tui.details.machines.access import blocked_nodes, is_blocked, question_of
 from tui.details.objects import is_connected
 from tui.details.reaching import Choices
 from tui.render import RenderContext
-from tui.screens.reaching import HostKeyList, ReachDialog, WaitingForNodes
+from tui.screens.reaching import HostKeyList, MissingKey, ReachDialog, WaitingForNodes
 from tui.screens.tasks import wait_until
 from tui.screens.yes_no import YesNo
 
@@ -188,9 +188,12 @@ class NodeReach:
                 break
             if not instead:
                 return False
-            again = instead == "ssh"
-            self._chose_ssh |= again
-            await (self._use_ssh(needed) if again else self._outcome(needed))
+            if instead == "ssh":
+                again = await self._use_ssh(needed)
+                self._chose_ssh |= again
+            else:
+                again = False
+                await self._outcome(needed)
         return True
 
     async def _settle(self) -> None:
@@ -233,8 +236,11 @@ class NodeReach:
         self._workspace.ctx = self._workspace.render_context()  # the next frame may come after the dialog
         return await self._prompts.confirmed(build), dialogs[0].instead
 
-    async def _use_ssh(self, needed: Sequence[str]) -> None:
-        """Tries SSH again. Asks about the unknown host keys of all nodes, and for the passwords of those needed."""
+    async def _use_ssh(self, needed: Sequence[str]) -> bool:
+        """Tries SSH again. Asks about the unknown host keys of all nodes, and for the passwords of those needed.
+
+        Returns ``False`` if the user goes back instead of trying.
+        """
         ctx = self._workspace.render_context()
         everyone = blocked_nodes(ctx)
         for node_id in everyone:
@@ -244,12 +250,24 @@ class NodeReach:
             await self._wait((), lambda ctx: all(self._is_at_rest(id, ctx) for id in everyone), SETTLE)
             ctx = self._workspace.render_context()
             if keys := [one for one in self._questions(everyone, ctx) if one.kind == QuestionKind.HOST_KEY]:
-                if not await self._trusted(keys):
-                    return
+                if not (await self._has_login(needed, ctx) and await self._trusted(keys)):
+                    return False
                 self._answer(keys, YES)
                 await self._answered(needed, keys, lambda: True)
             elif node_id := next((id for id in needed if self._questions((id,), ctx)), ""):
                 await self._log_in(node_id, self._questions((node_id,), ctx))
+        return True
+
+    async def _has_login(self, needed: Sequence[str], ctx: RenderContext) -> bool:
+        """Returns whether the user has a key, or else says that they have a password.
+
+        A server tells whether it accepts passwords only after its host key is trusted.
+        """
+        obstacles = {id: ctx.access_status[id].obstacle for id in self._blocked(needed, ctx, False)}
+        keyless = {id: one for id, one in obstacles.items() if one is not None and one.step is SshStep.KEY}
+        if self._chose_ssh or not keyless or len(keyless) < len(obstacles):
+            return True
+        return await self._prompts.confirmed(lambda answer: MissingKey(self._workspace, answer, keyless))
 
     async def _trusted(self, keys: Sequence[Question]) -> bool:
         return await self._prompts.confirmed(lambda answer: HostKeyList(self._workspace, answer, keys))

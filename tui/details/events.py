@@ -70,8 +70,14 @@ def event_object(event: Event) -> str:
 def event_text(event: Event, snapshot: Snapshot) -> str:
     """Returns an event's message. The node and user of a new Swarm link are known only after its event."""
     if event.action == "create" and _is_of_link(event):
-        return "" if event.id in snapshot.services else relay_text(event, snapshot.relays, snapshot.nodes)
+        return "" if event.id in snapshot.services else relay_text(event, snapshot.relays_seen, snapshot.nodes)
     return event.text
+
+
+def mark_text(event: Event, snapshot: Snapshot) -> str:
+    """Returns the message of a gap or reconnect. If that concerns another node, the message names it."""
+    node = event_node(event, snapshot) if event.node_id != snapshot.node_id else ""
+    return f"{node}: {event.text}" if node and node not in event.text else event.text
 
 
 def event_action(event: Event) -> Line:
@@ -156,7 +162,11 @@ def mark_line(event: Event, ctx: RenderContext, width: int) -> Line:
     """
     gap = event.source is EventSource.GAP
     head = f" {sym('look')} {'gap' if gap else event.action or 'stream'} "
-    text = line((head, "warn" if gap or event.severity in ("warn", "err") else "muted"), (event.text, ""), " ")
+    text = line(
+        (head, "warn" if gap or event.severity in ("warn", "err") else "muted"),
+        (mark_text(event, ctx.snapshot), ""),
+        " ",
+    )
     left = fit(line((clock(event.at, ctx.now), "muted"), " "), 9)
     dashes = max(0, width - line_width(left) - line_width(text))
     before = min(3, dashes)

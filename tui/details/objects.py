@@ -15,6 +15,10 @@ from tui.text.spelling import nearest
 
 #: Minimum length of an ID prefix.
 _SHORTEST_ID = 4
+#: Kinds that only a node's own engine may know.
+NODE_LOCAL = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.NETWORK})
+#: Ends an error message if connecting to the other nodes may find the object. The ``:`` line then does that.
+ELSEWHERE = " It may be on a node that is not connected."
 
 
 def all_of(snapshot: Snapshot, kind: Kind) -> Mapping[str, Any]:
@@ -93,6 +97,8 @@ def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
     if loading and Kind.SERVICE in ordered:
         return f"Cannot look up {name}: the services are not loaded yet."
     near = [known for known, _ in names(snapshot, ordered)]
+    if NODE_LOCAL.intersection(ordered) and unreached_nodes(snapshot):
+        return f"There is no {format_kinds(ordered)} {name}.{nearest(name, near, cutoff=0.65)}{ELSEWHERE}"
     listed = sum(kind is Kind.CONTAINER for kind, _ in snapshot.listed_on)
     partial = Kind.CONTAINER in ordered and 0 < listed < len(snapshot.nodes)
     note = f" Containers are listed for only {listed} of {len(snapshot.nodes)} nodes." if partial else ""
@@ -136,6 +142,12 @@ def is_connected(snapshot: Snapshot, node_id: str) -> bool:
         return True
     link = snapshot.links.get(node_id)
     return link is not None and link.state == "live"
+
+
+def unreached_nodes(snapshot: Snapshot) -> list[str]:
+    """Returns the IDs of the nodes that are up, and that were tried but have never been connected."""
+    nodes = (snapshot.nodes.get(id) for id, link in snapshot.links.items() if link.state not in ("live", "stale"))
+    return [node.id for node in nodes if node is not None and node.state != "down" and node.id != snapshot.node_id]
 
 
 def node_of(snapshot: Snapshot, key: Key) -> str:

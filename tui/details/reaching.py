@@ -91,7 +91,7 @@ def choice_rows(choices: Choices, ctx: RenderContext, cells: int) -> Sequence[Li
     for fix, names in fixes.items():
         sheet.text((f"{listing(names, _NAMES)}: " if len(fixes) > 1 else "", "muted"), fix, indent=3)
     if choices.command:
-        choice("c", "Start from your own machine", " (copies the command)")
+        choice("c", "Start from your own machine", " (copies the command)" if choices.letters else "")
         sheet.text(choices.command, indent=3)
     for title, groups in (("Nodes", reasons), ("May pull", pulls), ("Not served", unserved)):
         if len(groups) > (1 if groups is pulls else _GROUPS) or any(len(names) > _NAMES for names in groups.values()):
@@ -125,6 +125,18 @@ def _consent(sheet: Sheet, choices: Choices, pulls: Mapping[str, list[str]]) -> 
         count = plural(sum(map(len, pulls.values())), "node")
         text = f" {len(pulls)} images on {count}, and move their tags (listed below)."
     sheet.text(("May pull", "warn bold"), text, later, indent=3)
+
+
+def missing_key_rows(obstacles: Mapping[str, SshObstacle], ctx: RenderContext, cells: int) -> Sequence[Line]:
+    """Renders the step that gives the user a key for the nodes, and the way without one."""
+    sheet = Sheet(ctx, cells)
+    for obstacle, names in _grouped(ctx, ((one, id) for id, one in obstacles.items())).items():
+        sheet.text(bullet("look"), (listing(names, _NAMES), "strong"), f": {obstacle.reason}", hang=2)
+        sheet.gap()
+        sheet.text((obstacle.fix, "strong bold"), indent=2)
+        sheet.gap()
+    sheet.note("Without a key, SSH works only if the nodes accept passwords. You confirm their host keys first.")
+    return sheet.lines
 
 
 def host_key_rows(questions: Sequence[Question], ctx: RenderContext, cells: int) -> Sequence[Line]:

@@ -151,15 +151,12 @@ def _pending_items(ctx: RenderContext, wide: bool, *, short: bool = False) -> li
         label = f"join of {ctx.joining[0]} pending" if wide and len(ctx.joining) == 1 else "join pending"
         out.append(BarItem(line((f" {sym('look')} {label}", "warn bold"), ("  :join", "strong bold"), "  ")))
     counts = {"confirmation": len(ctx.pending_confirmations), "login": logins_waiting(ctx)}
-    blocked, linked = len(blocked_nodes(ctx)), linked_nodes(ctx)
-    if any(counts.values()) or blocked:
+    linked = linked_nodes(ctx)
+    if any(counts.values()):
         key = ctx.hint("A")
         text = ", ".join(plural(count, f"pending {noun}") for noun, count in counts.items() if count)
         text = f"{sum(counts.values())} pending" if short else text
-        if not any(counts.values()):
-            text = f"{plural(blocked, 'node')} not reached" if wide else f"{blocked} unreached"
-        hint: Line = ((" (", "muted"), (key, "strong bold"), (")", "muted"))
-        out.append(BarItem(line((f" {sym('look')} {text}", "warn bold"), hint, "  "), f"key:{key}"))
+        out.append(BarItem(line((f" {sym('look')} {text}", "warn bold"), _key_hint(key), "  "), f"key:{key}"))
     if linked:
         out.append(BarItem(line((f" {link_summary(ctx, short=not wide)}", "warn"), " "), "nodes"))
     links = ctx.snapshot.links
@@ -170,6 +167,10 @@ def _pending_items(ctx: RenderContext, wide: bool, *, short: bool = False) -> li
         tone = "" if live == len(links) else "warn"
         out.append(BarItem(line((" ssh ", "muted"), (ratio, tone), " "), "nodes", drop_order=1))
     return out
+
+
+def _key_hint(key: str) -> Line:
+    return ((" (", "muted"), (key, "strong bold"), (")", "muted"))
 
 
 def chips(session: Session | Banner, *, short: bool) -> list[Line]:
@@ -256,12 +257,26 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
     out += _quorum(ctx, wide, gap)
     # When space runs out, a count with problems is dropped after this node's name, a healthy count before it.
     if snapshot.nodes:
-        drop = _PROBLEM if counts.nodes else 2
-        out.append(BarItem(line(_count("nodes", len(snapshot.nodes), counts.nodes, wide), gap), "nodes", drop))
+        out += _node_count(ctx, counts, wide, gap)
     if snapshot.services or Kind.SERVICE in snapshot.listed:
         noun, drop = "services" if wide else "svc", _PROBLEM + 1 if counts.services else 3
         out.append(BarItem(line(_count(noun, len(snapshot.services), counts.services, wide), gap), "services", drop))
     return out
+
+
+def _node_count(ctx: RenderContext, counts: Counts, wide: bool, gap: str) -> list[BarItem]:
+    """Returns ``nodes 8``, or ``nodes 8, 2 unreached (A)`` if SSH does not reach some. That part is dropped first."""
+    count, blocked = _count("nodes", len(ctx.snapshot.nodes), counts.nodes, wide), len(blocked_nodes(ctx))
+    if not blocked:
+        return [BarItem(line(count, gap), "nodes", _PROBLEM if counts.nodes else 2)]
+    key = ctx.hint("A")
+    hint = () if ctx.pending_confirmations or logins_waiting(ctx) else _key_hint(key)  # the key opens those first
+    unreached = line((", ", "muted"), (f"{blocked:,} unreached", "warn bold"), hint)
+    return [
+        BarItem(count, "nodes", _PROBLEM),
+        BarItem(unreached, f"key:{key}" if hint else "nodes", _PROBLEM - 1),
+        BarItem(line(gap), "nodes", _PROBLEM),
+    ]
 
 
 def _partial_failure(ctx: RenderContext, gap: str) -> list[BarItem]:

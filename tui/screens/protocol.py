@@ -27,6 +27,10 @@ class PromptQueue(Protocol):
     def deferred(self) -> Sized:
         """The questions that are queued."""
 
+    @property
+    def is_free(self) -> bool:
+        """Whether the user is still on the page of ``set_origin``, and is not typing."""
+
     def set_origin(self) -> None:
         """Ties the current task's questions to the page on screen: they are queued once the user has left it."""
 

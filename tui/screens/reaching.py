@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Literal
 
 from backends.state.wording import listing, plural
 from tui.details.machines.access import access_line, is_blocked
 from tui.details.objects import is_connected
-from tui.details.reaching import Choices, choice_rows, host_key_rows
+from tui.details.reaching import Choices, choice_rows, host_key_rows, missing_key_rows
 from tui.render import RenderContext
 from tui.screens.confirm import ConfirmDialog
 from tui.screens.dialog import Button
@@ -19,6 +19,7 @@ from tui.text.span import Line, line
 
 if TYPE_CHECKING:
     from backends.access.questions import Question
+    from backends.access.status import SshObstacle
 
 #: Number of nodes whose progress is shown.
 _MAX_ROWS = 3
@@ -83,6 +84,29 @@ class ReachDialog(ConfirmDialog):
         self.instead = "obsolete"
         self._answer(False)
         return False
+
+
+class MissingKey(ConfirmDialog):
+    """Tells a user who chose SSH how to get a key. Yes goes on without one."""
+
+    status = "not connected"
+    confirm_label = "use a password"
+
+    def __init__(self, ui: PageUi, answer: Callable[[bool], None], obstacles: Mapping[str, SshObstacle]) -> None:
+        super().__init__(ui, answer)
+        self._obstacles = obstacles
+
+    def title(self) -> str:
+        return "SSH needs a key"
+
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        return missing_key_rows(self._obstacles, ctx, cells)
+
+    def buttons(self) -> Sequence[Button]:
+        return (Button("Back", "cancel"), Button("Use a password", "go"))
+
+    def keys(self) -> Sequence[tuple[str, str]]:
+        return (("esc", "back to the other ways"), ("tab", "next"))
 
 
 class HostKeyList(ConfirmDialog):

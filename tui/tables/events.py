@@ -8,7 +8,15 @@ from typing import Unpack
 from backends.api import EventLog, Json
 from backends.model import Changes, Event, EventSource, Key, Kind, RelayService, Snapshot, Value
 from backends.quoting import command_line
-from tui.details.events import event_action, event_key, event_node, event_object, event_text, format_clock_skew
+from tui.details.events import (
+    event_action,
+    event_key,
+    event_node,
+    event_object,
+    event_text,
+    format_clock_skew,
+    mark_text,
+)
 from tui.details.sheet import Sheet, one_row, pairs
 from tui.locations import Location
 from tui.render import Detail, RenderContext
@@ -205,7 +213,7 @@ def _action(row: EventRow, ctx: RenderContext) -> Line:
 def _what(row: EventRow, ctx: RenderContext) -> Line:
     if not row.is_mark:
         return line(event_text(row.event, ctx.snapshot))
-    return line((row.event.text, "warn"), (f" {sym('gap') * 12}", "warn"))
+    return line((mark_text(row.event, ctx.snapshot), "warn"), (f" {sym('gap') * 12}", "warn"))
 
 
 def _record(row: EventRow, ctx: RenderContext) -> Record:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
@@ -14,6 +15,7 @@ from backends.errors import BackendError
 from backends.model import Key, Kind, Snapshot
 from tui.actions.line.paths import is_local_engine, paths
 from tui.app.command.rows import MAX_COMPLETIONS, CommandLineState, first_shown, pane_rows, typed_row
+from tui.details.objects import ELSEWHERE, NODE_LOCAL, is_connected, unreached_nodes
 from tui.screens.footer_popup import FooterPopup
 from tui.tables.registry import TABLES
 from tui.text.bar import BarItem
@@ -36,11 +38,19 @@ if TYPE_CHECKING:
         """What the command line uses of its workspace."""
 
         settings: SessionFactory
+        searched: frozenset[Kind]
 
         @property
         def page(self) -> Page: ...
 
         def run_action_spec(self, action: ActionSpec, context: ActionContext) -> None: ...
+
+        def watch_soon(self) -> None: ...
+
+
+#: Seconds to wait for the lists of nodes that have just been connected.
+_LISTING_TIMEOUT = 5.0
+_SEARCH_HINT = " Press enter to search there."
 
 
 def line_after_accept(suggestion: Suggestion) -> LineEdit:
@@ -226,16 +236,58 @@ class CommandPane(FooterPopup):
         from tui.actions.line.command import parse
 
         command = parse(text, self._line_context())
-        if isinstance(command, str):
-            self._refused = command
-            self.redraw()
+        if not isinstance(command, str):
+            self.close()
+            self._run(text, command)
             return
+        # A name that looks like a typing error gets its correction first.
+        again = command + _SEARCH_HINT
+        if command.endswith(ELSEWHERE) and ("did you mean" not in command.lower() or self._refused == again):
+            self.close()
+            self._ui.start_task(self._search(text, command), "search")
+        else:
+            self._refused = again if command.endswith(ELSEWHERE) else command
+            self.redraw()
+
+    def _run(self, text: str, command: ParsedCommand) -> None:
         from tui.actions.line.history import is_safe_to_store
 
         if is_safe_to_store(text):
             self._command_history.add(text)
-        self.close()
         self._ui.run_action_spec(command.action, command.context)
+
+    async def _search(self, text: str, not_found: str) -> None:
+        """Connects to the remaining nodes, and runs a command that names an object which they may have."""
+        from tui.actions.line.command import parse
+        from tui.screens.tasks import wait_until
+
+        ui, line_context = self._ui, self._line_context()
+        cluster, node_ids = ui.cluster, unreached_nodes(ui.cluster.snapshot)
+
+        def is_listed() -> bool:
+            snapshot = cluster.snapshot
+            reached = (node_id for node_id in node_ids if is_connected(snapshot, node_id))
+            return all((kind, node_id) in snapshot.listed_on for node_id in reached for kind in NODE_LOCAL)
+
+        ui.prompts.set_origin()
+        ui.searched = NODE_LOCAL
+        ui.watch_soon()
+        try:
+            with contextlib.suppress(BackendError):  # the object may be on one of the others
+                if not await ui.prompts.reach(node_ids, patient=False):
+                    ui.prompts.reopen(text, not_found)
+                    return
+            await wait_until(cluster, is_listed, _LISTING_TIMEOUT)
+        finally:
+            ui.searched = frozenset()
+            ui.watch_soon()
+        command = parse(text, replace(line_context, snapshot=cluster.snapshot))
+        if isinstance(command, str):
+            ui.prompts.reopen(text, command)
+        elif ui.prompts.is_free:
+            self._run(text, command)
+        else:
+            ui.show_message(f"not run, because you moved on: {text}", bad=True)
 
     def _is_abbreviated(self) -> bool:
         """Returns whether the typed text is an unfinished command name, such as ``ne`` for ``networks``."""
@@ -348,6 +400,8 @@ class CommandPane(FooterPopup):
             command = self._runnable(suggestion)
             message = command.description if command else f"Press enter or tab to complete :{suggestion.insert.strip()}"
             runs = command is not None
+        if message.endswith(ELSEWHERE):
+            return [(row, "muted") for row in wrap(message + _SEARCH_HINT, room, limit=3)]
         return [(row, "" if runs else "muted") for row in wrap(message, room, limit=2)] or [("", "")]
 
     def show_line(self, bar: Bar) -> None:

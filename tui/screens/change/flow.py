@@ -33,7 +33,8 @@ from backends.change.verbs import verb_of
 from backends.errors import ApiError, BackendError, ReadOnly
 from backends.model import Key
 from backends.state.wording import listing
-from tui.actions.changing import format_error, request_of
+from tui.actions.changing import format_error, may_be_elsewhere, request_of
+from tui.details.objects import is_connected, unreached_nodes
 from tui.screens.change.active import ActiveChanges, SentChange
 from tui.screens.change.file_error import FileErrorDialog
 from tui.screens.change.plan_dialog import DryRunDialog, PlanDialog
@@ -192,6 +193,8 @@ class ChangeFlow:
             if not await ui.prompts.reach(node.id for node in nodes if node is not None):
                 raise PlanningCancelled
             batch = await WaitingForPlan(ui, change.request, self._underway).result(self._prepare(change))
+            if await self._reached_more(change.request, batch):
+                batch = await WaitingForPlan(ui, change.request, self._underway).result(self._prepare(change))
         except PlanningCancelled:
             self._cancelled("cancelled, nothing was sent", change)
             return None
@@ -227,6 +230,17 @@ class ChangeFlow:
         else:
             self._refused(f"{plan.title}: to see the output, run dnet-tui do -- {plan.redacted_command}", change)
         return None
+
+    async def _reached_more(self, request: Request, batch: Batch | tuple[FlagError, ...]) -> bool:
+        """Connects to the remaining nodes if they may have an object that was not found. Returns whether any is new."""
+        cluster, errors = self._ui.cluster, batch.whole.plan.errors if isinstance(batch, Batch) else batch
+        if not errors or not may_be_elsewhere(request, errors[0], cluster.snapshot):
+            return False
+        node_ids = unreached_nodes(cluster.snapshot)
+        with contextlib.suppress(BackendError):  # the object may be on one of the others
+            if not await self._ui.prompts.reach(node_ids, patient=False):
+                raise PlanningCancelled
+        return any(is_connected(cluster.snapshot, node_id) for node_id in node_ids)
 
     async def _prepare(self, change: _Change) -> Batch | tuple[FlagError, ...]:
         request = change.request
