@@ -116,6 +116,8 @@ class Snapshot:
     """Stacks by name, derived from the objects' stack labels."""
     relays: Mapping[str, RelayService] = field(default_factory=_empty)
     """The services of all Swarm links, by ID. They are not in ``services``, and their tasks are not in ``tasks``."""
+    relays_seen: Mapping[str, RelayService] = field(default_factory=_empty)
+    """The latest ``relays``, including removed ones, for the events that name them."""
     relay_networks: Mapping[str, Network] = field(default_factory=_empty)
     """The overlays of all Swarm links, by ID. They are not in ``networks``."""
     relay_ids: frozenset[str] = frozenset()

@@ -91,14 +91,14 @@ async def start(engine: Engine, command: tuple[str, ...]) -> ExecSession:
     return (await run(engine, command, ON_HOST))[1]
 
 
-async def hold_host(engine: Engine, labels: Mapping[str, str]) -> str:
-    """Starts an idle container like that of ``start``, for ``docker exec``, and returns its ID.
+async def hold_host(engine: Engine, labels: Mapping[str, str]) -> tuple[str, EngineSession]:
+    """Starts an idle container like that of ``start``, for ``docker exec``. Returns what ``run`` does.
 
     It exits when the connection to ``engine`` ends. Raises ``BackendError``.
     """
     host: dict[str, Json] = {**ON_HOST, "CapAdd": [*CAPABILITIES, "SYSLOG"]}  # for dmesg
     name = f"{NAME_PREFIX}helper-{secrets.token_hex(3)}"  # which keeps it out of the event log
-    return (await run(engine, ("cat",), host, name=name, labels=labels, kill=False))[0]
+    return await run(engine, ("cat",), host, name=name, labels=labels, kill=False)
 
 
 async def run_in_network(engine: Engine, image: str, network: str, request: ExecRequest) -> ExecSession:

@@ -63,6 +63,7 @@ class RelayNodeLink(NodeLink):
         self._labels, self._sessions = labels, Sessions()
         self._engine: Engine | None = None
         self._is_verified, self._helper_id = False, ""
+        self._helper_ended: asyncio.Task[None] | None = None
         self._hub: Hub | None = None
         self._starting = asyncio.Lock()
 
@@ -152,17 +153,37 @@ class RelayNodeLink(NodeLink):
         )
         async with self._starting:
             engine = await self._verified_engine()
-            if not (id := self._helper_id):
-                id = self._helper_id = await helper.hold_host(engine, self._labels)
+            id, ended = self._helper_id, self._helper_ended
+            if not id or ended is None or ended.done():
+                id, holder = await helper.hold_host(engine, self._labels)
+                ended = self._helper_ended = asyncio.create_task(_until_ended(holder), name="helper container")
+                self._helper_id = id
         try:
-            return await engine.exec(id, request)
+            session = await engine.exec(id, request)
         except ApiError:
             if self._helper_id == id:  # somebody has stopped it; the next command starts another
                 self._helper_id = ""
             raise
 
+        # If the container is removed, Docker 20.10 leaves the streams of its commands open.
+        def disconnect(_: object) -> None:
+            session.disconnect()
+
+        def forget() -> None:
+            ended.remove_done_callback(disconnect)
+
+        ended.add_done_callback(disconnect)
+        session.on_close(forget)
+        return session
+
     def _lost(self) -> BackendError:
         return Disconnected(f"The Swarm link to {self._node.name} was lost.")
+
+
+async def _until_ended(session: EngineSession) -> None:
+    with contextlib.suppress(BackendError):
+        while await session.read():
+            pass
 
 
 async def _open_channel(opening: Awaitable[_T], close: Callable[[_T], None]) -> _T:

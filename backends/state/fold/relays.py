@@ -14,6 +14,8 @@ from backends.state.fold.draft import SnapshotDraft
 from backends.state.fold.inputs import Listing
 
 _KINDS = (Kind.SERVICE, Kind.NETWORK, Kind.CONFIG)
+#: Maximum size of ``Snapshot.relays_seen``.
+_MAX_SEEN = 2000
 #: Field of a snapshot that holds the links' objects of each kind. Their configs are not kept.
 _FIELDS = {Kind.SERVICE: "relays", Kind.NETWORK: "relay_networks"}
 
@@ -66,6 +68,11 @@ def put_relay(draft: SnapshotDraft, key: Key, value: RelayService | Network | Co
         del draft.map(field)[key.id]
     else:
         draft.map(field)[key.id] = value
+    if isinstance(value, RelayService):
+        seen = draft.map("relays_seen")
+        seen[key.id] = value
+        if len(seen) > _MAX_SEEN:
+            del seen[next(iter(seen))]
     draft.links_changed = True
     return True
 

@@ -78,6 +78,7 @@ def test_relays_follow_events_and_ignore_late_responses() -> None:
     assert (start.severity, event_text(start, created.snapshot)) == ("ok", "Swarm link started")
     assert event_text(start, fetched.snapshot) == "Swarm link to w1 started by ops"
     assert (end.severity, event_text(end, removed.snapshot)) == ("", "Swarm link to w1 ended (started by ops)")
+    assert event_text(start, removed.snapshot) == "Swarm link to w1 started by ops"
     assert event_key(start) is None
 
 
