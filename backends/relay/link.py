@@ -129,7 +129,7 @@ class RelayNodeLink(NodeLink):
         """Returns the ID of an image on the node. Raises ``BackendError``."""
         async with self._starting:
             engine = await self._verified_engine()
-        return str(as_object(await engine.inspect(Key(Kind.IMAGE, image))).get("Id") or "")
+        return str(as_object(await engine.inspect(Key(Kind.IMAGE, f"{self._node.id}/{image}"))).get("Id") or "")
 
     async def close(self) -> None:
         """Ends the task. The containers that were started through it exit, because their input ends."""
