@@ -120,7 +120,7 @@ class Hub:
     ) -> Hub:
         """Starts a hub on ``engine``. Raises ``BackendError``.
 
-        When it ends, it removes the services, configs and networks that have the label ``removes``, if that is given.
+        When it ends, it removes all objects that have the label ``removes``, if that is given.
         Input to this hub also keeps the hub ``main_hub_id`` alive: on a slow uplink, an upload delays all heartbeats.
         """
         public = key.export_public_key().decode().strip()

@@ -27,7 +27,7 @@ from backends.api import (
     TcpPipe,
 )
 from backends.change.spec import as_object
-from backends.errors import ApiError, BackendError, Disconnected, TimedOut, Unreachable, WrongEngine
+from backends.errors import BackendError, Disconnected, TimedOut, Unreachable, WrongEngine
 from backends.model import EngineInfo, Key, Kind, Node
 from backends.pipes import PlainPipe
 from backends.probe import helper
@@ -57,13 +57,17 @@ class RelayNodeLink(NodeLink):
         labels: Mapping[str, str],
         start_hub: Callable[[Engine], Awaitable[Hub]] | None = None,
     ) -> None:
-        """``start_hub`` is needed if the task is not on the node's own network. A hub there opens TCP connections."""
+        """``labels`` go on the containers that the link starts.
+
+        ``start_hub`` is needed if the task is not on the node's own network. A hub there opens TCP connections.
+        """
         self.endpoint = f"swarm://{node.name}"
         self._node, self._connection, self._engine_for, self._start_hub = node, connection, engine_for, start_hub
         self._labels, self._sessions = labels, Sessions()
         self._engine: Engine | None = None
-        self._is_verified, self._helper_id = False, ""
-        self._helper_ended: asyncio.Task[None] | None = None
+        self._is_verified = False
+        self._helper: tuple[str, asyncio.Task[None]] | None = None
+        """The ID of the container for commands, and a task that ends with it."""
         self._hub: Hub | None = None
         self._starting = asyncio.Lock()
 
@@ -131,9 +135,12 @@ class RelayNodeLink(NodeLink):
             engine = await self._verified_engine()
         return str(as_object(await engine.inspect(Key(Kind.IMAGE, f"{self._node.id}/{image}"))).get("Id") or "")
 
-    async def close(self) -> None:
+    def abort(self) -> None:
         """Ends the task. The containers that were started through it exit, because their input ends."""
         self._connection.abort()
+
+    async def close(self) -> None:
+        self.abort()
         engine, self._engine, self._is_verified = self._engine, None, False
         if engine is not None:
             await engine.aclose()
@@ -153,17 +160,11 @@ class RelayNodeLink(NodeLink):
         )
         async with self._starting:
             engine = await self._verified_engine()
-            id, ended = self._helper_id, self._helper_ended
-            if not id or ended is None or ended.done():
+            if self._helper is None or self._helper[1].done():
                 id, holder = await helper.hold_host(engine, self._labels)
-                ended = self._helper_ended = asyncio.create_task(_until_ended(holder), name="helper container")
-                self._helper_id = id
-        try:
-            session = await engine.exec(id, request)
-        except ApiError:
-            if self._helper_id == id:  # somebody has stopped it; the next command starts another
-                self._helper_id = ""
-            raise
+                self._helper = id, asyncio.create_task(_until_ended(holder), name="helper container")
+            id, ended = self._helper
+        session = await engine.exec(id, request)
 
         # If the container is removed, Docker 20.10 leaves the streams of its commands open.
         def disconnect(_: object) -> None:

@@ -128,7 +128,7 @@ class RelayProvider(LinkProvider):
             await asyncio.gather(*map(self._cluster.reset, self.served))
             return await self._finish(wait=True)
 
-        self._consent = Consent(relay_image=self._policy.image)
+        self._consent, self._image_ids = Consent(relay_image=self._policy.image), {}
         if self._ending is None or self._ending.done():
             self._ending = asyncio.create_task(end(), name="relay end")
         if problem := await asyncio.shield(self._ending):
@@ -193,18 +193,18 @@ class RelayProvider(LinkProvider):
         from backends.relay.planning import ImageMissing
 
         async def start_hub(engine: Engine) -> Hub:
-            return await Hub.start(engine, run.key, run.new_name(), run.labels, max_silence=_NODE_HUB_SILENCE)
+            return await Hub.start(engine, run.key, run.new_name(), labels, max_silence=_NODE_HUB_SILENCE)
 
         async def note_image_id() -> None:
             self._image_ids[node_id] = await link.image_id(image)
 
         try:
-            service, connection = await run.connect(node, image, route, on_stall)
+            service, connection, labels = await run.connect(node, image, route, on_stall)
         except ImageMissing:
             self._image_ids.pop(node_id, None)
             raise
         key = connection.get_server_host_key()
-        link = RelayNodeLink(node, connection, self._engine_for, run.labels, None if route is Route.HOST else start_hub)
+        link = RelayNodeLink(node, connection, self._engine_for, labels, None if route is Route.HOST else start_hub)
         if "@" in image:
             run.spawn(note_image_id())
         return link, RelayStatus("up", route, service.name, image, key.get_fingerprint() if key else "")

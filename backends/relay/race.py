@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, TypeVar
 
 from backends.access.swarm_link import Route
@@ -15,11 +15,12 @@ _T = TypeVar("_T")
 async def first_route(
     routes: Sequence[Route],
     attempt: Callable[[Route, Callable[[], None]], Coroutine[Any, Any, _T]],
-    discard: Callable[[_T], Awaitable[None]],
+    discard: Callable[[_T], None],
 ) -> _T:
     """Returns the result of the first ``attempt(route, on_stall)`` that succeeds, and cancels or discards the others.
 
-    The next route starts when an attempt calls ``on_stall`` or raises ``RouteFailed``. Any other error ends the race.
+    The next route starts when an attempt calls ``on_stall`` or raises ``RouteFailed``. If all that have started fail,
+    the error is that of the last route.
     """
     tasks: list[asyncio.Task[_T]] = []
     finished: asyncio.Queue[asyncio.Task[_T]] = asyncio.Queue()
@@ -30,18 +31,22 @@ async def first_route(
             tasks.append(asyncio.create_task(attempt(routes[index], lambda: start(index + 1))))
             tasks[index].add_done_callback(finished.put_nowait)
 
+    def drop(task: asyncio.Task[_T]) -> None:
+        if not task.cancelled() and task.exception() is None:
+            discard(task.result())
+
     start(0)
     try:
-        while isinstance((task := await finished.get()).exception(), RouteFailed):
-            if (failures := failures + 1) == len(routes):
+        while error := (task := await finished.get()).exception():
+            if isinstance(error, RouteFailed):
+                start(tasks.index(task) + 1)
+            if (failures := failures + 1) == len(tasks):
                 return tasks[-1].result()
-            start(tasks.index(task) + 1)
         winner = task
         return task.result()
     finally:
-        is_over, losers = True, [task for task in tasks if task is not winner]
-        for task in losers:
-            task.cancel()
-        for result in await asyncio.gather(*losers, return_exceptions=True):
-            if not isinstance(result, BaseException):
-                await discard(result)
+        is_over = True
+        for task in tasks:
+            if task is not winner:
+                task.cancel()
+                task.add_done_callback(drop)

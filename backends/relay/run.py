@@ -57,7 +57,6 @@ class RelayRun:
         self.key = asyncssh.generate_private_key("ecdsa-sha2-nistp256")
         """The only key that hubs and tasks accept. It never leaves this process."""
         self.labels = {RUN_LABEL: self.id, HUB_LABEL: manager.node_id, USER_LABEL: local_user()}
-        self._label = f"{RUN_LABEL}={self.id}"
         self._numbers = itertools.count(1)
         self._shared: dict[str, asyncio.Task[Any]] = {}
         """What the nodes share: hubs, the overlay, each route's ``_Rendezvous``, and each architecture's config."""
@@ -76,14 +75,16 @@ class RelayRun:
 
     async def connect(
         self, node: Node, image: str, route: Route, on_stall: Callable[[], None]
-    ) -> tuple[StartedService, SSHClientConnection]:
+    ) -> tuple[StartedService, SSHClientConnection, dict[str, str]]:
         """Starts a task on a node, and logs in to it. The service is removed when the connection ends.
 
+        Also returns the labels for containers that are started through the task, which removes what is left of them.
         ``on_stall`` is called if the task runs, but does not reach the hub at once.
         """
         place, _ = await asyncio.gather(self._once(route, lambda: self._prepare(route)), self._entry(node))
         # The caller's name is random, so that a stranger cannot even make us attempt a login.
         token, public = secrets.token_hex(16), self.key.export_public_key().decode().strip()
+        owner = f"{self.id}-{secrets.token_hex(4)}"  # an ending task must spare the containers of its successor
         host_key: asyncio.Future[SSHKey] = asyncio.get_running_loop().create_future()
         async with contextlib.AsyncExitStack() as stack:
             async with (
@@ -92,11 +93,13 @@ class RelayRun:
                 place.hub.expect(token, host_key) as login,
             ):
                 stall = str(_STALL_SECONDS[route])
-                command = specs.command(specs.TASK, public, place.address, str(port), token, stall, self._label)
+                command = specs.command(
+                    specs.TASK, public, place.address, str(port), token, stall, f"{RUN_LABEL}={owner}"
+                )
                 service = await stack.enter_async_context(self.service(node, image, command, place.network))
                 await self._watch(service, login, host_key, on_stall)
             self.spawn(self._hold(login.result(), stack.pop_all()))
-        return service, login.result()
+        return service, login.result(), {**self.labels, RUN_LABEL: owner}
 
     @contextlib.asynccontextmanager
     async def service(
@@ -165,7 +168,7 @@ class RelayRun:
 
     async def _main_hub(self) -> Hub:
         name = f"{NAME_PREFIX}{self.id}"
-        return await self._once("hub", lambda: self._start_hub(name, removes=self._label))
+        return await self._once("hub", lambda: self._start_hub(name, removes=f"{RUN_LABEL}={self.id}"))
 
     async def _start_hub(self, name: str, **options: Any) -> Hub:
         self._hubs.append(hub := await Hub.start(self.engine, self.key, name, self.labels, **options))

@@ -96,11 +96,12 @@ for ((try = 0; try < tries; try++)); do
   sleep $((try / 8 * 3)).5
 done
 """
-#: Runs on the manager while the main hub is created. If its input ends without a line, it removes what has the label
-#: $1, with the command $2.
+#: Runs on the manager while the main hub is created. If its input ends without a line and no hub runs, it removes
+#: what has the label $1, with the command $2.
 GUARD = (
     f'label=$1 docker="$2 -H unix:///var/run/docker.sock"; {_REMOVE}; exec >/dev/null 2>&1; '
-    "read -r line || for try in 1 2 3; do sleep 1; remove_unstarted; done"
+    "read -r line || for try in 1 2 3; do sleep 1; "
+    '[ "$($docker ps -q --filter "label=$label")" ] || remove_unstarted; done'
 )
 
 

@@ -219,7 +219,8 @@ class SwitchingLink(NodeLink):
             self._show(RelayStatus(route=route, image=image))
             return await self._relays.connect(self._node_id, image, route, on_stall)
 
-        self._relay, status = await first_route(self._routes, attempt, lambda loser: loser[0].close())
+        relay, status = await first_route(self._routes, attempt, lambda loser: loser[0].abort())
+        self._relay = relay
         self._routes = tuple(sorted(Route, key=lambda route: route is not status.route))
         self._chosen = True
         # A link that breaks at once must not create services without a pause.

@@ -84,6 +84,22 @@ def test_forward(shop: Lab) -> None:
         forward.quit()
 
 
+def test_forward_follows_a_replica_to_a_node_that_it_has_not_contacted(shop: Lab) -> None:
+    manager, here, there = shop.manager, "node.hostname==current", "node.hostname==old"
+    manager.docker(*CREATE, "--name=moving", "--stop-signal=KILL", f"--constraint={here}", BOX)
+    try:
+        timed("it runs", lambda: sample.running_tasks(manager)["moving"])
+        with client(manager, "forward", "--timeout=60", "--all-users", "moving", "80:18081") as forward:
+            timed("forwarding", lambda: forward.has_printed("forwarding 127.0.0.1:18081"))
+            assert not forward.has_printed("Swarm link", "old")
+            manager.docker("service", "update", "-d", f"--constraint-rm={here}", f"--constraint-add={there}", "moving")
+            timed("followed", lambda: forward.has_printed("is running again"))
+            assert "lab box" in manager.run("bash", "-c", _GET.format("127.0.0.1", 18081))
+            forward.quit()
+    finally:
+        manager.docker("service", "rm", "moving")
+
+
 def test_trace_needs_no_second_consent(shop: Lab) -> None:
     (trace,) = rows(shop, "trace", "db", "web:80")
     assert trace["verdict"] == "reached"

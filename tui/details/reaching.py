@@ -92,7 +92,7 @@ def choice_rows(choices: Choices, ctx: RenderContext, cells: int) -> Sequence[Li
     for fix, names in fixes.items():
         sheet.text((f"{listing(names, _NAMES)}: " if len(fixes) > 1 else "", "muted"), fix, indent=3)
     if choices.command:
-        choice("c", "Start from your own machine", " (copies the command)" if choices.letters else "")
+        choice("c", "Start from your own machine", "" if choices.confirmation else " (copies the command)")
         sheet.text(choices.command, indent=3)
     for title, groups in (("Nodes", reasons), ("May pull", pulls), ("Not served", unserved)):
         if len(groups) > (1 if groups is pulls else _GROUPS) or any(len(names) > _NAMES for names in groups.values()):

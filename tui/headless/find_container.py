@@ -99,8 +99,11 @@ class Finder:
         narrow, keys = _lookup(snapshot, name, node, kinds)
         missing: tuple[SkippedNode, ...] = ()
         is_settled = _unique(narrow, keys)
-        if starts_links(self._cluster):  # a task's node has not been contacted yet, and services need none
-            is_settled = (is_settled and keys[0].kind is not Kind.TASK) or Kind.CONTAINER not in kinds
+        if starts_links(self._cluster):  # no other node has been contacted yet
+            if Kind.CONTAINER not in kinds:
+                is_settled = True  # the managers know all services and tasks
+            elif is_settled and keys[0].kind is Kind.TASK:
+                is_settled = False  # its container is needed
         if not is_settled:
             # Wait for other nodes only now, so that a hanging node does not delay swarm-wide names.
             only = _only(snapshot, node) or await needed_nodes(self._cluster, (name,), node, self._timeout)

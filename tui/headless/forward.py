@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from backends.api import Interest
 from backends.forwards import Forwards, is_running
+from backends.model import Kind
 from tui.actions.network.forwarding import explicit_ports
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import Finder
-from tui.headless.settle import ConnectedCluster, wait_for_change
+from tui.headless.needed_nodes import nodes_of_slot
+from tui.headless.settle import ConnectedCluster, contact, starts_links, wait_for_change
 from tui.options import UsageError
 
 
@@ -41,8 +44,13 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
                 f"forwarding {added.listen_address} to port {port} of {shown}{where}, {added.route}; ctrl-c to stop"
             )
             plain.print_message(f"local port {added.local} → container port {port}, open to {added.access}")
+        if follows := starts_links(cluster) and bool(container.service_id):
+            kinds = frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER})
+            cluster.watch(Interest(kinds=kinds, services=frozenset({container.service_id})))
         running = True
         while True:
+            if follows:  # the replica may have moved to a node that has not been contacted
+                await contact(cluster, nodes_of_slot(cluster.snapshot, container))
             if is_running(cluster.snapshot, container) != running:
                 running = not running
                 plain.print_message(f"{shown} {'is running again' if running else 'has stopped'}")

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from backends.api import Interest
 from backends.cluster_api import Cluster
-from backends.model import Kind, Snapshot, Task
+from backends.model import Container, Kind, Snapshot, Task
 from backends.state.relations import relations
 from tui.details.objects import keys_named
 from tui.headless.settle import RequiredData, settle
@@ -35,6 +35,13 @@ def node_of_container(snapshot: Snapshot, name: str) -> str:
 
 def nodes_of_service(snapshot: Snapshot, service_id: str) -> frozenset[str]:
     return frozenset(task.node_id for task in relations(snapshot).tasks_of(service_id) if not task.is_over)
+
+
+def nodes_of_slot(snapshot: Snapshot, container: Container) -> frozenset[str]:
+    """Returns the IDs of the nodes on which a task's container, or one that replaces it, is running."""
+    slot = container.name.removesuffix(container.task_id)
+    running = (task for task in relations(snapshot).tasks_of(container.service_id) if task.state == "running")
+    return frozenset(task.node_id for task in running if _container_name(snapshot, task) == slot + task.id)
 
 
 def nodes_of(snapshot: Snapshot, names: Iterable[str]) -> frozenset[str] | None:

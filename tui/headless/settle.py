@@ -209,7 +209,8 @@ def starts_links(cluster: Cluster) -> bool:
     return cluster.nodes is not None and cluster.nodes.swarm_link.automatic
 
 
-async def _contact(cluster: Cluster, only: frozenset[str] | None) -> None:
+async def contact(cluster: Cluster, only: frozenset[str] | None) -> None:
+    """Contacts these nodes, or all, without waiting for their data."""
     if cluster.nodes is None or not starts_links(cluster):
         return  # ``watch`` has contacted all nodes
     if only is None:
@@ -226,7 +227,7 @@ async def settle(cluster: Cluster, need: RequiredData, limit: float) -> Settled:
     """
     deadline, ssh, expired = time.monotonic() + limit, cluster.nodes is not None, False
     if need.everywhere:
-        await _contact(cluster, need.only)
+        await contact(cluster, need.only)
     while True:
         snapshot = cluster.snapshot
         progress = settle_progress(snapshot, need)

@@ -84,8 +84,7 @@ async def _journal_allows(path: Path, args: Arguments, *, requested: bool) -> bo
     if not requested:
         plain.print_message(text)
         return False
-    question = f"{problem} Start the Swarm link without a journal entry? [y/N] "
-    if not plain.can_ask() or (await plain.prompt(question)).lower() not in ("y", "yes"):
+    if not plain.can_ask() or not await plain.agrees(f"{problem} Start the Swarm link without a journal entry?"):
         raise BackendError(text)
     return True
 

@@ -41,7 +41,7 @@ class Script:
             self.cluster = SwarmCluster(SdkEngine(transport_for(spec)), logins=self, **more)
             return self.cluster
 
-        async def connect(_: RelayProvider, node_id: str, image: str, route: Any) -> Any:
+        async def connect(_: RelayProvider, node_id: str, image: str, route: Any, on_stall: Any) -> Any:
             node = self.cluster.snapshot.nodes[node_id]
             self.started.add(node.name)
             if node.name == self.broken:

@@ -154,9 +154,10 @@ async def test_the_overlay_does_not_wait_for_a_stalled_host_network():
         assert (w.relay("worker-2").route, w.stalled) == (Route.OVERLAY, {})
 
 
-async def test_a_stalled_host_network_may_still_win():
+@pytest.mark.parametrize("failure", [RouteFailed(), RelayFailed("could not run the task")])
+async def test_a_stalled_host_network_may_still_win(failure):
     async with world() as w:
-        w.stalled[Route.HOST], w.failures[Route.OVERLAY] = asyncio.Event(), RouteFailed()
+        w.stalled[Route.HOST], w.failures[Route.OVERLAY] = asyncio.Event(), failure
         await w.agree("worker-2")
         await until(lambda: len(w.started) == 2)
         w.stalled[Route.HOST].set()
@@ -173,11 +174,9 @@ async def test_of_two_routes_that_succeed_at_once_one_is_closed():
             await asyncio.sleep(0)
         return route
 
-    async def close(route):
-        closed.append(route)
-
-    assert {await first_route(tuple(Route), attempt, close), *closed} == set(Route)
-    assert len(closed) == 1
+    winner = await first_route(tuple(Route), attempt, closed.append)
+    await until(lambda: closed)
+    assert sorted([winner, *closed]) == sorted(Route)
 
 
 async def test_after_a_lasting_failure_ssh_is_possible_and_only_the_user_retries():
