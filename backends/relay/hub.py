@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import shlex
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from typing import Any
 
@@ -18,6 +17,7 @@ from asyncssh import SSHClientConnection, SSHKey
 from backends.api import Capability, Engine, EngineSession, ExecRequest
 from backends.errors import BackendError, Unreachable
 from backends.probe import helper
+from backends.quoting import command_line
 from backends.relay import specs, tunnel
 from backends.relay.planning import RelayFailed, RouteFailed
 from backends.ssh.channels import BufferedChannel
@@ -69,8 +69,8 @@ async def _guarded(engine: Engine, label: str) -> AsyncIterator[None]:
         with contextlib.suppress(BackendError):
             if link.lacks(Capability.COMMANDS, await engine.info()) is None:
                 docker = "sudo -n docker" if link.sudo else "docker"
-                command = ("sh", "-c", specs.GUARD, "dnet-tui relay", label, docker)
-                shell = await link.shell(ExecRequest((shlex.join(command),), tty=False))
+                command = command_line("sh -c", specs.GUARD, "dnet-tui relay", label, docker)
+                shell = await link.shell(ExecRequest((command,), tty=False))
                 try:
                     await asyncio.Future()
                 finally:

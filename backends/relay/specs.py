@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from backends.api import Json
 from backends.model import Node
 from backends.model.relay import HELPER, NODE_LABEL
+from backends.quoting import command_line
 from backends.relay import entry
 
 #: Exit codes of the scripts.
@@ -48,7 +49,7 @@ _REMOVE = (
     '{ [ -z "$ids" ] || $docker "$1" rm $ids; } || left=1; }; '
     "remove_unstarted() { remove container ls --all --filter status=created; remove image ls --all; }"
 )
-_DOCKER = f"docker -H unix://{SOCKET}"
+_DOCKER = command_line("docker -H", f"unix://{SOCKET}")
 #: Connects to the hub at $2 port $3, sends the name $4, and serves that one connection. It reports a stall after $5
 #: seconds. At the end, it removes the helper container with the label $6 that a killed dnet-tui was just creating.
 TASK = f"""\

@@ -31,9 +31,9 @@ from backends.relay.race import first_route
 if TYPE_CHECKING:
     from backends.relay.link import RelayNodeLink
 
-#: Seconds before a failed start is retried: doubles from the first value to the second. Each try creates a service.
+#: Seconds before a failed start is retried: grows from the first value to the second. Each try creates a service.
 _FIRST_WAIT, _MAX_WAIT = 2.0, 120.0
-#: The first wait if no route works. A firewall rarely changes, and the doctor may be using the node meanwhile.
+#: The first wait if no route has ever worked. Firewalls rarely change, and the doctor may be using the node.
 _FIREWALL_WAIT = 20.0
 
 
@@ -69,7 +69,7 @@ class SwitchingLink(NodeLink):
         self._relay: RelayNodeLink | None = None
         self._status: RelayStatus | None = None
         self._failure: BackendError | None = None
-        self._has_no_route = False
+        self._has_no_route = self._has_connected = False
         self._chosen = False
         """True while the Swarm link is wanted whatever SSH's status is."""
         self._routes = tuple(Route)
@@ -208,7 +208,7 @@ class SwitchingLink(NodeLink):
             await self._close_ssh()
         except BackendError as error:
             known = error if isinstance(error, RelayFailed) else None
-            if isinstance(error, RouteFailed):
+            if isinstance(error, RouteFailed) and not self._has_connected:
                 self._wait = max(self._wait, _FIREWALL_WAIT)
             self._back_off(for_good=known is not None and known.lasting)
             self._show(RelayStatus("failed", reason=known.reason if known else "got no link"), error)
@@ -222,14 +222,14 @@ class SwitchingLink(NodeLink):
         relay, status = await first_route(self._routes, attempt, lambda loser: loser[0].abort())
         self._relay = relay
         self._routes = tuple(sorted(Route, key=lambda route: route is not status.route))
-        self._chosen = True
+        self._chosen = self._has_connected = True
         # A link that breaks at once must not create services without a pause.
         self._retry_at, self._wait = asyncio.get_running_loop().time() + _FIRST_WAIT, _FIRST_WAIT
         self._show(status)
 
     def _back_off(self, *, for_good: bool = False) -> None:
         self._retry_at = math.inf if for_good else asyncio.get_running_loop().time() + self._wait
-        self._wait = min(2 * self._wait, _MAX_WAIT)
+        self._wait = min(1.5 * self._wait, _MAX_WAIT)
 
     async def _close_ssh(self) -> None:
         login, self._login = self._login, None

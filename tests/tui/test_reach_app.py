@@ -387,6 +387,21 @@ async def test_a_name_on_an_unreached_node_is_looked_up_there_after_a_yes() -> N
         assert (fake.shells, fake.app.workspace.searched) == ([solo.key], frozenset())
 
 
+async def test_a_name_is_looked_up_once_a_slow_link_has_started() -> None:
+    fake = Swarm(1)
+    async with fake.running() as pilot:
+        fake.start(await fake.plan(["n1"]))
+        fake.app.workspace.edit_command("exec solo -- id")
+        await pilot.press("enter")
+        await fake.shows(pilot, "Connecting to worker-1")
+        await asyncio.sleep(10 * reaching.SETTLE)
+        assert "Connecting to worker-1" in screen_text(fake.app)
+        fake.up("n1")
+        solo = Container(id="ctr-solo", name="solo", node_id="n1", state="running")
+        fake.update(containers=by_id(solo), listed_on={(kind, "n1"): 1.0 for kind in NODE_LOCAL})
+        await fake.shows(pilot, "the shell was requested")
+
+
 async def test_a_change_finds_its_container_on_a_node_that_is_reached_later() -> None:
     cluster = DemoCluster(DemoTransport("demo"), SdkEngine, without_ssh=WITHOUT_SSH)
     app = make_app(cluster=cluster, view="nodes", demo=True)

@@ -90,6 +90,8 @@ class NodeReach:
             if not optional:
                 await self._attempt(node_ids, lambda ctx: all(self._is_current(id, ctx) for id in node_ids), GRACE)
             await self._attempt(node_ids, decided, limit)
+            if not (patient or optional):  # the Swarm link takes longer than SSH, above all behind a firewall
+                await self._wait(node_ids, lambda ctx: not self._any_busy(self._first_links(node_ids, ctx), ctx))
             ctx = self._workspace.render_context()
             needs_choice = self._blocked(node_ids, ctx, host)
             if (self._chose_ssh or self._nodes.swarm_link.refusal) and self._can_log_in(needs_choice, ctx):
@@ -321,6 +323,11 @@ class NodeReach:
         """Returns the nodes that need the user's choice. With ``host``, a login without the engine is enough."""
         obstacles = ((id, ctx.access_status[id].obstacle) for id in node_ids if is_blocked(id, ctx))
         return [id for id, obstacle in obstacles if not (host and obstacle and obstacle.step is SshStep.ENGINE)]
+
+    def _first_links(self, node_ids: Iterable[str], ctx: RenderContext) -> list[str]:
+        """Returns the nodes that use the Swarm link, and whose first attempt has not failed."""
+        relayed = (id for id in node_ids if (status := ctx.access_status.get(id)) and status.relay)
+        return [id for id in relayed if (link := ctx.snapshot.links.get(id)) and link.state is LinkState.CONNECTING]
 
     def _can_log_in(self, node_ids: Sequence[str], ctx: RenderContext) -> bool:
         """Returns whether SSH lacks nothing but the user's answers, as far as is known."""

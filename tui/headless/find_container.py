@@ -15,10 +15,10 @@ from backends.state.wording import listing
 from tui.actions.exec_targets import exec_targets
 from tui.actions.shell import container_for
 from tui.details.container import container_name
+from tui.details.needed_nodes import nodes_of, nodes_of_service
 from tui.details.objects import all_of, containers_shown_as, find, is_connected, keys_named, name_of
-from tui.headless.needed_nodes import manager_snapshot, nodes_of, nodes_of_service
 from tui.headless.plain import SkippedNode
-from tui.headless.settle import RequiredData, settle, skipped_nodes, starts_links
+from tui.headless.settle import RequiredData, manager_snapshot, settle, skipped_nodes, starts_links
 from tui.options import UsageError
 
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER})

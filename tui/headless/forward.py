@@ -6,10 +6,10 @@ from backends.api import Interest
 from backends.forwards import Forwards, is_running
 from backends.model import Kind
 from tui.actions.network.forwarding import explicit_ports
+from tui.details.needed_nodes import nodes_of_slot
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import Finder
-from tui.headless.needed_nodes import nodes_of_slot
 from tui.headless.settle import ConnectedCluster, contact, starts_links, wait_for_change
 from tui.options import UsageError
 

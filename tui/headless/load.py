@@ -15,13 +15,13 @@ from backends.state.load import monitored_nodes
 from backends.state.relations import relations
 from backends.state.wording import listing
 from tui.details.load import HIDDEN
+from tui.details.needed_nodes import nodes_of
 from tui.details.objects import get
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.columns import write
 from tui.headless.find_container import needed_nodes, node_id, on_node, resolve_name
 from tui.headless.lists import filter_of, ordered
-from tui.headless.needed_nodes import nodes_of
 from tui.headless.plain import SkippedNode
 from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for_change
 from tui.locations import Location

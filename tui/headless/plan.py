@@ -30,10 +30,18 @@ from backends.errors import TimedOut
 from backends.model import Kind
 from backends.redaction import redacted_text
 from backends.state.fold.inputs import LOCAL_KINDS
+from tui.details.needed_nodes import node_of_container
 from tui.headless import plain
 from tui.headless.arguments import Arguments
-from tui.headless.needed_nodes import manager_snapshot, node_of_container
-from tui.headless.settle import ConnectedCluster, RequiredData, settle, settle_progress, starts_links, wait_for_change
+from tui.headless.settle import (
+    ConnectedCluster,
+    RequiredData,
+    manager_snapshot,
+    settle,
+    settle_progress,
+    starts_links,
+    wait_for_change,
+)
 from tui.text.clean import clean
 
 #: Exit code for an invalid or unconfirmed command.

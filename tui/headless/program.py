@@ -144,8 +144,9 @@ async def _run(options: StartOptions, config: Settings, args: Arguments) -> int:
         try:
             return await run_command(connection, args)
         except BackendError as error:
-            if not isinstance(error, ApiError):  # such an error may name a service that is called like a node
-                error.hint = plain.access_hint(connection.cluster, f"{error} {error.hint}") or error.hint
+            # The engine's message may name a service that is called like a node.
+            text = error.hint if isinstance(error, ApiError) else f"{error} {error.hint}"
+            error.hint = plain.access_hint(connection.cluster, text) or error.hint
             raise
 
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from backends import folders
+from backends.api import Interest
 from backends.cluster_api import Cluster
 from backends.errors import BackendError, NotManager, TimedOut, Unreachable
 from backends.model import Kind, LinkState, Node, Snapshot
@@ -252,3 +253,10 @@ def _timeout_message(snapshot: Snapshot, progress: SettleProgress, limit: float)
         return f"No response within {limit:g} s: {problem}"
     action = "" if progress.waiting == ("engine",) else f" list {', '.join(progress.waiting[:3])}"
     return f"The engine did not{action or ' respond'} within {limit:g} s."
+
+
+async def manager_snapshot(cluster: Cluster, limit: float) -> Snapshot:
+    """Loads the tasks and the primary engine's containers, which is all that ``details.needed_nodes`` reads."""
+    need = RequiredData(frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.TASK}), frozenset({Kind.CONTAINER}))
+    cluster.watch(Interest(kinds=need.kinds))
+    return (await settle(cluster, need, limit)).snapshot

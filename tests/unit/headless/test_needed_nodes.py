@@ -18,9 +18,9 @@ from backends.transport.base import transport_for
 from tests.fake import FakeServer
 from tests.unit.relay.test_consent import Link
 from tui.config import Settings
+from tui.details.needed_nodes import node_of_container
 from tui.headless import arguments, capture, load, program
 from tui.headless.find_container import Finder
-from tui.headless.needed_nodes import node_of_container
 from tui.options import StartOptions, parse
 
 #: The nodes that can run a task, except the manager in use.

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from dataclasses import replace
 
+import msgspec
 import pytest
 
 from backends.change.image.removal import image_removal
@@ -80,6 +81,15 @@ def test_relays_follow_events_and_ignore_late_responses() -> None:
     assert (end.severity, event_text(end, removed.snapshot)) == ("", "Swarm link to w1 ended (started by ops)")
     assert event_text(start, removed.snapshot) == "Swarm link to w1 started by ops"
     assert event_key(start) is None
+
+
+def test_the_link_has_not_ended_while_it_has_a_service_on_the_other_route() -> None:
+    second = msgspec.structs.replace(RELAY, id="r-two", name=f"{NAME}0")
+    snapshot, texts = fold(world(), [Listing(Kind.SERVICE, [RELAY, second], NOW + 5)]).snapshot, []
+    for service in (RELAY, second):
+        result = fold(snapshot, [EngineEvents([event("service", "remove", service.id, service.name, "swarm")])])
+        snapshot, texts = result.snapshot, [*texts, result.events[0].text]
+    assert texts == ["Swarm link to w1 continues in another service", "Swarm link to w1 ended (started by ops)"]
 
 
 def test_the_events_view_is_redrawn_once_the_relay_is_known() -> None:

@@ -4,22 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from backends.api import Interest
-from backends.cluster_api import Cluster
 from backends.model import Container, Kind, Snapshot, Task
 from backends.state.relations import relations
 from tui.details.objects import keys_named
-from tui.headless.settle import RequiredData, settle
 
-_NEED = RequiredData(frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.TASK}), frozenset({Kind.CONTAINER}))
 #: Length of the IDs that docker prints. A shorter prefix may match something else on another node, or be a name there.
 _SHORT_ID = 12
-
-
-async def manager_snapshot(cluster: Cluster, limit: float) -> Snapshot:
-    """Loads the tasks and the primary engine's containers, which is all that the functions here read."""
-    cluster.watch(Interest(kinds=_NEED.kinds))
-    return (await settle(cluster, _NEED, limit)).snapshot
 
 
 def node_of_container(snapshot: Snapshot, name: str) -> str:
