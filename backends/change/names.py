@@ -122,7 +122,9 @@ def node_of(snapshot: Snapshot, kind: Kind, names: Sequence[str]) -> str | None:
         own = snapshot.node_id in nodes
         sure = own or any(thing.name != name or getattr(thing, "task_id", "") for thing in matches)
         if unlisted and not sure:
-            hint = f"use --node {hosts[0]} for the {kind} on that node" if hosts else "connect to it, or check the name"
+            hint = (
+                f"use --node {hosts[0]} for the {kind} on that node" if hosts else "check the connection and the name"
+            )
             message = f"{unlisted} could not be queried and may have {article} {kind} {name}{' too' if hosts else ''}"
             raise refuse(message, kind.upper(), hint)
         locations[nodes.pop()] = f"{name} is on {hosts[0]}"

@@ -128,7 +128,8 @@ def container_spec(
     rootless: bool = False,
 ) -> dict[str, Json]:
     """Returns the spec of a temporary container, without its image. ``with_node`` mounts the node's file system."""
-    host = {"AutoRemove": True, "LogConfig": {"Type": "none"}, **host}
+    # The daemon's "init" setting would mount its program into /sbin, which is the node's, and read-only.
+    host = {"AutoRemove": True, "Init": False, "LogConfig": {"Type": "none"}, **host}
     if with_node:
         mount: dict[str, Json] = {"Type": "bind", "ReadOnly": True}
         # The kernel lets a user namespace bind a directory only together with the mounts below it.

@@ -32,8 +32,8 @@ class RelayFailed(Unreachable):
 class RouteFailed(RelayFailed):
     """A task could not connect to the hub. Another route may work."""
 
-    def __init__(self, detail: str = "") -> None:
-        hint = "The doctor shows whether 4789/udp or 7946 is blocked. After an engine restart, wait a minute."
+    def __init__(self, detail: str = "", hint: str = "") -> None:
+        hint = hint or "The doctor shows whether 4789/udp or 7946 is blocked. After an engine restart, wait a minute."
         super().__init__("cannot reach the manager", hint, detail=detail)
 
 
@@ -86,6 +86,10 @@ def task_failure(task: Task, last_output: str) -> RelayFailed | None:
         return RelayFailed(*_EXITS[task.exit_code], lasting=True)
     if task.is_over and "No such image" in task.error:
         return ImageMissing(task.image)
+    if task.is_over and "user namespaces are enabled" in task.error:
+        return RelayFailed("uses userns-remap", _USE_SSH, lasting=True)
+    if task.is_over and "no space left on device" in task.error:
+        return RelayFailed("has a full disk", "Free some space for Docker there, or use SSH.", detail=task.error)
     if task.is_over:
         detail = f"{task.error or task.message} {last_output}".strip()
         return RelayFailed("could not run the task", _USE_SSH, detail=detail)

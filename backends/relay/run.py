@@ -30,7 +30,7 @@ _STALL_SECONDS = {Route.HOST: 0.2, Route.OVERLAY: 3.0}
 _START_TIMEOUT, _POLL_INTERVAL = 90.0, 0.3
 #: Seconds for the login at a task that is running, including its attempts to reach the hub.
 _LOGIN_TIMEOUT = 24.0
-_MAX_STARTING = 32
+_MAX_STARTING, _SUBNET_CHECKS = 32, 50
 
 
 class StartedService(NamedTuple):
@@ -191,6 +191,7 @@ class RelayRun:
             network = await self._once(
                 "network", lambda: self._create("networks", specs.overlay(self.new_name(), self.labels))
             )
+            await self._wait_for_subnet(network)
             options = {"network": network, "main_hub_id": hub.container_id}
             hub = await self._once("overlay hub", lambda: self._start_hub(self.new_name(), **options))
             inspected = await self.engine.inspect(Key(Kind.CONTAINER, hub.container_id))
@@ -200,6 +201,15 @@ class RelayRun:
         if not (address := next((one.get("IPAddress") for one in endpoints), "")):
             raise RouteFailed("the hub has no address on the overlay")
         return _Rendezvous(hub, network, address)
+
+    async def _wait_for_subnet(self, network: str) -> None:
+        """The engine accepts a network for which it has no subnet. A container on it would wait in vain."""
+        for _ in range(_SUBNET_CHECKS):
+            if nested(await self.engine.inspect(Key(Kind.NETWORK, network)), "IPAM", "Config"):
+                return
+            await asyncio.sleep(0.1)
+        hint = "Remove an unused overlay network, or use SSH."
+        raise RouteFailed("the swarm's address pool has no free subnet for the overlay", hint)
 
     async def _create(self, collection: str, spec: Json) -> str:
         await self._main_hub()  # nothing is created that the hub would not remove

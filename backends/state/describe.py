@@ -169,10 +169,13 @@ def relay_text(event: Event, relays: Mapping[str, RelayService], nodes: Mapping[
     link = f"Swarm link to {node.name}" if node is not None else "Swarm link"
     by = f" by {relay.user}" if relay is not None and relay.user else ""
     ended = f"{link} ended (started{by})" if by else f"{link} ended"
-    if relay is not None and event.action == "remove":
+    # A link has two services while it tries the other route, or reconnects.
+    if relay is None:
+        ended = "a service of a Swarm link"
+    elif event.action == "remove":
         others = (one for one in relays.values() if one.id != relay.id)
         if any((one.run, one.node_id) == (relay.run, relay.node_id) for one in others):
-            ended = f"{link} continues in another service"  # on the other route, or after a reconnect
+            ended = f"unused service of the {link}"
     return {"create": f"{link} started{by}", "remove": ended}.get(event.action, "")
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import difflib
 import hashlib
 import json
 import os
@@ -68,7 +69,9 @@ def shop(case: Case) -> Iterator[Lab]:
         objects, settings = inventory(lab), [firewalls.configuration(node, case.firewall) for node in walled]
         yield lab
         assert_nothing_added(lab, objects)
-        assert [firewalls.configuration(node, case.firewall) for node in walled] == settings
+        for node, before in zip(walled, settings, strict=True):
+            changes = "\n".join(difflib.unified_diff(before, firewalls.configuration(node, case.firewall)))
+            assert not changes, f"{node.name}: {changes}"
 
 
 def _deploy(lab: Lab) -> None:

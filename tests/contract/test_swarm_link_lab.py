@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
+import os
 import socket
 import subprocess
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
@@ -25,6 +26,7 @@ from backends.swarm import SwarmCluster
 from tests.contract import test_link_contract as contract
 from tests.contract.test_swarm_lab import id_of, live, until
 from tests.lab import images, sample
+from tests.lab import lab as labs
 from tests.lab.images import BOX, Image
 from tests.lab.lab import Lab
 from tests.lab.node import CommandError, LabNode
@@ -41,6 +43,7 @@ from tests.lab.relay import (
     slow,
     timed,
 )
+from tests.lab.spec import LabSpec, NodeSpec
 from tests.lab.ssh import sockets_in
 from tests.lab.swarm import opened
 
@@ -375,3 +378,23 @@ async def test_nodes_that_cannot_be_served_give_their_reason(keyless_lab: Lab) -
     finally:
         bare.run("umount", "-l", "/usr/sbin")
         lab.settle()
+
+
+@slow
+async def test_default_init_and_a_full_address_pool() -> None:
+    # GIVEN a manager that starts containers with an init process, and an address pool with one free subnet
+    nodes = (NodeSpec("manager1", role="manager", engine_options=("--init",)), NodeSpec("old", engine="old"))
+    with labs.borrowed(LabSpec(f"relay-pool-{os.getpid()}", nodes, swarm=False, sample=False)) as lab:
+        manager = lab.manager
+        manager.docker("swarm", "init", "--advertise-addr", manager.address, "--default-addr-pool=10.20.0.0/23")
+        token = manager.docker("swarm", "join-token", "-q", "worker").strip()
+        lab.nodes["old"].docker("swarm", "join", "--token", token, manager.address)
+        manager.docker("network", "create", "-d", "overlay", "last")
+        with firewall(lab, "front", "DROP", ["old"]):
+            async with swarm(lab) as cluster:
+                await consent(cluster, "old")
+                with pytest.raises(Unreachable, match="no free subnet"):
+                    await cluster.engine_at(id_of(cluster.snapshot, "old"))
+                # WHEN a subnet is freed THEN the link starts
+                await asyncio.to_thread(manager.docker, "network", "rm", "last")
+                await until(lambda: live(cluster, "old"), "the Swarm link")

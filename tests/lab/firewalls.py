@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import subprocess
 from pathlib import Path
@@ -11,6 +12,8 @@ from tests.lab import engines
 from tests.lab.node import LabNode
 
 _PORTS = "2377/tcp 7946/tcp 7946/udp 4789/udp"
+
+_DOCKER_JUMP = "-A FORWARD -j DOCKER-USER"
 
 
 class Firewall(NamedTuple):
@@ -72,4 +75,6 @@ def start(node: LabNode, firewall: Firewall) -> None:
 def configuration(node: LabNode, firewall: Firewall) -> list[str]:
     """The firewall's settings, its files and the kernel's rules, without counters and dates."""
     rules = r"{ iptables-save; ip6tables-save; } | sed '/^#/d; s/ \[[0-9:]*\]$//'"
-    return node.run("sh", "-ec", f"{firewall.show}\n{rules}").splitlines()
+    lines = node.run("sh", "-ec", f"{firewall.show}\n{rules}").splitlines()
+    # Under firewalld, Docker 20.10 may insert its own jump a second time when it creates a network.
+    return [line for before, line in itertools.pairwise(["", *lines]) if not before == line == _DOCKER_JUMP]

@@ -206,7 +206,9 @@ def _skipped_messages(nodes: Sequence[SkippedNode], cluster: Cluster) -> list[st
         link, ways = cluster.nodes.swarm_link, []
         if not link.refusal and not link.automatic:
             options = command_line("--via-swarm --confirm", link.confirmation) if link.confirmation else "--via-swarm"
-            ways.append(f"add {options}, which starts a temporary service with root rights on these nodes")
+            ways.append(
+                f"add {options} (before any --), which starts a temporary service with root rights on these nodes"
+            )
         if cluster.nodes.local:
             manager = cluster.snapshot.node_name(cluster.snapshot.node_id)
             ways.append(f"run dnet-tui on a machine that has your SSH keys, with -H ssh://USER@{manager}")

@@ -70,6 +70,9 @@ def test_a_task_failure_names_its_cause():
     no_sshd = task_failure(task("a", "failed", exit_code=specs.NO_SSHD), "")
     assert (no_sshd.reason, no_sshd.lasting) == ("has no sshd", True)
     assert "relay_image" in task_failure(task("a", "rejected", error="No such image: a"), "").hint
+    remap = "cannot share the host's network namespace when user namespaces are enabled"
+    assert task_failure(task("a", "rejected", error=remap), "").lasting
+    assert "Free" in task_failure(task("a", "rejected", error="mkdir /x: no space left on device"), "").hint
     assert "bad option" in str(task_failure(task("a", "failed", exit_code=1), "bad option"))
     assert task_failure(task("a", "assigned", desired_state="shutdown"), "").reason == "lost its task"
 

@@ -89,7 +89,7 @@ def test_the_link_has_not_ended_while_it_has_a_service_on_the_other_route() -> N
     for service in (RELAY, second):
         result = fold(snapshot, [EngineEvents([event("service", "remove", service.id, service.name, "swarm")])])
         snapshot, texts = result.snapshot, [*texts, result.events[0].text]
-    assert texts == ["Swarm link to w1 continues in another service", "Swarm link to w1 ended (started by ops)"]
+    assert texts == ["unused service of the Swarm link to w1", "Swarm link to w1 ended (started by ops)"]
 
 
 def test_the_events_view_is_redrawn_once_the_relay_is_known() -> None:
