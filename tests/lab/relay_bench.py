@@ -33,7 +33,8 @@ _FIREWALL = ("INPUT", "-i", "eth0", "-p", "tcp", "--syn", "--dport", "32768:6553
 _MEMORY = """
 for id in $(docker ps -q --no-trunc --filter label=dnet-tui.helper); do
   pid=$(docker inspect -f '{{.State.Pid}}' $id)
-  for each in $pid $(pgrep -P $pid) $(pgrep -f "shim.*$id" | grep -vx $$); do cat /proc/$each/smaps_rollup; done
+  children=$(pgrep -P $pid; pgrep -P "$(pgrep -d, -P $pid)")
+  for each in $pid $children $(pgrep -f "shim.*$id" | grep -vx $$); do cat /proc/$each/smaps_rollup; done
 done 2>/dev/null | awk '/^Private_/ { own += $2 } /^Pss:/ { shared += $2 } END { print own + 0, shared + 0 }'
 """
 
