@@ -207,7 +207,7 @@ def _skipped_messages(nodes: Sequence[SkippedNode], cluster: Cluster) -> list[st
         if not link.refusal and not link.automatic:
             options = command_line("--via-swarm --confirm", link.confirmation) if link.confirmation else "--via-swarm"
             ways.append(
-                f"add {options} (before any --), which starts a temporary service with root rights on these nodes"
+                f"add {options}, which starts a temporary service with root rights on these nodes (before any --)"
             )
         if cluster.nodes.local:
             manager = cluster.snapshot.node_name(cluster.snapshot.node_id)
