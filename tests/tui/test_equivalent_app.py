@@ -58,7 +58,9 @@ async def test_a_container_is_described_without_its_secrets() -> None:
     async with stage("containers") as s:
         await s.line("run --name vault -e API_TOKEN=hunter2 -l db.password=hunter2 nginx:1.27 app --password hunter2")
         await s.until(lambda: s.outcomes == ["done"], "the container")
-        await s.pilot.press("slash", *"vault", "enter", "d")
+        await s.pilot.press("slash", *"vault", "enter")
+        await s.see("▌ vault")
+        await s.pilot.press("d")
         await s.see("--env 'API_TOKEN=***'")
         assert "hunter2" not in screen_text(s.app)
         await s.pilot.press("ctrl+y")
