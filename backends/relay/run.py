@@ -205,8 +205,9 @@ class RelayRun:
     async def _wait_for_subnet(self, network: str) -> None:
         """The engine accepts a network for which it has no subnet. A container on it would wait in vain."""
         for _ in range(_SUBNET_CHECKS):
-            if nested(await self.engine.inspect(Key(Kind.NETWORK, network)), "IPAM", "Config"):
-                return
+            with contextlib.suppress(NotFound):  # Docker 29 does not find it until it has one
+                if nested(await self.engine.inspect(Key(Kind.NETWORK, network)), "IPAM", "Config"):
+                    return
             await asyncio.sleep(0.1)
         hint = "Remove an unused overlay network, or use SSH."
         raise RouteFailed("the swarm's address pool has no free subnet for the overlay", hint)
