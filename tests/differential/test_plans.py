@@ -244,6 +244,9 @@ async def _in_use(trial, folder):
     await trial.run("", f"stack deploy -d --resolve-image never -c {folder / 'stack.yaml'} edge")
     await trial.run("", f"service create {QUICK} --name guest --replicas 0 --network edge_default {BOX}")
     await trial.run("worker2", f"run -d --name debug --network edge_default {BOX}")
+    async with asyncio.timeout(90):  # until the worker's containers are listed again, a plan has only the ID
+        while not any(one.name == "debug" for one in trial.cluster.snapshot.containers.values()):
+            await asyncio.sleep(0.05)
     # WHEN the stack is removed THEN the plan names both, and the next try removes the rest
     plan = await trial.run("", "stack rm edge")
     assert "used by container debug on worker2 and service guest" in " ".join(warnings(plan.effects))
