@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import difflib
-import hashlib
 import json
 import os
 import subprocess
@@ -14,15 +13,17 @@ from typing import NamedTuple
 import pytest
 
 from backends.access.swarm_link import Route
+from tests.contract.test_swarm_link_commands_lab import test_exec_and_cp, test_forward
 from tests.lab import firewalls, sample
 from tests.lab import lab as labs
 from tests.lab.firewalls import FIREWALLD, UFW, UFW_BOTH_WAYS, Firewall
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX, FULL
 from tests.lab.lab import Lab
-from tests.lab.relay import CREATE, WORKERS, as_ops, assert_nothing_added, client, dnet, inventory, rows, slow, timed
+from tests.lab.relay import CREATE, WORKERS, as_ops, assert_nothing_added, inventory, rows, slow, timed
 from tests.lab.spec import LabSpec, NodeSpec, NodeUser
 
+__all__ = ["test_exec_and_cp", "test_forward"]  # they run here on this module's shop
 pytestmark = [pytest.mark.lab, slow]
 
 _MANAGER = "manager1"
@@ -100,22 +101,6 @@ def test_ps_and_stats(shop: Lab) -> None:
         containers, stats = pool.map(lambda args: rows(shop, *args), (["ps"], ["stats", "db", "web"]))
     assert {(row["node"], row["service"]) for row in containers} == {("old", "db"), ("current", "web")}
     assert {row["node"] for row in stats if row["memory"] and row["rx"] is not None} == set(WORKERS), stats
-
-
-def test_exec_and_cp(shop: Lab) -> None:
-    data, web = bytes(range(256)) * 4096, shop.nodes["current"]
-    digest = hashlib.sha256(data).hexdigest()
-    assert dnet(shop, "exec", "-i", "db", "--", "sh", "-c", "tee /tmp/data; exit 9", stdin=data, code=9) == data
-    dnet(shop, "cp", "db:/tmp/data", "/home/ops/data")
-    dnet(shop, "cp", "/home/ops/data", "web:/tmp/copy")
-    assert digest in web.docker("exec", *web.containers_of("web"), "sha256sum", "/tmp/copy")
-
-
-def test_forward(shop: Lab) -> None:
-    with client(shop.manager, "forward", "--timeout=60", "--all-users", "web", "80:18080") as forward:
-        timed("forwarding", lambda: forward.has_printed("forwarding 127.0.0.1:18080"))
-        assert "lab box" in shop.manager.run("bash", "-c", _GET.format("127.0.0.1", 18080))
-        forward.quit()
 
 
 def test_doctor_raises_no_false_alarm(shop: Lab) -> None:
