@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 
 from backends.cluster_api import Cluster
 from backends.doctor import connectivity, names
-from backends.doctor.measure import Measurements, measure
+from backends.doctor.measure import Measurements, confirmed, measure
 from backends.faults import rules
 from backends.faults.fault import FaultCause, NetworkFault
 from backends.faults.view import NetworkState, read
@@ -128,17 +128,19 @@ async def examine(cluster: Cluster) -> DoctorReport:
     """
     started, at = time.monotonic(), time.time()
     probes = OneShotProbes(cluster.inside, cluster.snapshot.node_name)
-    view, measured = await _collect(cluster, probes, ())
+    view, first = await _collect(cluster, probes, ())
+    measured = confirmed(first, first)
     faults = _faults(view, measured)
     if any(fault.cause not in _PERSISTENT for fault in faults):
         # A starting or stopping task briefly looks like a fault. The starts of one-shot tasks are delay enough.
-        one_shot, tested = view.one_shot, measured.port_checks.keys()
-        await asyncio.sleep(0 if one_shot else _RECHECK_DELAY)
-        pairs = {frozenset(path[:2]) for path in measured.pings}
+        first_view = view
+        await asyncio.sleep(0 if view.one_shot else _RECHECK_DELAY)
+        pairs = {frozenset(path[:2]) for path in first.pings}
         view, measured = await _collect(cluster, probes, pairs)
-        if one_shot and tested != measured.port_checks.keys():
-            # A task was too slow in one round, so the same blocked port has another message, or none, in the first.
-            faults += [one for one in connectivity.faults(view, measured) if one.cause is not FaultCause.NODE_DOWN]
+        if first_view.one_shot or view.one_shot:
+            # A slow task leaves gaps that change how findings are grouped, so both rounds get the same port results.
+            first, measured = confirmed(first, measured), confirmed(measured, first)
+            faults = _faults(first_view, replace(first, port_checks=measured.port_checks))
         before = {fault.message for fault in faults}
         faults = [fault for fault in _faults(view, measured) if fault.message in before]
     order = list(FaultCause)

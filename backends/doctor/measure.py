@@ -46,7 +46,7 @@ class Measurements:
     names: Mapping[tuple[str, str], tuple[responses.LookupResult, ...]] = field(default_factory=dict)
     """DNS answers from a task's resolver, by node ID and task ID."""
     untested: frozenset[PortCheck] = frozenset()
-    """The port tests that one-shot tasks could not finish. There is no result at all for their two nodes."""
+    """The port tests that one-shot tasks could not finish."""
 
 
 async def measure(inside: Probes, view: NetworkState, pairs: Collection[frozenset[str]] = ()) -> Measurements:
@@ -58,11 +58,26 @@ async def measure(inside: Probes, view: NetworkState, pairs: Collection[frozense
         _ports(inside, view, retry=bool(pairs)), _overlays(inside, view, pairs), _names(inside, view)
     )
     untested = frozenset(skipped.keys() - port_checks.keys() if view.one_shot else ())
+    return Measurements(port_checks, pings, names, untested)
+
+
+def confirmed(own: Measurements, other: Measurements) -> Measurements:
+    """Returns one round's results, as far as the ``other`` round confirms them.
+
+    A test passes if it passed in either round, and fails if it failed in both. Any other port test is untested, and
+    leaves no result at all for its two nodes.
+    """
+    ports = {check: result for check, result in own.port_checks.items() if check in other.port_checks}
+    pings = {path: results for path, results in own.pings.items() if path in other.pings}
+    for one in (own, other):
+        ports |= {check: result for check, result in one.port_checks.items() if result == "ok"}
+        pings |= {path: results for path, results in one.pings.items() if all(ping.result == "ok" for ping in results)}
+    untested = own.untested.union(other.untested, own.port_checks, other.port_checks).difference(ports)
     # The other results for such a pair would be misread as "all ports are blocked" or "the ports are open".
     unknown = {frozenset(check[:2]) for check in untested}
-    port_checks = {check: result for check, result in port_checks.items() if frozenset(check[:2]) not in unknown}
+    ports = {check: result for check, result in ports.items() if frozenset(check[:2]) not in unknown}
     pings = {path: results for path, results in pings.items() if frozenset(path[:2]) not in unknown}
-    return Measurements(port_checks, pings, names, untested)
+    return Measurements(ports, pings, own.names, untested)
 
 
 async def ports_between(cluster: Cluster, view: NetworkState, *, retry: bool) -> dict[PortCheck, str]:

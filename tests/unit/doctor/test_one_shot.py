@@ -12,6 +12,7 @@ import pytest
 from backends import swarm_ports
 from backends.access.swarm_link import Route, ViaSwarm
 from backends.doctor import examine as examining
+from backends.doctor import measure as measuring
 from backends.doctor.examine import examine
 from backends.doctor.measure import Measurements
 from backends.errors import BackendError, Unsupported
@@ -168,6 +169,58 @@ async def test_a_blocked_port_is_reported_if_only_one_round_tests_all_nodes(monk
         w.cluster.inside.one_shots = Tasks(lambda request: {"forwards": True})
         report = await examine(w.cluster)
     assert [fault.fix_on for fault in report.faults if fault.cause is FaultCause.VXLAN_BLOCKED] == ["worker-1"]
+
+
+async def _examine_with(monkeypatch, *rounds):
+    """Runs the doctor. Each round maps (source, port) to the result at worker-1: ``None`` if too slow, else open."""
+    remaining = iter(rounds)
+
+    async def run_checks(checks, *_, **__):
+        given = {(w.id(source), w.id("worker-1"), port): result for (source, port), result in next(remaining).items()}
+        results = {check: result for check in checks if (result := given.get(check, "ok"))}
+        return results, {check: "a node responded too slowly" for check in checks if check not in results}
+
+    monkeypatch.setattr(measuring, "run_checks", run_checks)
+    async with world() as w:
+        w.cluster.inside.one_shots = Tasks(lambda request: {"forwards": True})
+        report = await examine(w.cluster)
+    assert next(remaining, None) is None
+    return report, sorted(one.location_text for one in report.faults if one.cause is FaultCause.VXLAN_BLOCKED)
+
+
+@pytest.mark.parametrize("other_is_slow", [False, True])
+@pytest.mark.parametrize(
+    ("first", "second", "result"),
+    [
+        ("lost", "lost", "lost"),
+        ("lost", "filtered", "filtered"),
+        ("ok", "lost", "ok"),
+        ("lost", "ok", "ok"),
+        ("ok", None, "ok"),
+        (None, "ok", "ok"),
+        (None, "lost", None),
+        ("lost", None, None),
+        (None, None, None),
+    ],
+)
+async def test_a_port_is_blocked_only_if_it_fails_in_both_rounds(monkeypatch, first, second, result, other_is_slow):
+    # GIVEN a port that is always blocked for worker-3, and one whose result for worker-2 varies
+    blocked, varying = {("worker-3", "4789 udp"): "lost"}, ("worker-2", "4789 udp")
+    slow = {("manager-1", "7946 udp"): None} if other_is_slow else {}
+    report, found = await _examine_with(monkeypatch, {**blocked, **slow, varying: first}, {**blocked, varying: second})
+    assert found == ["worker-2 → worker-1"] * (result in ("lost", "filtered")) + ["worker-3 → worker-1"]
+    assert report.port_checks.get(("worker-2", "worker-1", "4789 udp")) == result
+    assert (report.nodes["worker-2"].method is None) == (result is None)
+    assert ("gossip and manager ports" in report.passed) == (result is not None)
+
+
+async def test_a_blocked_port_is_confirmed_although_the_rounds_word_it_differently(monkeypatch):
+    # GIVEN that the first round alone would say "from the other nodes"
+    async with world() as w:
+        others = [node.hostname for node in w.cluster.snapshot.nodes.values() if node.hostname != "worker-1"]
+    first = {(name, "4789 udp"): "lost" for name in others}
+    _, found = await _examine_with(monkeypatch, first, {("worker-2", "4789 udp"): "lost"})
+    assert found == ["worker-2 → worker-1"]
 
 
 @pytest.mark.parametrize(("failure", "needed"), [(RouteFailed(), True), (RelayFailed("lacks the image"), False)])
