@@ -29,12 +29,11 @@ from backends.api import (
 from backends.change.spec import as_object
 from backends.errors import BackendError, Disconnected, TimedOut, Unreachable, WrongEngine
 from backends.model import EngineInfo, Key, Kind, Node
-from backends.pipes import PlainPipe
 from backends.probe import helper
 from backends.relay import specs
 from backends.relay.hub import Hub
 from backends.relay.tunnel import CHANNEL
-from backends.ssh.channels import CHANNEL_TIMEOUT
+from backends.ssh.channels import CHANNEL_TIMEOUT, TcpChannel
 from backends.ssh.sessions import Sessions
 from backends.ssh.shell import Collector
 from backends.ssh.streams import ChannelStream
@@ -119,15 +118,16 @@ class RelayNodeLink(NodeLink):
                 if self._hub is None or not self._hub.is_up:
                     self._hub = await self._start_hub(engine)
                 connection = self._hub.connection
+        pipe = TcpChannel()
+        handler: Any = pipe
         try:
-            streams: Any = await _open_channel(
-                connection.open_connection(host, port, **CHANNEL), lambda streams: streams[1].close()
-            )
+            opening = connection.create_connection(lambda: handler, host, port, **CHANNEL)
+            await _open_channel(opening, lambda _: pipe.close())
         except TimeoutError as error:
             raise TimedOut(f"{self._node.name} could not reach {host}:{port} within {CHANNEL_TIMEOUT:g} s.") from error
         except asyncssh.Error as error:
             raise Unreachable(f"{self._node.name} cannot reach {host}:{port}: {error.reason}.") from error
-        return PlainPipe(*streams)
+        return pipe
 
     async def image_id(self, image: str) -> str:
         """Returns the ID of an image on the node. Raises ``BackendError``."""

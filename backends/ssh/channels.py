@@ -9,12 +9,12 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any
 
 from backends.api import StreamUse, TcpPipe
 from backends.errors import Disconnected, TimedOut, Unreachable
-from backends.pipes import PlainPipe
 from backends.ssh import problems
+from backends.ssh.pacing import Pacer
 from backends.ssh.pool import SshLink
 from backends.ssh.sessions import RELEASE_DELAY, SessionSlot
 
@@ -70,13 +70,16 @@ class ChannelSession:
 class BufferedChannel(ChannelSession):
     """Makes an SSH channel readable and writable by tasks, with back pressure in both directions."""
 
+    _pacer: Pacer
+
     def __init__(self) -> None:
         self._channel: SSHClientChannel[bytes] | None = None
         self._pieces: list[bytes] = []
         self._buffered_bytes = 0
-        self._at_eof = self._stopped = False
-        self._arrived, self._writable = asyncio.Event(), asyncio.Event()
-        self._writable.set()
+        self._at_eof = self._stopped = self._paused = False
+        self._arrived, self._may_write, self._writing = asyncio.Event(), asyncio.Event(), asyncio.Lock()
+        self._position = 0
+        """The position of the last write, for the connection's ``Pacer``."""
 
     async def read(self) -> bytes:
         """Returns all output that has arrived, waiting if there is none; ``b""`` at the end."""
@@ -93,10 +96,20 @@ class BufferedChannel(ChannelSession):
 
     async def write(self, data: bytes) -> None:
         """Sends data, waiting while the send buffer is full. Raises ``OSError`` once the channel is closed."""
-        await self._writable.wait()
-        if self._channel is None or self._stopped:
-            raise BrokenPipeError("the channel is closed")
-        self._channel.write(data)
+        start = 0
+        async with self._writing:
+            while self._channel is not None and not self._stopped:
+                if self._paused or self._pacer.holds(self._position, self._may_write):
+                    self._may_write.clear()
+                    await self._may_write.wait()
+                    continue
+                piece = data[start : start + self._pacer.piece_size]
+                self._channel.write(piece)
+                self._position, start = self._pacer.add(len(piece)), start + len(piece)
+                if start == len(data):
+                    return
+                await asyncio.sleep(0)  # the request for confirmation must follow its piece
+        raise BrokenPipeError("the channel is closed")
 
     async def write_eof(self) -> None:
         if self._channel is not None:
@@ -111,12 +124,13 @@ class BufferedChannel(ChannelSession):
         """Ends reading and writing. Output that has arrived can still be read."""
         self._end_reading()
         self._stopped = True
-        self._writable.set()
+        self._may_write.set()
 
     # -- called by asyncssh -----------------------------------------------------------------------------
 
     def connection_made(self, chan: SSHClientChannel[bytes]) -> None:
-        self._channel = chan
+        connection: Any = chan.get_connection()
+        self._channel, self._pacer = chan, Pacer.of(connection)
 
     def data_received(self, data: bytes, datatype: int | None) -> None:
         self._pieces.append(data)
@@ -126,13 +140,39 @@ class BufferedChannel(ChannelSession):
             self._channel.pause_reading()
 
     def pause_writing(self) -> None:
-        self._writable.clear()
+        self._paused = True
 
     def resume_writing(self) -> None:
-        self._writable.set()
+        self._paused = False
+        self._may_write.set()
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._stop()
+        super().connection_lost(exc)
+
+
+class TcpChannel(BufferedChannel, TcpPipe):
+    """A TCP connection that the server makes for us."""
+
+    _error: Exception | None = None
+
+    async def read(self) -> bytes:
+        """Raises ``OSError`` if the SSH connection was lost, which must not look like the end of the data."""
+        if not (data := await super().read()) and self._error is not None:
+            raise ConnectionResetError(str(self._error))
+        return data
+
+    def close(self) -> None:
+        self._stop()
+        if self._channel is not None:
+            self._channel.close()
+
+    def eof_received(self) -> bool:
+        self._end_reading()
+        return True
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._error = exc
         super().connection_lost(exc)
 
 
@@ -159,18 +199,19 @@ async def open_tcp(link: SshLink, host: str, port: int) -> TcpPipe:
     """Opens a TCP connection from the remote machine. Raises ``Unreachable`` with the server's reason."""
     import asyncssh
 
-    connection = await link.connect()
+    connection, pipe = await link.connect(), TcpChannel()
+    handler: Any = pipe
     try:
         with _translate_errors(link):
             async with asyncio.timeout(CHANNEL_TIMEOUT):
-                reader, writer = await connection.open_connection(
-                    host, port, encoding=None, window=WINDOW, max_pktsize=PACKET
+                await connection.create_connection(
+                    lambda: handler, host, port, encoding=None, window=WINDOW, max_pktsize=PACKET
                 )
     except TimeoutError as error:
         raise TimedOut(f"{link.target.host} could not reach {host}:{port} within {CHANNEL_TIMEOUT:g} s.") from error
     except asyncssh.ChannelOpenError as error:
         raise Unreachable(f"{link.target.host} cannot reach {host}:{port}: {error.reason}.") from error
-    return PlainPipe(cast(Any, reader), cast(Any, writer))
+    return pipe
 
 
 async def open_session(

@@ -17,14 +17,18 @@ from tests.lab.lab import Lab
 from tests.lab.relay import (
     CREATE,
     WORKERS,
+    as_ops,
     assert_nothing_added,
     client,
     dnet,
     inventory,
     keyless_lab,
+    own_key,
     rows,
+    slow,
     timed,
 )
+from tests.lab.slow_link import FAR, slow_link
 from tests.lab.spec import REPOSITORY
 
 __all__ = ["keyless_lab"]
@@ -70,6 +74,25 @@ def test_exec_and_cp(shop: Lab) -> None:
     dnet(shop, "cp", "/home/ops/data", "web:/tmp/copy")
     web = shop.nodes["current"]
     assert hashlib.sha256(data).hexdigest() in web.docker("exec", *web.containers_of("web"), "sha256sum", "/tmp/copy")
+
+
+@slow
+@pytest.mark.parametrize("way", ["SSH", "Swarm link"])
+def test_upload_from_a_laptop_at_1_mbit(shop: Lab, way: str) -> None:
+    laptop, manager = shop.nodes["current"], shop.manager
+    node = manager if way == "SSH" else shop.nodes["old"]
+    node.docker("run", "-d", "--name=target", "--network=none", BOX)
+    try:
+        laptop.run("sh", "-c", "head -c 5000000 /dev/urandom >/home/ops/large")
+        with slow_link(laptop, manager, 125_000), own_key(manager, laptop, FAR):
+            command = as_ops(laptop, "cp", "--timeout=60", "-H", f"ssh://{FAR}", "/home/ops/large", "target:/tmp/large")
+            done = subprocess.run(command, capture_output=True, timeout=180)
+        assert done.returncode == 0, done.stderr
+        assert laptop.run("sha256sum", "/home/ops/large")[:64] in node.docker(
+            "exec", "target", "sha256sum", "/tmp/large"
+        )
+    finally:
+        node.docker("rm", "-f", "target")
 
 
 def test_exec_on_nodes_runs_as_root_on_the_workers(shop: Lab) -> None:

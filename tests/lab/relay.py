@@ -93,7 +93,7 @@ def assert_nothing_added(lab: Lab, before: set[str], since: float | None = None)
     try:
         timed("nothing is left", lambda: inventory(lab) <= before, since, TIMEOUT)
     except TimeoutError:
-        assert inventory(lab) - before == set()
+        assert not (left := inventory(lab) - before), sorted(left)
 
 
 @contextlib.contextmanager
@@ -122,6 +122,24 @@ def firewall(
         yield
     finally:
         apply(f"-D {hook} {match} -j LAB", "-F LAB", "-X LAB")
+
+
+@contextlib.contextmanager
+def own_key(manager: LabNode, laptop: LabNode | None = None, address: str = "127.0.0.1") -> Iterator[None]:
+    """Lets ``ops`` log in from ``laptop`` to the manager at ``address``, and to no other node."""
+    laptop, folder = laptop or manager, "/home/ops/.ssh"
+    laptop.run("sh", "-ec", f"mkdir {folder}; ssh-keygen -q -t ed25519 -N '' -f {folder}/id_ed25519")
+    host_key = manager.run("ssh-keygen", "-yf", "/etc/ssh/lab_host_key").strip()
+    laptop.run("tee", f"{folder}/known_hosts", stdin=f"{address} {host_key}\n")
+    manager.run("mkdir", "-p", folder)
+    manager.run("tee", f"{folder}/authorized_keys", stdin=laptop.run("cat", f"{folder}/id_ed25519.pub"))
+    for node in (manager, laptop):
+        node.run("chown", "-R", "ops", folder)
+    try:
+        yield
+    finally:
+        for node in (manager, laptop):
+            node.run("rm", "-rf", folder)
 
 
 def as_ops(node: LabNode, *args: str) -> list[str]:

@@ -32,12 +32,13 @@ _TUNSETIFF, _TUN_WITHOUT_HEADER = 0x400454CA, 0x1001
 
 
 @contextlib.contextmanager
-def slow_link(near: LabNode, far: LabNode) -> Iterator[None]:
+def slow_link(near: LabNode, far: LabNode, rate: int = RATE) -> Iterator[None]:
     """Joins two nodes; ``near`` reaches ``far`` at ``FAR``."""
     ended = threading.Event()
     with _device(near, NEAR, FAR) as one, _device(far, FAR, NEAR) as other:
         threads = [
-            threading.Thread(target=_carry, args=(*direction, ended)) for direction in ((one, other), (other, one))
+            threading.Thread(target=_carry, args=(*direction, rate, ended))
+            for direction in ((one, other), (other, one))
         ]
         for thread in threads:
             thread.start()
@@ -62,7 +63,7 @@ def _device(node: LabNode, address: str, peer: str) -> Iterator[int]:
         os.close(device)
 
 
-def _carry(source: int, sink: int, ended: threading.Event) -> None:
+def _carry(source: int, sink: int, rate: int, ended: threading.Event) -> None:
     under_way: collections.deque[tuple[float, bytes]] = collections.deque()
     free = 0.0
     while not ended.is_set():
@@ -70,7 +71,7 @@ def _carry(source: int, sink: int, ended: threading.Event) -> None:
         if select.select([source], [], [], max(0.0, wait))[0]:
             packet, now = os.read(source, 65536), time.monotonic()
             if free < now + _QUEUE:
-                free = max(free, now) + len(packet) / RATE
+                free = max(free, now) + len(packet) / rate
                 under_way.append((free + ROUND_TRIP / 2, packet))
         while under_way and under_way[0][0] <= time.monotonic():
             os.write(sink, under_way.popleft()[1])

@@ -1,0 +1,117 @@
+"""An upload keeps the queue of its SSH connection short, so that other channels and keepalives get through."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+from backends.pipes import PlainPipe
+from backends.ssh.channels import open_tcp
+from backends.ssh.pacing import next_window
+from backends.ssh.pool import SshLink, SshPool
+from tests.unit.ssh.ssh_double import ssh_host, until
+
+UPLOAD = bytes(range(256)) * 12_000
+
+
+class Uplink:
+    """A TCP proxy that can hold back what the client sends."""
+
+    def __init__(self, port: int) -> None:
+        self.port, self.queue, self.is_open = port, bytearray(), True
+
+    async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self.client, self.server = (
+            PlainPipe(reader, writer),
+            PlainPipe(*await asyncio.open_connection("127.0.0.1", self.port)),
+        )
+
+        async def down() -> None:
+            with contextlib.suppress(OSError):
+                while data := await self.server.read():
+                    await self.client.write(data)
+
+        task = asyncio.create_task(down())
+        with contextlib.suppress(OSError), contextlib.closing(self.server), contextlib.closing(self.client):
+            while data := await self.client.read():
+                self.queue += data
+                if self.is_open:
+                    await self.release()
+        task.cancel()
+
+    async def release(self) -> None:
+        data, self.queue, self.is_open = bytes(self.queue), bytearray(), True
+        await self.server.write(data)
+
+
+@contextlib.asynccontextmanager
+async def connected(folder: Path) -> AsyncIterator[tuple[SshLink, Uplink, int, list[bytes]]]:
+    """Yields a link through an ``Uplink``, the port of a server behind it, and what its finished clients have sent."""
+    received: list[bytes] = []
+
+    async def collect(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with contextlib.suppress(OSError), contextlib.closing(writer):
+            received.append(await reader.read())
+
+    async with ssh_host() as host:
+        uplink, pool = Uplink(host.port), SshPool()
+        proxy, sink = [await asyncio.start_server(serve, "127.0.0.1", 0) for serve in (uplink.serve, collect)]
+        host.port = proxy.sockets[0].getsockname()[1]
+        host.known(folder)
+        with contextlib.closing(proxy), contextlib.closing(sink):
+            async with asyncio.timeout(60), pool.lease(host.target(folder)) as link:
+                yield link, uplink, sink.sockets[0].getsockname()[1], received
+            await pool.close()
+
+
+async def test_a_key_does_not_wait_behind_a_whole_upload(tmp_path: Path) -> None:
+    async with connected(tmp_path) as (link, uplink, port, received):
+        file, shell = await open_tcp(link, "127.0.0.1", port), await open_tcp(link, "127.0.0.1", port)
+        # WHEN nothing reaches the server THEN the upload stops early, and another channel can still send
+        uplink.is_open = False
+        upload = asyncio.gather(file.write(UPLOAD), file.write(b"end"))
+        await until(lambda: len(uplink.queue) > 64 << 10)
+        await asyncio.sleep(0.1)
+        await shell.write(b"key")
+        await shell.write_eof()
+        assert len(uplink.queue) < 100 << 10
+        assert not upload.done()
+        # WHEN the data flows again THEN the key arrives first, and the writes arrive whole and in order
+        await uplink.release()
+        await upload
+        await file.write_eof()
+        await until(lambda: len(received) == 2)
+        assert received == [b"key", UPLOAD + b"end"]
+
+
+@pytest.mark.parametrize("end", ["channel", "connection"])
+async def test_a_waiting_upload_ends_with_its_channel(tmp_path: Path, end: str) -> None:
+    async with connected(tmp_path) as (link, uplink, port, _):
+        file = await open_tcp(link, "127.0.0.1", port)
+        uplink.is_open = False
+        upload = asyncio.create_task(file.write(UPLOAD))
+        await until(lambda: len(uplink.queue) > 64 << 10)
+        (file if end == "channel" else uplink.client).close()
+        with pytest.raises(BrokenPipeError):
+            await upload
+        if end == "connection":
+            with pytest.raises(ConnectionResetError):
+                await file.read()
+
+
+@pytest.mark.parametrize("round_trip", [0.001, 0.2, 1.5])
+@pytest.mark.parametrize("rate", [64_000, 125_000, 2_000_000])
+def test_the_window_fills_the_link_and_half_a_second_of_queue(rate: int, round_trip: float) -> None:
+    window = 64 << 10
+    for _ in range(20):
+        window = next_window(window, window, max(round_trip, window / rate), round_trip)
+    assert window / rate - round_trip == pytest.approx(0.5, abs=0.01)
+
+
+def test_the_window_grows_only_by_use() -> None:
+    assert next_window(100_000, 25_000, 0.001, 0.001) == 100_000
+    assert next_window(100_000, 100_000, 0.001, 0.001) == 200_000
