@@ -207,16 +207,16 @@ async def _imported(engine: Engine, labels: Mapping[str, str]) -> AsyncIterator[
             await engine.call("DELETE", f"/images/{id}", params={"force": "1"})
 
 
-async def sweep(engine: Engine, now: float | None = None) -> None:
+async def sweep(engine: Engine, now: float | None = None, label: str = HELPER) -> None:
     """Removes the containers and images that are left if dnet-tui is killed while it starts a helper container.
 
     Containers that did start are removed by the engine when they exit. ``now`` is the engine's time, if known.
-    Never raises ``BackendError``.
+    Only objects with ``label`` are removed. Never raises ``BackendError``.
     """
     for collection, more in (("containers", {"status": ["created"]}), ("images", {})):
         with contextlib.suppress(BackendError):
             now = now or (await engine.info()).system_time or 0.0
-            params = {"all": "1", "filters": json.dumps({"label": [HELPER], **more})}
+            params = {"all": "1", "filters": json.dumps({"label": [label], **more})}
             items = await engine.call("GET", f"/{collection}/json", params=params)
             for item in items if isinstance(items, list) else ():
                 if not isinstance(item, dict) or not isinstance(labels := item.get("Labels"), dict):

@@ -14,11 +14,11 @@ from typing import Any
 import asyncssh
 from asyncssh import SSHClientConnection, SSHKey
 
-from backends.api import Capability, Engine, EngineSession, ExecRequest
-from backends.errors import BackendError, Unreachable
+from backends.api import Engine, EngineSession
+from backends.errors import Unreachable
 from backends.probe import helper
-from backends.quoting import command_line
 from backends.relay import specs, tunnel
+from backends.relay.guard import guarded
 from backends.relay.planning import RelayFailed, RouteFailed
 from backends.ssh.channels import BufferedChannel
 
@@ -60,32 +60,6 @@ class _Call(BufferedChannel):
             chan.abort()
 
 
-@contextlib.asynccontextmanager
-async def _guarded(engine: Engine, label: str) -> AsyncIterator[None]:
-    """Keeps a shell on the manager that removes a half-created hub if dnet-tui is killed. Not every link has one."""
-
-    async def guard() -> None:
-        link = engine.link
-        with contextlib.suppress(BackendError):
-            if link.lacks(Capability.COMMANDS, await engine.info()) is None:
-                docker = "sudo -n docker" if link.sudo else "docker"
-                command = command_line("sh -c", specs.GUARD, "dnet-tui relay", label, docker)
-                shell = await link.shell(ExecRequest((command,), tty=False))
-                try:
-                    await asyncio.Future()
-                finally:
-                    with contextlib.suppress(BackendError):
-                        await shell.write(b"\n")
-                    await shell.close()
-
-    task = asyncio.create_task(guard(), name="relay guard")  # it may have to wait for an SSH session
-    try:
-        yield
-    finally:
-        task.cancel()
-        await asyncio.wait([task])
-
-
 class Hub:
     """A running hub. Closing it ends its container, and all connections through it."""
 
@@ -125,7 +99,7 @@ class Hub:
         """
         public = key.export_public_key().decode().strip()
         command = specs.command(specs.MAIN_HUB if removes else specs.HUB, public, str(max_silence), name, removes)
-        async with _guarded(engine, removes) if removes else contextlib.nullcontext():
+        async with guarded(engine, removes) if removes else contextlib.nullcontext():
             host = specs.hub(network, main_hub_id)
             id, session = await helper.run(engine, command, host, name=name, labels=labels, kill=False)
         errors, remote = bytearray(), not engine.link.is_local

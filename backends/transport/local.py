@@ -78,7 +78,7 @@ class LocalNodeLink(SocketLink):
     is_local = True
 
     def __init__(self, spec: EndpointSpec) -> None:
-        self._spec, self.endpoint = spec, spec.url
+        self.spec, self.endpoint = spec, spec.url
         self._directory: PrivateDirectory | None = None
 
     async def open(self) -> None:
@@ -88,11 +88,11 @@ class LocalNodeLink(SocketLink):
                 (await _connect(path)).close()
         except TimeoutError as error:
             raise TimedOut(
-                f"{self._spec.path} does not accept connections: the engine is hung.",
+                f"{self.spec.path} does not accept connections: the engine is hung.",
                 hint="See systemctl status docker and the engine's log.",
             ) from error
         except OSError as error:
-            raise explain(self._spec.path, error) from error
+            raise explain(self.spec.path, error) from error
         self.socket_path = path
 
     def lacks(self, capability: Capability, engine: EngineInfo | None = None) -> Unreachable | None:
@@ -123,7 +123,7 @@ class LocalNodeLink(SocketLink):
             self._directory = None
 
     def _reachable_path(self) -> str:
-        path = self._spec.path
+        path = self.spec.path
         if len(os.fsencode(path)) <= MAX_SOCKET_PATH and _PLAIN.match(path):
             return path
         if self._directory is None:

@@ -21,25 +21,25 @@ class TcpNodeLink(NodeLink):
     """Link to an engine at a ``tcp://`` endpoint, with or without TLS. It cannot reach the engine's host."""
 
     def __init__(self, spec: EndpointSpec) -> None:
-        self._spec, self.endpoint = spec, spec.url
+        self.spec, self.endpoint = spec, spec.url
         self._context: ssl.SSLContext | None = None
 
     async def open(self) -> None:
-        if self._spec.tls is not None:
-            self._context = ssl_context(self._spec.tls, self._spec.url)
+        if self.spec.tls is not None:
+            self._context = ssl_context(self.spec.tls, self.spec.url)
         await self._probe()
 
     async def dial(self, use: StreamUse = StreamUse.SHORT) -> EngineStream:
-        if self._spec.tls is not None and self._context is None:
+        if self.spec.tls is not None and self._context is None:
             raise ConnectionError("the certificates are not loaded")
         async with asyncio.timeout(_CONNECT_TIMEOUT):
             return await self._connect()
 
     async def _connect(self) -> EngineStream:
-        stream = SocketStream(await _connect_tcp(self._spec.host, self._spec.port))
+        stream = SocketStream(await _connect_tcp(self.spec.host, self.spec.port))
         if self._context is None:
             return stream
-        pipe = TlsPipe(stream, self._context, self._spec.host)
+        pipe = TlsPipe(stream, self._context, self.spec.host)
         try:
             await pipe.handshake()
         except BaseException:
@@ -58,25 +58,25 @@ class TcpNodeLink(NodeLink):
                 pipe = await self._connect()
                 connected = True
                 try:
-                    await pipe.write(defaults_for(self._spec.url).request("GET", "/_ping", {"Connection": "close"}))
+                    await pipe.write(defaults_for(self.spec.url).request("GET", "/_ping", {"Connection": "close"}))
                     response = await pipe.read()
                 finally:
                     pipe.close()
         except (OSError, ssl.SSLError, TimeoutError) as error:
             if connected and self._context is not None and isinstance(error, ConnectionError):
                 # The alert with the reason may be lost, since the server closes with our ping unread.
-                raise refused_certificate(self._spec, "it closed the connection after the handshake") from error
-            raise explain(self._spec, error) from error
+                raise refused_certificate(self.spec, "it closed the connection after the handshake") from error
+            raise explain(self.spec, error) from error
         if b"HTTP request to an HTTPS server" in response:
             raise Unreachable(
-                f"The engine at {self._spec.url} requires TLS.",
+                f"The engine at {self.spec.url} requires TLS.",
                 hint="Set DOCKER_TLS_VERIFY=1 and DOCKER_CERT_PATH, or use a context with certificates.",
             )
         if not response.startswith(b"HTTP/"):
             raise Unreachable(
-                f"The server at {self._spec.url} is not a Docker engine."
+                f"The server at {self.spec.url} is not a Docker engine."
                 if response
-                else f"{self._spec.url} accepts connections and closes them without a response.",
+                else f"{self.spec.url} accepts connections and closes them without a response.",
                 hint="Check host and port, and whether the engine there requires TLS.",
                 original=response[:200].decode(errors="replace"),
             )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import secrets
 import signal
@@ -12,9 +13,11 @@ from collections.abc import Iterator, Sequence
 import pytest
 
 from backends.model.relay import NAME_PREFIX
+from tests.contract.conftest import over_tcp
 from tests.lab import sample
 from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.images import BOX
+from tests.lab.kernel import network_of
 from tests.lab.lab import Lab
 from tests.lab.node import LabNode
 from tests.lab.relay import (
@@ -28,10 +31,12 @@ from tests.lab.relay import (
     inventory,
     keyless_lab,
     listing,
+    own_key,
     running_helpers,
     slow,
     timed,
 )
+from tests.unit.engine.test_transport_tls import Authority, server_context
 
 __all__ = ["keyless_lab"]
 pytestmark = pytest.mark.lab
@@ -146,13 +151,43 @@ def test_sigkill_during_the_start_leaves_nothing(swarm: Lab, node: str, event: s
     assert_nothing_added(swarm, before, since)
 
 
-def kill_at(lab: Lab, node: LabNode, event: str) -> None:
+@pytest.mark.parametrize("event", ["image import", pytest.param("container create", marks=slow)])
+async def test_sigkill_leaves_nothing_without_a_shell_on_the_manager(swarm: Lab, event: str) -> None:
+    before, manager = inventory(swarm), swarm.manager
+    authority = Authority(manager.folder, "ca")
+    authority.issue("server")
+    cert, key = authority.issue("client")
+    async with contextlib.AsyncExitStack() as stack:
+        with network_of(manager.pid):
+            url = await stack.enter_async_context(over_tcp(str(manager.socket), server_context(authority)))
+        endpoint = f"--docker=host={url},ca={authority.ca},cert={cert},key={key}"
+        manager.run("docker", "--config=/home/ops/.docker", "context", "create", "tls", endpoint)
+        stack.callback(manager.run, "rm", "-r", "/home/ops/.docker")
+        manager.run("chown", "-R", "ops", "/home/ops/.docker")
+        await asyncio.to_thread(kill_at, swarm, manager, event, ("ps", "--context=tls"))
+        since = time.monotonic()
+        await asyncio.sleep(1.0)
+        await asyncio.to_thread(assert_nothing_added, swarm, before, since)
+
+
+@slow
+def test_sigkill_during_the_start_on_a_laptop_leaves_nothing(swarm: Lab) -> None:
+    """The manager connects to itself, with a key that no other node accepts."""
+    before, manager = inventory(swarm), swarm.manager
+    with own_key(manager):
+        kill_at(swarm, manager, "image import", ("ps", "-H", "ssh://ops@127.0.0.1"))
+        since = time.monotonic()
+        time.sleep(1.0)
+        assert_nothing_added(swarm, before, since)
+
+
+def kill_at(lab: Lab, node: LabNode, event: str, command: Sequence[str] = ("stats", "web", "--follow")) -> None:
     """Starts dnet-tui, and kills it when a node reports an event such as ``service create``."""
     argv = ["docker", "-H", f"unix://{node.socket}", "events", "--format={{.Type}} {{.Action}}"]
     now = time.time()
     with subprocess.Popen([*argv, f"--since={now}", f"--until={now + TIMEOUT}"], stdout=subprocess.PIPE) as events:
         try:
-            with client(lab.manager, "stats", "web", "--follow", "--json", "--timeout=60"):
+            with client(lab.manager, *command, "--json", "--timeout=60"):
                 assert f"{event}\n".encode() in events.stdout
         finally:
             events.kill()

@@ -1,0 +1,91 @@
+"""Removes a half-created hub if dnet-tui is killed. Once the hub runs, it does the removing itself."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import math
+import subprocess
+import sys
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+from backends.api import Capability, Engine, ExecRequest, NodeLink
+from backends.contexts import EndpointSpec, TlsMaterial
+from backends.engine.client import SdkEngine
+from backends.errors import BackendError
+from backends.probe import helper
+from backends.quoting import command_line
+from backends.relay import specs
+from backends.transport.base import transport_for
+from backends.transport.local import LocalNodeLink
+from backends.transport.tls import TcpNodeLink
+
+#: The first line replaces the module search path, which would start with the working directory.
+_PROGRAM = "import sys; sys.path[:] = sys.argv[2:]; from backends.relay import guard; guard.main(sys.argv[1])"
+
+
+def guarded(engine: Engine, label: str) -> contextlib.AbstractAsyncContextManager[None]:
+    """While the block runs, a process waits to remove the images and unstarted containers that have ``label``."""
+    link = engine.link
+    return _here(link.spec, label) if isinstance(link, LocalNodeLink | TcpNodeLink) else _on_manager(link, label)
+
+
+@contextlib.asynccontextmanager
+async def _here(spec: EndpointSpec, label: str) -> AsyncIterator[None]:
+    """Keeps a shell on this machine, which runs ``main`` if its input ends without a line."""
+    request = json.dumps([spec.url, spec.tls, label], default=str)
+    command = ("/bin/sh", "-c", 'read -r line || exec "$@"', "dnet-tui relay", sys.executable, "-c", _PROGRAM, request)
+    process, null = None, subprocess.DEVNULL
+    with contextlib.suppress(OSError):
+        process = await asyncio.create_subprocess_exec(
+            *command, *sys.path, stdin=subprocess.PIPE, stdout=null, stderr=null, start_new_session=True
+        )
+    try:
+        yield
+    finally:
+        if process is not None:
+            await process.communicate(b"\n")
+
+
+@contextlib.asynccontextmanager
+async def _on_manager(link: NodeLink, label: str) -> AsyncIterator[None]:
+    """Keeps a shell on the manager, since no other process has our login."""
+
+    async def guard() -> None:
+        with contextlib.suppress(BackendError):
+            if link.lacks(Capability.COMMANDS) is None:
+                docker = "sudo -n docker" if link.sudo else "docker"
+                command = command_line("sh -c", specs.GUARD, "dnet-tui relay", label, docker)
+                shell = await link.shell(ExecRequest((command,), tty=False))
+                try:
+                    await asyncio.Future()
+                finally:
+                    with contextlib.suppress(BackendError):
+                        await shell.write(b"\n")
+                    await shell.close()
+
+    task = asyncio.create_task(guard(), name="relay guard")  # it may have to wait for an SSH session
+    try:
+        yield
+    finally:
+        task.cancel()
+        await asyncio.wait([task])
+
+
+def main(request: str) -> None:
+    """Runs in the process that outlives dnet-tui."""
+    url, tls, label = json.loads(request)
+    if tls is not None:
+        ca, cert, key = (name and Path(name) for name in tls[:3])
+        tls = TlsMaterial(ca, cert, key, tls[3])
+
+    async def remove() -> None:
+        async with contextlib.aclosing(SdkEngine(transport_for(EndpointSpec(url, tls=tls)))) as engine:
+            await engine.connect()
+            for _ in range(3):  # the engine may still be working on the last request
+                await asyncio.sleep(1.0)
+                await helper.sweep(engine, math.inf, label)
+
+    asyncio.run(remove())
