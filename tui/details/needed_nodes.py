@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from backends.model import Container, Kind, Snapshot, Task
 from backends.state.relations import relations
-from tui.details.objects import keys_named
+from tui.details.objects import get, matches, node_of
 
 #: Length of the IDs that docker prints. A shorter prefix may match something else on another node, or be a name there.
 _SHORT_ID = 12
@@ -43,12 +43,12 @@ def nodes_of(snapshot: Snapshot, names: Iterable[str]) -> frozenset[str] | None:
 def _nodes_of_name(snapshot: Snapshot, name: str) -> frozenset[str] | None:
     if node_id := node_of_container(snapshot, name):
         return frozenset({node_id})
-    if keys_named(snapshot, name, Kind.CONTAINER):
-        return None  # another node may have one with the same name
-    if tasks := [key.id for key in keys_named(snapshot, name, Kind.TASK)] or _with_id(snapshot.tasks, name):
-        return frozenset(snapshot.tasks[id].node_id for id in tasks)
-    services = [key.id for key in keys_named(snapshot, name, Kind.SERVICE)] or _with_id(snapshot.services, name)
-    return nodes_of_service(snapshot, services[0]) if len(services) == 1 else None
+    keys = matches(snapshot, name, (Kind.CONTAINER, Kind.TASK, Kind.SERVICE), _SHORT_ID)
+    if len(keys) == 1 and keys[0].kind is Kind.SERVICE:
+        return nodes_of_service(snapshot, keys[0].id)
+    # Another node may have a container with the name of a standalone one.
+    of_tasks = all(key.kind is Kind.TASK or getattr(get(snapshot, key), "task_id", "") for key in keys)
+    return frozenset(node_of(snapshot, key) for key in keys) if keys and of_tasks else None
 
 
 def _container_name(snapshot: Snapshot, task: Task) -> str | None:
@@ -58,7 +58,3 @@ def _container_name(snapshot: Snapshot, task: Task) -> str | None:
 
 def _is_id(name: str, id: str) -> bool:
     return len(name) >= _SHORT_ID and id.startswith(name)
-
-
-def _with_id(ids: Iterable[str], name: str) -> list[str]:
-    return [id for id in ids if _is_id(name, id)]

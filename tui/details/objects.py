@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any
 
@@ -69,6 +69,27 @@ def keys_named(snapshot: Snapshot, name: str, kind: Kind) -> list[Key]:
     return [key for key in keys if kind is Kind.TASK and snapshot.tasks[key.id].desired_state == "running"] or keys
 
 
+def matches(snapshot: Snapshot, name: str, kinds: Sequence[Kind], min_prefix: int = _SHORTEST_ID) -> list[Key]:
+    """Returns the keys of the objects that match a name, ID or ID prefix.
+
+    Tries ``kinds`` in order, and returns the matches of the first kind that has this exact name or ID. ID prefixes of
+    at least ``min_prefix`` characters are tried only if nothing matches exactly.
+    """
+    for kind in kinds:
+        if exact := _exact_matches(snapshot, name, kind):
+            return exact
+    if len(name) < min_prefix:
+        return []
+    return [key for kind in kinds for key in _by_id_prefix(snapshot, name, kind)]
+
+
+def _exact_matches(snapshot: Snapshot, name: str, kind: Kind) -> list[Key]:
+    exact = keys_named(snapshot, name, kind)
+    if not exact and kind is Kind.CONTAINER:
+        exact = containers_shown_as(snapshot, name)
+    return exact or ([Key(kind, name)] if name in all_of(snapshot, kind) else [])
+
+
 def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
     """Resolves a name, ID or ID prefix (at least 4 characters), searching ``kinds`` in order.
 
@@ -76,13 +97,9 @@ def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
     """
     ordered = tuple(kinds)
     for kind in ordered:
-        exact = keys_named(snapshot, name, kind)
+        exact = _exact_matches(snapshot, name, kind)
         if not exact and kind is Kind.NODE and name == "self" and snapshot.node_id in snapshot.nodes:
             exact = [Key(Kind.NODE, snapshot.node_id)]
-        if not exact and kind is Kind.CONTAINER:
-            exact = containers_shown_as(snapshot, name)
-        if not exact:
-            exact = [Key(kind, name)] if name in all_of(snapshot, kind) else []
         if len(exact) == 1:
             return exact[0]
         if exact:

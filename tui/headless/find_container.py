@@ -16,7 +16,7 @@ from tui.actions.exec_targets import exec_targets
 from tui.actions.shell import container_for
 from tui.details.container import container_name
 from tui.details.needed_nodes import nodes_of, nodes_of_service
-from tui.details.objects import all_of, containers_shown_as, find, is_connected, keys_named, name_of
+from tui.details.objects import all_of, find, is_connected, matches, name_of
 from tui.headless.plain import SkippedNode
 from tui.headless.settle import RequiredData, manager_snapshot, settle, skipped_nodes, starts_links
 from tui.options import UsageError
@@ -164,26 +164,6 @@ def _unique(snapshot: Snapshot, keys: list[Key]) -> bool:
         return False
     container = snapshot.containers.get(keys[0].id)
     return container is None or bool(container.task_id)
-
-
-def matches(snapshot: Snapshot, name: str, kinds: tuple[Kind, ...] = _ORDER) -> list[Key]:
-    """Returns the keys of the objects that match a name, ID or ID prefix.
-
-    Tries ``kinds`` in order, and returns the matches of the first kind that has this exact name or ID. ID prefixes are
-    tried only if nothing matches exactly.
-    """
-    for kind in kinds:
-        exact = keys_named(snapshot, name, kind)
-        if not exact and kind is Kind.CONTAINER:
-            # A task is found by its container's name, if that container is listed.
-            exact = containers_shown_as(snapshot, name)
-        if not exact:
-            exact = [Key(kind, name)] if name in all_of(snapshot, kind) else []
-        if exact:
-            return exact
-    if len(name) < _MIN_ID_LENGTH:
-        return []
-    return [Key(kind, id) for kind in kinds for id in all_of(snapshot, kind) if id.startswith(name)]
 
 
 def resolve_name(
