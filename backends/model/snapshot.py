@@ -117,7 +117,7 @@ class Snapshot:
     relays: Mapping[str, RelayService] = field(default_factory=_empty)
     """The services of all Swarm links, by ID. They are not in ``services``, and their tasks are not in ``tasks``."""
     relays_seen: Mapping[str, RelayService] = field(default_factory=_empty)
-    """The latest ``relays``, including removed ones, for the events that name them."""
+    """The latest ``relays``, for the events that name them. Removed ones stay, in the order of their removal."""
     relay_networks: Mapping[str, Network] = field(default_factory=_empty)
     """The overlays of all Swarm links, by ID. They are not in ``networks``."""
     relay_ids: frozenset[str] = frozenset()

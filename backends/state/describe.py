@@ -11,7 +11,7 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from backends.model import Container, Event, EventSource, Node, RelayService
+from backends.model import Container, Event, EventSource, Snapshot
 from backends.state.wording import exit_text, image_change, short_image
 
 
@@ -159,24 +159,25 @@ def _service(event: Event, lookup: ContainerLookup) -> _Description:
     return level, ", ".join(parts)
 
 
-def relay_text(event: Event, relays: Mapping[str, RelayService], nodes: Mapping[str, Node]) -> str:
-    """Describes the creation or removal of a Swarm link's service; empty for other actions.
+def relay_text(event: Event, snapshot: Snapshot) -> str:
+    """Describes the creation or removal of a Swarm link's service; empty if that service has never been listed.
 
-    The event has only the service's name, so the node and the user are named only if ``relays`` has the service.
+    A link gets a further service to try the other route, or to reconnect. Only its first service starts it, and only
+    the last one to be removed ends it. That is known only some time after the event.
     """
-    relay = relays.get(event.id)
-    node = nodes.get(relay.node_id) if relay is not None else None
-    link = f"Swarm link to {node.name}" if node is not None else "Swarm link"
-    by = f" by {relay.user}" if relay is not None and relay.user else ""
-    ended = f"{link} ended (started{by})" if by else f"{link} ended"
-    # A link has two services while it tries the other route, or reconnects.
+    relay = snapshot.relays_seen.get(event.id)
     if relay is None:
-        ended = "a service of a Swarm link"
-    elif event.action == "remove":
-        others = (one for one in relays.values() if one.id != relay.id)
-        if any((one.run, one.node_id) == (relay.run, relay.node_id) for one in others):
-            ended = f"unused service of the {link}"
-    return {"create": f"{link} started{by}", "remove": ended}.get(event.action, "")
+        return ""
+    node = snapshot.nodes.get(relay.node_id)
+    link = f"Swarm link to {node.name}" if node is not None else "Swarm link"
+    by = f" by {relay.user}" if relay.user else ""
+    services = [one for one in snapshot.relays_seen.values() if one.node_id == relay.node_id and one.run == relay.run]
+    if event.action == "create":
+        is_first = relay is min(services, key=lambda one: one.created or 0.0)
+        return f"{link} started{by}" if is_first else f"another service for the {link}"
+    if relay is not services[-1] or any(one.id in snapshot.relays for one in services):
+        return f"unused service of the {link}"
+    return f"{link} ended (started{by})" if by else f"{link} ended"
 
 
 def _node(event: Event, lookup: ContainerLookup) -> _Description:

@@ -68,9 +68,9 @@ def event_object(event: Event) -> str:
 
 
 def event_text(event: Event, snapshot: Snapshot) -> str:
-    """Returns an event's message. The node and user of a new Swarm link are known only after its event."""
-    if event.action == "create" and _is_of_link(event):
-        return "" if event.id in snapshot.services else relay_text(event, snapshot.relays_seen, snapshot.nodes)
+    """Returns an event's message. What a Swarm link's service is for is known only after its event."""
+    if event.action in ("create", "remove") and _is_of_link(event):
+        return "" if event.id in snapshot.services else relay_text(event, snapshot) or event.text
     return event.text
 
 

@@ -9,7 +9,6 @@ from msgspec.structs import replace
 
 from backends.model import Config, Event, Key, Kind, Network, RelayService, Service
 from backends.model.relay import HELPER, HUB_LABEL, NAME_PREFIX, NODE_LABEL, RUN_LABEL, USER_LABEL, is_relay
-from backends.state.describe import relay_text
 from backends.state.fold.draft import SnapshotDraft
 from backends.state.fold.inputs import Listing
 
@@ -66,6 +65,8 @@ def put_relay(draft: SnapshotDraft, key: Key, value: RelayService | Network | Co
         return False
     if value is None:
         del draft.map(field)[key.id]
+        if key.id in draft.field("relays_seen"):  # move it to the end
+            draft.map("relays_seen")[key.id] = draft.map("relays_seen").pop(key.id)
     else:
         draft.map(field)[key.id] = value
     if isinstance(value, RelayService):
@@ -109,8 +110,9 @@ def as_logged(draft: SnapshotDraft, event: Event) -> Event | None:
         return event
     if event.type != "service":
         return None
-    text = relay_text(event, draft.field("relays"), draft.nodes) or event.text
-    return replace(event, text=text) if text else None
+    if event.action in ("create", "remove"):
+        return replace(event, text="a service of a Swarm link")  # ``describe.relay_text`` says more, once it can
+    return event if event.text else None
 
 
 def _has_relay_name(draft: SnapshotDraft, event: Event) -> bool:

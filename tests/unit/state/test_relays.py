@@ -76,20 +76,39 @@ def test_relays_follow_events_and_ignore_late_responses() -> None:
     assert not fold(removed.snapshot, [Listing(Kind.SERVICE, [RELAY], NOW + 6)]).snapshot.relays
 
     start, end = created.events[0], removed.events[0]
-    assert (start.severity, event_text(start, created.snapshot)) == ("ok", "Swarm link started")
+    assert (start.severity, event_text(start, created.snapshot)) == ("ok", "a service of a Swarm link")
     assert event_text(start, fetched.snapshot) == "Swarm link to w1 started by ops"
     assert (end.severity, event_text(end, removed.snapshot)) == ("", "Swarm link to w1 ended (started by ops)")
     assert event_text(start, removed.snapshot) == "Swarm link to w1 started by ops"
     assert event_key(start) is None
 
 
-def test_the_link_has_not_ended_while_it_has_a_service_on_the_other_route() -> None:
-    second = msgspec.structs.replace(RELAY, id="r-two", name=f"{NAME}0")
-    snapshot, texts = fold(world(), [Listing(Kind.SERVICE, [RELAY, second], NOW + 5)]).snapshot, []
-    for service in (RELAY, second):
-        result = fold(snapshot, [EngineEvents([event("service", "remove", service.id, service.name, "swarm")])])
-        snapshot, texts = result.snapshot, [*texts, result.events[0].text]
-    assert texts == ["unused service of the Swarm link to w1", "Swarm link to w1 ended (started by ops)"]
+@pytest.mark.parametrize(
+    "steps",
+    [
+        "+host +overlay -host -overlay",  # the host network stalls
+        "+host +overlay -overlay -host",  # and wins after all
+        "+host -host +overlay -overlay",  # it fails at once
+    ],
+)
+def test_a_link_starts_and_ends_once_whatever_routes_it_tries(steps: str) -> None:
+    # GIVEN an earlier run's link to the same node
+    earlier = msgspec.structs.replace(RELAY, labels={**LABELS, RUN_LABEL: "cd34"})
+    snapshot, log = fold(world(), [Listing(Kind.SERVICE, [earlier], NOW + 5)]).snapshot, []
+    # WHEN services are created and removed
+    for number, step in enumerate(steps.split()):
+        id, action = step[1:], "create" if step[0] == "+" else "remove"
+        service = msgspec.structs.replace(RELAY, id=id, created=NOW + number)
+        listed = [Listing(Kind.SERVICE, [service], NOW + 10, scope=Scope(frozenset({id})))] * (action == "create")
+        happened = msgspec.structs.replace(
+            event("service", action, id, NAME, "swarm"), time=NOW + (9 if listed else 11)
+        )
+        result = fold(snapshot, [EngineEvents([happened]), *listed])
+        snapshot, log = result.snapshot, [*log, *result.events]
+    # THEN only the first event is a start, and only the last an end
+    first, *between, last = (event_text(one, snapshot) for one in log)
+    assert (first, last) == ("Swarm link to w1 started by ops", "Swarm link to w1 ended (started by ops)")
+    assert sorted(between) == ["another service for the Swarm link to w1", "unused service of the Swarm link to w1"]
 
 
 def test_the_events_view_is_redrawn_once_the_relay_is_known() -> None:
