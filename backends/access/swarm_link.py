@@ -63,8 +63,10 @@ class RelayStatus(Struct, frozen=True):
 class RelayRecord(Struct, frozen=True):
     """Something that the Swarm link did, for the journal."""
 
-    action: Literal["start", "end", "sweep"]
-    """``start`` is recorded before anything is created for a node that had no link. ``sweep`` removed leftovers."""
+    action: Literal["start", "connection", "end", "sweep"]
+    """``start`` is recorded before anything is created for a node that had no link, and ``connection`` whenever
+    the login to a node's task has succeeded. ``sweep`` removed leftovers.
+    """
     names: tuple[str, ...]
     """The names of the nodes; for ``sweep``, those of the removed objects."""
     problem: str = ""

@@ -203,6 +203,7 @@ class RelayProvider(LinkProvider):
         except ImageMissing:
             self._image_ids.pop(node_id, None)
             raise
+        self._record("connection", [self._started.get(node_id, node.name)])
         key = connection.get_server_host_key()
         link = RelayNodeLink(node, connection, self._engine_for, labels, None if route is Route.HOST else start_hub)
         if "@" in image:
@@ -314,5 +315,7 @@ class RelayProvider(LinkProvider):
         except BackendError as error:
             _log.info("leftovers of the Swarm link were not swept: %s", error)
 
-    def _record(self, action: Literal["start", "end", "sweep"], names: Iterable[str], problem: str = "") -> None:
+    def _record(
+        self, action: Literal["start", "connection", "end", "sweep"], names: Iterable[str], problem: str = ""
+    ) -> None:
         self._policy.record(RelayRecord(action, tuple(sorted(names)), problem))

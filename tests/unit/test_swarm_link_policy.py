@@ -179,6 +179,8 @@ def test_starts_within_a_moment_share_an_entry(tmp_path: Path) -> None:
         (0, RelayRecord("sweep", ("dnet-tui-relay-a-1",))),
         (1, RelayRecord("start", ("w2",))),
         (2, RelayRecord("start", ("w1",))),
+        (3, RelayRecord("connection", ("w1",))),
+        (4, RelayRecord("connection", ("w2",))),
         (600, RelayRecord("start", ("w3",))),
         (601, RelayRecord("end", ("w1", "w2", "w3"), "The manager did not respond.")),
         (602, RelayRecord("start", ("w1",))),
@@ -188,10 +190,10 @@ def test_starts_within_a_moment_share_an_entry(tmp_path: Path) -> None:
     entries = journal.tail()
     assert [(e.line.removeprefix("Swarm link: "), e.outcome, e.nodes) for e in entries] == [
         ("sweep", "done", ()),
-        ("start", "requested", ("w1", "w2")),
-        ("start", "requested", ("w3",)),
+        ("start", "done", ("w1", "w2")),
+        ("start", "failing", ("w3",)),
         ("end", "unknown", ("w1", "w2", "w3")),
-        ("start", "requested", ("w1",)),
+        ("start", "failing", ("w1",)),
         ("end", "done", ("w1",)),
     ]
     # Releases that do not know these entries find nothing in them to run.
@@ -217,3 +219,20 @@ def test_an_address_entry_does_not_lift_the_default_context_s_never(ui: Ui) -> N
 def test_always_asks_if_the_journal_s_disk_is_full(ui: Ui, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tempfile, "TemporaryFile", lambda **_: io.FileIO("/dev/full", "w"))
     assert ui.start(ALWAYS).mode == "ask"
+
+
+def test_start_is_requested_until_all_its_nodes_are_reached(tmp_path: Path) -> None:
+    journal = Journal(tmp_path / "journal.jsonl")
+    link = LinkJournal(journal, "prod")
+    for action, node, outcome in (
+        ("start", "w1", "requested"),
+        ("connection", "w1", "done"),
+        ("start", "w2", "requested"),
+        ("connection", "w1", "requested"),
+        ("end", "w1", "failing"),
+    ):
+        link.add(RelayRecord(action, (node,)), EMPTY, 1.0)
+        assert journal.tail()[0].outcome == outcome
+    start, _ = journal.tail()
+    assert start.partial
+    assert "before it reached w2." in start.detail

@@ -69,7 +69,7 @@ class ChangeStatus(StrEnum):
     DRY = "dry run"
     """The change was planned but not sent."""
     REQUESTED = "requested"
-    """The Swarm link was about to start. Its end is a separate entry."""
+    """The Swarm link was about to start, and has not reached all of its nodes yet. Its end is a separate entry."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -124,7 +124,7 @@ async def test_start_and_failed_end_are_reported(line: str, announced: bool, cap
     out, err = capfd.readouterr()
     assert (out, "starting the Swarm link on w1 and w2: a temporary service" in err) == ("", announced)
     assert err.endswith("dnet-tui: the Swarm link may have left something: No response.\n")
-    assert [e.outcome for e in Journal(Path(folders.state(), "journal.jsonl")).tail()] == ["requested", "unknown"]
+    assert [e.outcome for e in Journal(Path(folders.state(), "journal.jsonl")).tail()] == ["failing", "unknown"]
 
 
 def cluster_with(statuses: dict[str, NodeAccessStatus], refusal: str = "", confirmation: str = "") -> Any:
