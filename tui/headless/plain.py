@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from backends.api import Json
-from backends.errors import BackendError
+from backends.errors import ApiError, BackendError
 from backends.quoting import command_line
 from backends.state.wording import listing
 from tui.text.clean import clean
@@ -31,6 +31,8 @@ _COLOURS = {"ok": "32", "chg": "36", "warn": "33", "err": "31", "muted": "2", "f
 _END = "\x1b[0m"
 #: Maximum number of nodes named in one message; the JSON has all of them.
 MAX_NAMES = 12
+#: The SSH steps at which a login stops to ask the user.
+_PROMPTS = ("host key", "password")
 #: Gap between columns, and the maximum width that a column is padded to.
 _GAP, _MAX_COLUMN_WIDTH = 3, 72
 
@@ -175,13 +177,33 @@ def print_skipped(nodes: Sequence[SkippedNode], as_json: bool, cluster: Cluster)
 
 def access_hint(cluster: Cluster, message: str) -> str:
     """Returns how to reach the nodes that ``message`` names; empty unless SSH to one of them needs the user's help."""
+    return " ".join(_skipped_messages(_blocked_in(cluster, message), cluster))
+
+
+def explain_access(cluster: Cluster, error: BackendError) -> None:
+    """Rewrites an error that names nodes which SSH does not reach, so that it gives one cause for each, and the fix.
+
+    The error of a node's last attempt need not be the missing step: without a key, accepting a host key is no help.
+    """
+    # The engine's message may name a service that is called like a node.
+    nodes = _blocked_in(cluster, error.hint if isinstance(error, ApiError) else f"{error} {error.hint}")
+    message, explained = str(error), False
+    if len(nodes) == 1 and (obstacle := _obstacle(cluster, nodes[0].node_id)):
+        link = cluster.snapshot.links.get(nodes[0].node_id)
+        problem = link.problem.removesuffix(".") if link is not None else ""
+        explained = bool(problem) and problem in message
+        if explained and obstacle.step not in _PROMPTS:
+            error.args = (message.replace(problem, obstacle.reason),)
+    error.hint = " ".join(_skipped_messages(nodes, cluster, fix_only=explained)) or error.hint
+
+
+def _blocked_in(cluster: Cluster, message: str) -> list[SkippedNode]:
     words = {word.rstrip(".") for word in re.findall(r"[\w.-]+", message)}
     named = (node for node in cluster.snapshot.nodes.values() if node.name in words and _obstacle(cluster, node.id))
-    nodes = [SkippedNode(node.name, node.id, "") for node in sorted(named, key=lambda node: node.name)]
-    return " ".join(_skipped_messages(nodes, cluster))
+    return [SkippedNode(node.name, node.id, "") for node in sorted(named, key=lambda node: node.name)]
 
 
-def _skipped_messages(nodes: Sequence[SkippedNode], cluster: Cluster) -> list[str]:
+def _skipped_messages(nodes: Sequence[SkippedNode], cluster: Cluster, *, fix_only: bool = False) -> list[str]:
     """Returns one message for each reason, and one with the alternatives to SSH if it is in the way."""
     by_reason: dict[tuple[str, str], dict[str, None]] = {}
     blocked = False
@@ -193,7 +215,7 @@ def _skipped_messages(nodes: Sequence[SkippedNode], cluster: Cluster) -> list[st
         ):
             blocked = True
             # The fix of a prompt is to answer it, which a script cannot. The error says what to do instead.
-            if obstacle.step in ("host key", "password") and error:
+            if obstacle.step in _PROMPTS and error:
                 node = replace(node, reason=node.reason or obstacle.reason, hint=error.hint)
             else:
                 node = replace(node, reason=obstacle.reason, hint=obstacle.fix)
@@ -201,7 +223,7 @@ def _skipped_messages(nodes: Sequence[SkippedNode], cluster: Cluster) -> list[st
     messages = []
     for (reason, hint), names in by_reason.items():
         who = f"{listing([*names], MAX_NAMES)} could not be queried: " if any(names) else ""
-        messages.append(f"{who}{reason}. {hint}".rstrip())
+        messages.append(hint if fix_only else f"{who}{reason}. {hint}".rstrip())
     if blocked and cluster.nodes is not None:
         link, ways = cluster.nodes.swarm_link, []
         if not link.refusal and not link.automatic:

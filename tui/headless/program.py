@@ -24,7 +24,7 @@ from backends.change.run import shutdown
 from backends.cluster import EngineCluster
 from backends.contexts import engine_label, resolve
 from backends.engine.client import SdkEngine
-from backends.errors import ApiError, BackendError, ReadOnly
+from backends.errors import BackendError, ReadOnly
 from backends.model import Kind
 from backends.swarm import open_swarm
 from tui.config import Settings, load_user_config
@@ -144,9 +144,7 @@ async def _run(options: StartOptions, config: Settings, args: Arguments) -> int:
         try:
             return await run_command(connection, args)
         except BackendError as error:
-            # The engine's message may name a service that is called like a node.
-            text = error.hint if isinstance(error, ApiError) else f"{error} {error.hint}"
-            error.hint = plain.access_hint(connection.cluster, text) or error.hint
+            plain.explain_access(connection.cluster, error)
             raise
 
 

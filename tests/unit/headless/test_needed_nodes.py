@@ -7,9 +7,10 @@ from typing import Any
 
 import pytest
 
+from backends.access.status import NodeAccessStatus, SshObstacle, SshStep
 from backends.access.swarm_link import RelayStatus
 from backends.engine.client import SdkEngine
-from backends.errors import BackendError
+from backends.errors import BackendError, PermissionRefused
 from backends.model import Container, Service, Snapshot, Task
 from backends.relay.planning import RelayFailed
 from backends.relay.provider import RelayProvider
@@ -144,3 +145,33 @@ async def test_measurements(script: Script, line: str, monkeypatch: pytest.Monke
 def test_only_unique_names_settle_the_node_of_a_change(name: str, node: str) -> None:
     task = Task(id="t1", service_id="s1", slot=1, node_id="n2", container_id="c" * 64)
     assert node_of_container(Snapshot(services={"s1": Service(id="s1", name="web")}, tasks={"t1": task}), name) == node
+
+
+@pytest.mark.parametrize("line", ["exec mysql -- true", "do --yes --node worker-1 -- docker volume create data"])
+@pytest.mark.parametrize(
+    ("step", "cause"),
+    [
+        (SshStep.KEY, ": no SSH key. Log in with ssh -A. Or add --via-swarm"),
+        (SshStep.HOST_KEY, ": Its host key is unknown. Add it to known_hosts. Or add --via-swarm"),
+    ],
+)
+async def test_without_the_link_an_error_names_one_ssh_step(
+    script: Script, line: str, step: SshStep, cause: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # GIVEN logins that stop at the host key, with or without a key to log in with
+    async def refuse(link: Link) -> None:
+        error = PermissionRefused("Its host key is unknown.", hint="Add it to known_hosts.")
+        link.access_status = NodeAccessStatus(
+            problem=error, obstacle=SshObstacle(step, f"no SSH {step}", "Log in with ssh -A.")
+        )
+        link._listener.on_access_change()
+        raise error
+
+    monkeypatch.setattr(Link, "open", refuse)
+    options = parse(["-H", f"unix://{script.server.socket_path}", *line.split()])
+    # WHEN a command needs such a node THEN its error has one cause, and the fix for that
+    with pytest.raises(BackendError) as raised:
+        await program._run(options, Settings(), arguments.parse(options))
+    text = f"{raised.value} {raised.value.hint}"
+    assert cause in text
+    assert text.count("host key") + text.count("SSH key.") == 1
