@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import IntEnum
 
-from backends.change.cli.flag_error import FlagError
+from backends.change.cli.flag_error import FlagError, Miss
 
 
 class Severity(IntEnum):
@@ -29,6 +29,8 @@ class Diagnostic:
     """The suggested fix, as a sentence fragment."""
     key: str = ""
     """For a repeatable ``KEY=VALUE`` flag such as ``--opt``, the key that the message is about."""
+    miss: Miss | None = None
+    """Set if the error is that a named object was not found."""
 
 
 def error(message: str, flag: str = "", suggestion: str = "", key: str = "") -> Diagnostic:
@@ -64,4 +66,4 @@ def format_diagnostic(problem: Diagnostic | FlagError) -> str:
 
 
 def as_diagnostic(flag_error: FlagError) -> Diagnostic:
-    return Diagnostic(flag_error.message, flag_error.flag, Severity.ERROR, flag_error.suggestion)
+    return Diagnostic(flag_error.message, flag_error.flag, Severity.ERROR, flag_error.suggestion, miss=flag_error.miss)

@@ -9,7 +9,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TypeVar
 
-from backends.change.cli.flag_error import did_you_mean, refuse
+from backends.change.cli.flag_error import BadCommand, FlagError, Miss, closest, did_you_mean, refuse
 from backends.change.cli.image_reference import with_tag
 from backends.change.diagnostic import Diagnostic, error
 from backends.model import Config, Container, Image, Kind, Network, Node, Secret, Service, Snapshot, Volume
@@ -126,7 +126,7 @@ def node_of(snapshot: Snapshot, kind: Kind, names: Sequence[str]) -> str | None:
                 f"use --node {hosts[0]} for the {kind} on that node" if hosts else "check the connection and the name"
             )
             message = f"{unlisted} could not be queried and may have {article} {kind} {name}{' too' if hosts else ''}"
-            raise refuse(message, kind.upper(), hint)
+            raise BadCommand(FlagError(message, kind.upper(), suggestion=hint, miss=Miss.UNKNOWN))
         locations[nodes.pop()] = f"{name} is on {hosts[0]}"
     if len(locations) > 1:
         raise refuse(listing(list(locations.values())), kind.upper(), "run one command per node")
@@ -145,10 +145,12 @@ def not_found(snapshot: Snapshot, kind: Kind, text: str, flag: str) -> Diagnosti
         hint = "end the link in the dnet-tui that started it, or use the docker CLI"
         return error(f"{kind} {text} belongs to a Swarm link, and is removed when the link ends.", flag, hint)
     objects: Sequence[Findable] = tuple(getattr(snapshot, f"{kind}s").values())
+    message, known = f"{kind} {text} not found", [item.name for item in objects]
     if kind is Kind.CONTAINER:
-        own = (item.name for item in objects if getattr(item, "node_id", "") in ("", snapshot.node_id))
-        return error(f"No such container: {text}", flag, did_you_mean(text, own))
-    return error(f"{kind} {text} not found", flag, did_you_mean(text, (item.name for item in objects)))
+        message = f"No such container: {text}"
+        known = [item.name for item in objects if getattr(item, "node_id", "") in ("", snapshot.node_id)]
+    miss = Miss.MISTYPED if closest(text, known) else Miss.UNKNOWN
+    return Diagnostic(message, flag, suggestion=did_you_mean(text, known), miss=miss)
 
 
 def _belongs_to_link(snapshot: Snapshot, kind: Kind, text: str) -> bool:

@@ -18,7 +18,7 @@ from backends.state.relations import relations
 from backends.state.wording import listing, short_image
 from tui.actions.handlers import ChangeHandler, Prompts, can_change_row, program_command, selected
 from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines, LineBuilder
-from tui.details.objects import ELSEWHERE, NODE_LOCAL, find, format_kinds, get, name_of, unreached_nodes
+from tui.details.objects import NODE_LOCAL, MaybeElsewhere, find, format_kinds, get, name_of, unreached_nodes
 
 if TYPE_CHECKING:
     from backends.change.cli.flag_error import FlagError
@@ -67,7 +67,7 @@ _NEEDS_ENGINE = "No preview yet: dnet-tui will query the engine first."
 def preview_line(line: str, snapshot: Snapshot) -> LinePreview:
     """Returns a one-sentence preview of a docker command, or its first error and that error's position."""
     from backends.change.cli.environment import CommandEnvironment
-    from backends.change.cli.flag_error import BadCommand
+    from backends.change.cli.flag_error import BadCommand, Miss
     from backends.change.line import position_of
     from backends.change.names import find_node
     from backends.change.network.users import seen_from
@@ -96,7 +96,9 @@ def preview_line(line: str, snapshot: Snapshot) -> LinePreview:
     result = preview(request, snapshot, env=environment)
     if result.errors:
         error = result.errors[0]
-        text = format_error(error) + ELSEWHERE * may_be_elsewhere(request, error, snapshot)
+        text = format_error(error)
+        if may_be_elsewhere(request, error, snapshot):
+            text = MaybeElsewhere.of(text, mistyped=error.miss is Miss.MISTYPED)
         return LinePreview(text, True, *position_of(line, error.flag, error.message))
     required = _REQUIRED_KIND.get(result.command.split()[1])
     if not result.lines or not predictable or (required is not None and required not in snapshot.listed):
@@ -112,7 +114,7 @@ def may_be_elsewhere(request: Request, error: FlagError | Diagnostic, snapshot: 
     parts = request.parts if isinstance(request, RequestSequence) else (request,)
     return (
         any(error.flag == kind.name for kind in NODE_LOCAL)
-        and any(words in error.message for words in ("No such", "not found", "could not be queried"))
+        and error.miss is not None
         and any(not part.node and verb_of(part).node is not None for part in parts)
         and bool(unreached_nodes(snapshot))
     )
@@ -201,7 +203,7 @@ def _resolve_name(snapshot: Snapshot, name: str) -> Key:
         lines = listing([line for key in matches for line in removal_lines([key], snapshot)])
         raise ValueError(f"{name} is a {' and a '.join(key.kind.value for key in matches)}; type {lines}.")
     if not matches:
-        raise ValueError(str(find(snapshot, name, _REMOVABLE)))
+        raise ValueError(find(snapshot, name, _REMOVABLE))
     return matches[0]
 
 

@@ -15,7 +15,7 @@ from tui.actions.opening import GoTo
 from tui.actions.shell import connects_on_demand, container_for
 from tui.actions.spec import ActionContext, ActionSpec, ChangeLines, LineBuilder
 from tui.actions.views import LIST_IDS
-from tui.details.objects import ELSEWHERE, find, get, node_of, unreached_nodes
+from tui.details.objects import MaybeElsewhere, find, get, node_of, unreached_nodes
 from tui.locations import Location
 
 _CONTAINER = frozenset({Kind.CONTAINER})
@@ -34,7 +34,7 @@ def _containers(context: ActionContext, verb: str) -> tuple[Key, ...]:
         key: Key | str = find(context.snapshot, word, (Kind.CONTAINER, Kind.TASK))
         if isinstance(key, Key) and key.kind is Kind.TASK:
             if node_of(context.snapshot, key) in unreached_nodes(context.snapshot):
-                raise ValueError(f"The container of {word} is not listed.{ELSEWHERE}")
+                raise ValueError(MaybeElsewhere.of(f"The container of {word} is not listed."))
             container = container_for(context.snapshot, key)
             key = container if isinstance(container, str) else container.key
         if isinstance(key, str):

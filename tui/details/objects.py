@@ -17,8 +17,29 @@ from tui.text.spelling import nearest
 _SHORTEST_ID = 4
 #: Kinds that only a node's own engine may know.
 NODE_LOCAL = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.NETWORK})
-#: Ends an error message if connecting to the other nodes may find the object. The ``:`` line then does that.
-ELSEWHERE = " It may be on a node that is not connected."
+
+
+class MaybeElsewhere(str):
+    """An error message about an object that connecting to the other nodes may find. The ``:`` line then does that."""
+
+    mistyped: bool
+    """Whether the message suggests a similar name."""
+
+    @classmethod
+    def of(cls, problem: str, *, mistyped: bool = False) -> MaybeElsewhere:
+        message = cls(f"{problem} It may be on a node that is not connected.")
+        message.mistyped = mistyped
+        return message
+
+    def after(self, prefix: str) -> MaybeElsewhere:
+        message = MaybeElsewhere(prefix + self)
+        message.mistyped = self.mistyped
+        return message
+
+
+def message_of(error: ValueError) -> str:
+    """Like ``str(error)``, but a ``MaybeElsewhere`` stays one."""
+    return next((arg for arg in error.args if isinstance(arg, MaybeElsewhere)), str(error))
 
 
 def all_of(snapshot: Snapshot, kind: Kind) -> Mapping[str, Any]:
@@ -115,7 +136,8 @@ def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
         return f"Cannot look up {name}: the services are not loaded yet."
     near = [known for known, _ in names(snapshot, ordered)]
     if NODE_LOCAL.intersection(ordered) and unreached_nodes(snapshot):
-        return f"There is no {format_kinds(ordered)} {name}.{nearest(name, near, cutoff=0.65)}{ELSEWHERE}"
+        similar = nearest(name, near, cutoff=0.65)
+        return MaybeElsewhere.of(f"There is no {format_kinds(ordered)} {name}.{similar}", mistyped=bool(similar))
     listed = sum(kind is Kind.CONTAINER for kind, _ in snapshot.listed_on)
     partial = Kind.CONTAINER in ordered and 0 < listed < len(snapshot.nodes)
     note = f" Containers are listed for only {listed} of {len(snapshot.nodes)} nodes." if partial else ""

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from difflib import get_close_matches
+from enum import Enum, auto
 
 from backends.state.wording import listing
 
@@ -26,6 +27,15 @@ class FilePosition:
         return f"{os.path.basename(self.path) if self.path != '-' else 'the input'}, line {self.line}"
 
 
+class Miss(Enum):
+    """How the search for a named object has failed."""
+
+    UNKNOWN = auto()
+    """The nodes that were searched do not have it, or do not prove that it is the only one."""
+    MISTYPED = auto()
+    """The same, and the error suggests a similar name."""
+
+
 @dataclass(frozen=True, slots=True)
 class FlagError:
     """An error message with its position in a command line or its field in a form."""
@@ -42,6 +52,8 @@ class FlagError:
     """The suggested fix, as a sentence fragment: ``such as 10s, 1m30s or 2h``."""
     file: FilePosition | None = None
     """Position in a file that the command refers to."""
+    miss: Miss | None = None
+    """Set if the error is that a named object was not found."""
 
     def at(self, start: int, end: int) -> FlagError:
         """Returns a copy with the given offsets in the command line, unless the error already has a position."""
@@ -90,5 +102,10 @@ def did_you_mean(name: str, candidates: Iterable[str]) -> str:
     Returns an empty string if there are no candidates.
     """
     names = sorted(set(candidates))
-    near = get_close_matches(name, names, n=1, cutoff=0.6)
-    return f"did you mean {near[0]}?" if near else f"available: {listing(names, 6)}" if names else ""
+    near = closest(name, names)
+    return f"did you mean {near}?" if near else f"available: {listing(names, 6)}" if names else ""
+
+
+def closest(name: str, candidates: Iterable[str]) -> str:
+    """Returns the candidate of which ``name`` may be a misspelling; empty if there is none."""
+    return next(iter(get_close_matches(name, candidates, n=1, cutoff=0.6)), "")

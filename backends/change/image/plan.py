@@ -11,6 +11,7 @@ from types import MappingProxyType
 from msgspec.structs import replace as changed
 
 from backends.change.cli.environment import CommandEnvironment
+from backends.change.cli.flag_error import Miss
 from backends.change.cli.image_reference import registry_of, with_tag
 from backends.change.cli.platforms import canonical_platform, platform_name
 from backends.change.diagnostic import Diagnostic, error
@@ -245,7 +246,7 @@ def check_remove(request: ImageRemove, snapshot: Snapshot, context: CheckContext
     for text, reason in _removal(request, snapshot).refused.items():
         if reason == NO_SUCH_IMAGE:
             if (Kind.IMAGE, snapshot.node_id) in snapshot.listed_on and not force:
-                yield error(f"No such image{on_node(snapshot)}: {text}", "IMAGE")
+                yield Diagnostic(f"No such image{on_node(snapshot)}: {text}", "IMAGE", miss=Miss.UNKNOWN)
             continue
         # --force can untag an image that is in use, but that removes nothing.
         helps = text not in forced.refused and not forced.kept

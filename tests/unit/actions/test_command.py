@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from backends.model import Key, Kind, PortBinding
+from backends.model import Key, Kind, Link, LinkState, PortBinding
 from tests.unit.actions.support import DB, WEB, FakeUi, services_table, swarm
 from tui.actions.keys.keymap import Keymap
 from tui.actions.line import docker_lines
@@ -22,6 +22,7 @@ from tui.actions.line.complete import complete
 from tui.actions.line.context import LineContext, ParsedCommand
 from tui.actions.line.history import CommandHistory
 from tui.actions.registry import actions_for
+from tui.details.objects import MaybeElsewhere
 from tui.locations import Location
 
 TABLES = {"services": services_table()}
@@ -395,3 +396,30 @@ def test_line_with_a_leading_space_is_not_stored() -> None:
     history = CommandHistory()
     history.add(" exec web -e TOKEN=x")
     assert history.lines == ()
+
+
+@pytest.mark.parametrize(
+    ("text", "mistyped"),
+    [
+        *((f"{verb} zzz", False) for verb in ("shell", "stop", "top", "rm", "capture", "docker stop", "docker rmi")),
+        ("docker stop zzz; docker stop yyy", False),
+        ("shell 'did you mean'", False),
+        ("shell webb", True),
+        ("docker network rm fron", True),
+        ("docker service rm zzz", None),
+        ("logs 'a b' c", None),
+    ],
+)
+def test_errors_tell_whether_another_node_may_have_the_object(text: str, mistyped: bool | None) -> None:
+    context = known()
+    snapshot = context.snapshot
+    links = {id: Link(endpoint="", state=LinkState.DENIED) for id in snapshot.nodes if id != snapshot.node_id}
+    nodes = {id: msgspec.structs.replace(node, state="ready") for id, node in snapshot.nodes.items()}
+    listed = dict.fromkeys(Kind, 1.0)
+    snapshot = replace(
+        snapshot, nodes=nodes, links=links, listed=listed, listed_on={(kind, snapshot.node_id): 1.0 for kind in Kind}
+    )
+    error = parse(text, replace(context, snapshot=snapshot))
+    assert isinstance(error, str)
+    assert (error.mistyped if isinstance(error, MaybeElsewhere) else None) is mistyped, error
+    assert error.endswith(" It may be on a node that is not connected.") == (mistyped is not None)

@@ -13,7 +13,7 @@ from tui.actions.handlers import Prompts
 from tui.actions.line.context import LineContext, ParsedCommand, kinds_of, refusal, vanished_error, verbs
 from tui.actions.line.docker_lines import NOUNS, separate
 from tui.actions.spec import ActionSpec, ChangeLines
-from tui.details.objects import find
+from tui.details.objects import MaybeElsewhere, find, message_of
 
 #: Start of a line that may be a docker command; others are not parsed as one.
 _DOCKER = re.compile(rf"(?:[$#]\s+)?(?:sudo\b|docker\b|(?:{'|'.join(NOUNS)})\s+[a-z])")
@@ -43,7 +43,7 @@ def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
             if change.targets and vanished_error(line_ctx):
                 return vanished_error(line_ctx)
         except ValueError as problem:
-            text = str(problem)
+            text = message_of(problem)
             return "A quote is not closed." if text.startswith("No closing") else text
     elif not _is_change(line):
         return None if action is changing.LINE else "Nothing to plan: that docker command is read-only or unknown."
@@ -71,7 +71,8 @@ def parse_batch(commands: Sequence[str], line_ctx: LineContext) -> ParsedCommand
         return error
     first = change_line(commands[0], line_ctx)
     if not isinstance(first, ParsedCommand):
-        return f"Command 1 of {count}: {first}"
+        prefix = f"Command 1 of {count}: "
+        return first.after(prefix) if isinstance(first, MaybeElsewhere) else f"{prefix}{first}"
     text = "\n".join(commands)
     return replace(
         first,

@@ -26,7 +26,7 @@ from tui.actions.line.context import (
 from tui.actions.shell import LOOKUP_ORDER, connects_on_demand, parse_all, parse_exec
 from tui.actions.spec import ActionSpec
 from tui.actions.views import VIEWS
-from tui.details.objects import find, format_kinds, name_of, names
+from tui.details.objects import find, format_kinds, message_of, name_of, names
 from tui.tabs import title
 from tui.text.spelling import nearest
 
@@ -157,7 +157,7 @@ def _parse_verb(
         try:
             return refusal(action, context) or ParsedCommand(action, context, action.preview(context))
         except ValueError as error:
-            return as_sentence(str(error))
+            return as_sentence(message_of(error))
     if takes_name(action):
         return _named(verb, actions, args, line_ctx)
     if action.views and line_ctx.location.view not in action.views:

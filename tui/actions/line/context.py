@@ -127,7 +127,7 @@ _CAPITALIZABLE = frozenset({"a", "it", "no", "not", "the", "this"})
 
 def as_sentence(text: str | bool) -> str:
     """Turns a message fragment into a full sentence."""
-    result = str(text)
+    result = text if isinstance(text, str) else str(text)  # a ``MaybeElsewhere`` must stay one
     if result.partition(" ")[0] in _CAPITALIZABLE:
         result = result[0].upper() + result[1:]
     return result if result.endswith((".", "?")) else f"{result}."

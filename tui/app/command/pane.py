@@ -15,7 +15,7 @@ from backends.errors import BackendError
 from backends.model import Key, Kind, Snapshot
 from tui.actions.line.paths import is_local_engine, paths
 from tui.app.command.rows import MAX_COMPLETIONS, CommandLineState, first_shown, pane_rows, typed_row
-from tui.details.objects import ELSEWHERE, NODE_LOCAL, is_connected, unreached_nodes
+from tui.details.objects import NODE_LOCAL, MaybeElsewhere, is_connected, unreached_nodes
 from tui.screens.footer_popup import FooterPopup
 from tui.tables.registry import TABLES
 from tui.text.bar import BarItem
@@ -242,11 +242,11 @@ class CommandPane(FooterPopup):
             return
         # A name that looks like a typing error gets its correction first.
         again = command + _SEARCH_HINT
-        if command.endswith(ELSEWHERE) and ("did you mean" not in command.lower() or self._refused == again):
+        if isinstance(command, MaybeElsewhere) and (not command.mistyped or self._refused == again):
             self.close()
             self._ui.start_task(self._search(text, command), "search")
         else:
-            self._refused = again if command.endswith(ELSEWHERE) else command
+            self._refused = again if isinstance(command, MaybeElsewhere) else command
             self.redraw()
 
     def _run(self, text: str, command: ParsedCommand) -> None:
@@ -400,7 +400,7 @@ class CommandPane(FooterPopup):
             command = self._runnable(suggestion)
             message = command.description if command else f"Press enter or tab to complete :{suggestion.insert.strip()}"
             runs = command is not None
-        if message.endswith(ELSEWHERE):
+        if isinstance(message, MaybeElsewhere):
             return [(row, "muted") for row in wrap(message + _SEARCH_HINT, room, limit=3)]
         return [(row, "" if runs else "muted") for row in wrap(message, room, limit=2)] or [("", "")]
 
