@@ -233,10 +233,16 @@ class EngineCluster:
     async def remove(self, node_id: str) -> None:
         """Stops monitoring a node that has left the swarm, and forgets its containers and other per-node objects."""
         feed = self._others.pop(node_id, None)
-        if feed is not None:
-            await feed.aclose()
-            if node_id != self.snapshot.node_id:
-                self._store.apply([NodeLeft(node_id)])
+        if feed is None:
+            return
+        await feed.aclose()  # it delivers its last events, so the node can be forgotten only afterwards
+        if node_id == self.snapshot.node_id:
+            return
+        added_again = self._others.get(node_id)
+        self._store.apply([NodeLeft(node_id)])
+        if added_again is not None and not self._closed:  # what it has reported meanwhile was erased too
+            added_again.abandon()
+            self._follow(node_id, added_again.engine)
 
     def retry(self) -> None:
         for feed in self._feeds():

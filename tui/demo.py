@@ -171,7 +171,6 @@ class DemoCluster(EngineCluster):
         super().__init__(engine_for(demo), **options)
         self._nodes = DemoNodes(self, without_ssh, readonly=readonly) if without_ssh else None
         self._demo, self._engine_for, self._all = demo, engine_for, False
-        self._closing: set[str] = set()
         self.subscribe(self._sync_nodes)
 
     @property
@@ -181,14 +180,6 @@ class DemoCluster(EngineCluster):
     def connect_all(self) -> None:
         self._all = True
         self._sync_nodes()
-
-    async def remove(self, node_id: str) -> None:
-        """Keeps the node from being added again meanwhile: the removal would erase its new connection's state."""
-        self._closing.add(node_id)
-        try:
-            await super().remove(node_id)
-        finally:
-            self._closing.discard(node_id)
 
     def _refuses(self, node_id: str) -> bool:
         return self._nodes is not None and self._nodes.refuses(node_id)
@@ -204,7 +195,7 @@ class DemoCluster(EngineCluster):
 
     def _sync_nodes(self, _: Changes | None = None) -> None:
         for node in self.snapshot.nodes.values() if self._all and self.snapshot.engine is not None else ():
-            is_known = node.id in self._others or node.id in self._closing or node.id == self.snapshot.node_id
+            is_known = node.id in self._others or node.id == self.snapshot.node_id
             if node.state != "down" and not is_known:
                 link = DemoNode(self._demo, node.hostname, partial(self._refuses, node.id))
                 self.add(node.id, self._engine_for(link))

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import pytest
 from msgspec.structs import replace
 
@@ -267,6 +269,30 @@ async def test_engines_of_other_nodes_feed_the_same_store(engine: ScriptedEngine
         assert set(s.networks) == {"n1"}
         assert (set(s.links), set(s.engines)) == (set(), set())
     assert other.closed
+
+
+async def test_node_that_is_added_during_its_removal_keeps_its_new_state(engine: ScriptedEngine) -> None:
+    # GIVEN a node whose old connection is slow to close
+    old, new = (ScriptedEngine(engine.clock, manager=False, node_id="node-2") for _ in range(2))
+    old.put(Container(id="old", name="old", node_id="node-2", state="running"))
+    new.put(Container(id="new", name="new", node_id="node-2", state="running"))
+    closed = asyncio.Event()
+    old.aclose = closed.wait  # type: ignore[method-assign,assignment]
+    async with running(engine) as cluster:
+        cluster.add("node-2", old)
+        await engine.clock.advance(3.0)
+        removal = asyncio.create_task(cluster.remove("node-2"))
+        await engine.clock.advance(0.1)
+        # WHEN it is connected again meanwhile
+        cluster.add("node-2", new)
+        await engine.clock.advance(3.0)
+        closed.set()
+        await removal
+        await engine.clock.advance(3.0)
+        # THEN the snapshot has what the new connection reports
+        assert cluster.snapshot.links["node-2"].state is LinkState.LIVE
+        assert [c.id for c in cluster.snapshot.containers.values() if c.node_id == "node-2"] == ["new"]
+    assert new.closed
 
 
 async def test_swarm_event_from_two_managers_is_deduplicated(engine: ScriptedEngine) -> None:
