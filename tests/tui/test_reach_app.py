@@ -27,6 +27,7 @@ from tests.tui.test_helper_consent_app import FakeInside
 from tests.tui.test_ssh_prompts_app import FakeNodes, until
 from tests.unit.actions.support import by_id, swarm
 from tests.unit.ssh import reach_world as world
+from tui.actions.exec_targets import tasks_unlisted
 from tui.app import reaching
 from tui.app.app import DnetApp
 from tui.demo import WITHOUT_SSH, DemoCluster, DemoTransport
@@ -486,3 +487,25 @@ async def test_demo_reaches_its_node_after_a_yes() -> None:
         await until(pilot, app, "● swarm")
         await pilot.press("D")
         await until(pilot, app, f"{TITLE} 1 node")
+
+
+@pytest.mark.parametrize(("service", "asks"), [("mysql", False), ("shop_web", True)])
+async def test_shell_waits_for_the_replicas_and_asks_only_if_there_are_several(service: str, asks: bool) -> None:
+    # GIVEN a view that does not load the service's tasks
+    cluster = DemoCluster(DemoTransport("demo"), SdkEngine, without_ssh=WITHOUT_SSH)
+    app = make_app(cluster=cluster, view="volumes", demo=True)
+
+    async def exec_(key: Key, request: ExecRequest) -> ExecSession:
+        raise Unreachable("the shell was requested")
+
+    cluster.exec = exec_  # type: ignore[method-assign]
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, app, "on 6 of 8 nodes", "svc")
+        (key,) = (one.key for one in cluster.snapshot.services.values() if one.name == service)
+        assert tasks_unlisted(cluster.snapshot, key)
+        # WHEN a shell is opened in it
+        app.workspace.edit_command(f"shell {service}")
+        await pilot.press("enter")
+        # THEN only a real choice is offered
+        await until(pilot, app, "6 replicas running" if asks else "the shell was requested")
+        assert (app.workspace.dialog.content is not None, app.workspace.located) == (asks, frozenset())

@@ -83,8 +83,7 @@ def exec_in(context: ActionContext, key: Key, request: ExecRequest, *, choose: b
     """
     targets = exec_targets(context.snapshot, key, can_connect=connects_on_demand(context.ui))
     if choose and _replicas_pending(context, key):
-        # The other replicas are still loading; the dialog shows them when they arrive.
-        context.ui.choose_replica(key, () if isinstance(targets, str) else targets, request)
+        context.ui.run_shell(key, request)  # it waits for the replicas, and asks only if there are several
     elif isinstance(targets, str):
         context.ui.show_message(f"{targets}.", bad=True)
     elif choose and len(targets) > 1:

@@ -55,7 +55,10 @@ class Ui(Protocol):
         """
 
     def run_shell(self, key: Key, request: ExecRequest) -> None:
-        """Hands the terminal to a command in a container or on a node, and resumes when it exits."""
+        """Hands the terminal to a command in a container or on a node, and resumes when it exits.
+
+        For a service, it first loads the replicas, and lets the user choose if there are several.
+        """
 
     def choose_replica(self, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
         """Asks the user which container to run ``request`` in. ``choice`` lists the candidates, best first."""

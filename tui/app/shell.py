@@ -14,8 +14,10 @@ from textual.app import SuspendNotSupported
 from backends.api import ExecRequest, ExecSession
 from backends.errors import BackendError, Disconnected, TimedOut, Unreachable
 from backends.model import Key, Kind, Snapshot
+from tui.actions.exec_targets import ExecTarget, exec_targets, tasks_unlisted
 from tui.details.container import container_name
 from tui.details.objects import is_connected, name_of
+from tui.screens.tasks import wait_until
 from tui.terminal.handover import HandoverEnd, discard_input, hand_over, raw, wait_for_enter, window
 from tui.text.clean import clean
 
@@ -24,6 +26,8 @@ if TYPE_CHECKING:
 
 #: Seconds to wait for the exit code, since the engine may be unreachable.
 EXIT_CODE_TIMEOUT = 3.0
+#: Seconds to wait for the list of a service's tasks.
+_TASKS_TIMEOUT = 15.0
 #: Returns to the primary screen, shows the cursor and resets whatever the command has set.
 _RESET = "\x1b[?1047l\x1b7\x1b[r\x1b8\x1b[0m\x1b[?25h"
 #: Exit codes of a shell killed by a signal: 128 plus SIGHUP, SIGKILL or SIGTERM.
@@ -71,6 +75,12 @@ async def run_shell(workspace: Workspace, key: Key, request: ExecRequest) -> Non
     Raises ``BackendError`` if it cannot start, for example because the image has no shell or the container has stopped.
     """
     try:
+        if key.kind is Kind.SERVICE:
+            targets = await _replicas(workspace, key)
+            if len(targets) > 1:
+                workspace.choose_replica(key, targets, request)
+                return
+            key = targets[0].key
         await _run_shell(workspace, key, request)
     except _Cancelled:
         workspace.hint("cancelled")
@@ -81,6 +91,26 @@ async def run_shell(workspace: Workspace, key: Key, request: ExecRequest) -> Non
         if workspace.typed_ahead.end():
             workspace.hint("keys typed for the shell were dropped")
             workspace.input_guard.interrupt()
+
+
+async def _replicas(workspace: Workspace, key: Key) -> tuple[ExecTarget, ...]:
+    """Loads a service's tasks, and returns the replicas in which a shell can be opened. Raises ``BackendError``."""
+    cluster = workspace.cluster
+    name = name_of(cluster.snapshot, key)
+    workspace.hint(f"locating the replicas of {name}; esc cancels")
+    workspace.located = frozenset({key.id})
+    workspace.watch_soon()
+    try:
+        if not await wait_until(cluster, lambda: not tasks_unlisted(cluster.snapshot, key), _TASKS_TIMEOUT):
+            raise TimedOut(f"The manager has not listed the tasks of {name}.", hint="Try again.")
+    finally:
+        workspace.located = frozenset()
+        workspace.watch_soon()
+    workspace.hint("")
+    targets = exec_targets(cluster.snapshot, key, can_connect=True)
+    if isinstance(targets, str):
+        raise BackendError(f"{targets}.")
+    return targets
 
 
 async def _run_shell(workspace: Workspace, key: Key, request: ExecRequest) -> None:

@@ -102,6 +102,8 @@ class Workspace:
         self._forwards: Forwards | None = None
         self._copies: Copies | None = None
         self._last_logs: LastLinesReader | None = None
+        self.located: frozenset[str] = frozenset()
+        """IDs of the services whose tasks a shell is waiting for."""
         self.searched: frozenset[Kind] = frozenset()
         """Kinds to list on all nodes whatever the page shows, while a typed name is being looked up."""
         self._failover = ""
@@ -325,8 +327,10 @@ class Workspace:
     def _watch_now(self) -> None:
         self._watch_timer = None
         interest = self.page.interest if self.on_screen else Interest(ALWAYS)
-        if self.searched:
-            interest = replace(interest, kinds=interest.kinds | self.searched)
+        if self.searched or self.located:
+            interest = replace(
+                interest, kinds=interest.kinds | self.searched, services=interest.services | self.located
+            )
         if self._alarms:
             interest = self._alarms.with_needs(interest)
         self.cluster.watch(self.change_flow.with_running_changes(interest) if self.active_changes.sent else interest)

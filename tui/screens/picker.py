@@ -7,7 +7,7 @@ from typing import Protocol
 
 from backends.api import ExecRequest
 from backends.model import Key, Kind, Snapshot
-from tui.actions.exec_targets import ExecTarget, exec_targets, skipped_replicas, tasks_unlisted
+from tui.actions.exec_targets import ExecTarget, exec_targets, skipped_replicas
 from tui.details.objects import name_of
 from tui.render import RenderContext
 from tui.screens.dialog import Button, Dialog
@@ -52,10 +52,7 @@ class ReplicaPicker(Dialog):
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         self._update_choices(ctx)
         if not self._choice:
-            return [
-                BLANK,
-                (("locating replicas" if tasks_unlisted(ctx.snapshot, self._key) else f"{self._why}.", "muted"),),
-            ]
+            return [BLANK, ((f"{self._why}.", "muted"),)]
         rows = picker_rows(self._choice, self._row, ctx, cells)
         skipped = skipped_replicas(ctx.snapshot, self._key, self._choice, can_connect=ctx.ssh_enabled)
         more = [((text, "muted"),) for why in skipped[:_MAX_SKIPPED] for text in wrap(why, cells, limit=2)]
