@@ -509,3 +509,10 @@ async def test_shell_waits_for_the_replicas_and_asks_only_if_there_are_several(s
         # THEN only a real choice is offered
         await until(pilot, app, "6 replicas running" if asks else "the shell was requested")
         assert (app.workspace.dialog.content is not None, app.workspace.located) == (asks, frozenset())
+
+
+async def test_events_strip_says_why_nodes_are_missing() -> None:
+    cluster = DemoCluster(DemoTransport("demo"), SdkEngine, without_ssh=WITHOUT_SSH)
+    app = make_app(cluster=cluster, view="overview", demo=True)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, app, "6 of 8 nodes (1 down, 1 unreached)", "all events")

@@ -9,8 +9,8 @@ from collections.abc import Sequence
 
 from backends.model import Kind, LinkState, Snapshot
 from backends.state.relations import relations
-from tui.details.machines.access import missing_line
-from tui.details.objects import all_of
+from tui.details.machines.access import blocked_nodes, missing_line
+from tui.details.objects import all_of, is_connected
 from tui.locations import Location
 from tui.render import RenderContext
 from tui.text.ago import plural
@@ -34,6 +34,14 @@ def coverage_note(ctx: RenderContext, location: Location) -> str:
         return ""
     live = sum(1 for i, link in snapshot.links.items() if i in snapshot.nodes and link.state is LinkState.LIVE)
     return f"on {1 + live} of {len(snapshot.nodes)} nodes"
+
+
+def coverage_gaps(ctx: RenderContext) -> str:
+    """Returns why nodes are missing from ``coverage_note``, as the header counts them: ``1 down, 1 unreached``."""
+    snapshot = ctx.snapshot
+    down = sum(node.state == "down" and not is_connected(snapshot, node.id) for node in snapshot.nodes.values())
+    counts = {"down": down, "unreached": len(blocked_nodes(ctx))}
+    return ", ".join(f"{count:,} {label}" for label, count in counts.items() if count)
 
 
 def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: int) -> Sequence[Line]:

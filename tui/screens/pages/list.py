@@ -23,7 +23,7 @@ from tui.screens.pages.equivalent import CommandReader, copy_command
 from tui.screens.panes import regions_of
 from tui.tables.interest import ADDRESS_COUNT_VIEWS, interest_of, services_without_tasks_read
 from tui.tables.spec import TableSpec
-from tui.tables.unconnected import coverage_note
+from tui.tables.unconnected import coverage_gaps, coverage_note
 from tui.text import hints
 from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line
@@ -233,6 +233,8 @@ class ListPage(Page):
         elif rows > 1:
             note = coverage_note(ctx, Location("events")) if ctx.snapshot.links else ""
             live = f"live, {note.removeprefix('on ')}" if note else "live"
+            if note and (gaps := coverage_gaps(ctx)):
+                live += f" ({gaps})"
             right = ((live, "muted"), ("   ", "line"), *right)
         self.events_rule.show(titles.events(rows), right, active=False)
 
