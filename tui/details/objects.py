@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any
 
@@ -17,8 +17,29 @@ from tui.text.spelling import nearest
 _SHORTEST_ID = 4
 #: Kinds that only a node's own engine may know.
 NODE_LOCAL = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.NETWORK})
-#: Ends an error message if connecting to the other nodes may find the object. The ``:`` line then does that.
-ELSEWHERE = " It may be on a node that is not connected."
+
+
+class MaybeElsewhere(str):
+    """An error message about an object that connecting to the other nodes may find. The ``:`` line then does that."""
+
+    mistyped: bool
+    """Whether the message suggests a similar name."""
+
+    @classmethod
+    def of(cls, problem: str, *, mistyped: bool = False) -> MaybeElsewhere:
+        message = cls(f"{problem} It may be on a node that is not connected.")
+        message.mistyped = mistyped
+        return message
+
+    def after(self, prefix: str) -> MaybeElsewhere:
+        message = MaybeElsewhere(prefix + self)
+        message.mistyped = self.mistyped
+        return message
+
+
+def message_of(error: ValueError) -> str:
+    """Like ``str(error)``, but a ``MaybeElsewhere`` stays one."""
+    return next((arg for arg in error.args if isinstance(arg, MaybeElsewhere)), str(error))
 
 
 def all_of(snapshot: Snapshot, kind: Kind) -> Mapping[str, Any]:
@@ -69,6 +90,27 @@ def keys_named(snapshot: Snapshot, name: str, kind: Kind) -> list[Key]:
     return [key for key in keys if kind is Kind.TASK and snapshot.tasks[key.id].desired_state == "running"] or keys
 
 
+def matches(snapshot: Snapshot, name: str, kinds: Sequence[Kind], min_prefix: int = _SHORTEST_ID) -> list[Key]:
+    """Returns the keys of the objects that match a name, ID or ID prefix.
+
+    Tries ``kinds`` in order, and returns the matches of the first kind that has this exact name or ID. ID prefixes of
+    at least ``min_prefix`` characters are tried only if nothing matches exactly.
+    """
+    for kind in kinds:
+        if exact := _exact_matches(snapshot, name, kind):
+            return exact
+    if len(name) < min_prefix:
+        return []
+    return [key for kind in kinds for key in _by_id_prefix(snapshot, name, kind)]
+
+
+def _exact_matches(snapshot: Snapshot, name: str, kind: Kind) -> list[Key]:
+    exact = keys_named(snapshot, name, kind)
+    if not exact and kind is Kind.CONTAINER:
+        exact = containers_shown_as(snapshot, name)
+    return exact or ([Key(kind, name)] if name in all_of(snapshot, kind) else [])
+
+
 def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
     """Resolves a name, ID or ID prefix (at least 4 characters), searching ``kinds`` in order.
 
@@ -76,13 +118,9 @@ def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
     """
     ordered = tuple(kinds)
     for kind in ordered:
-        exact = keys_named(snapshot, name, kind)
+        exact = _exact_matches(snapshot, name, kind)
         if not exact and kind is Kind.NODE and name == "self" and snapshot.node_id in snapshot.nodes:
             exact = [Key(Kind.NODE, snapshot.node_id)]
-        if not exact and kind is Kind.CONTAINER:
-            exact = containers_shown_as(snapshot, name)
-        if not exact:
-            exact = [Key(kind, name)] if name in all_of(snapshot, kind) else []
         if len(exact) == 1:
             return exact[0]
         if exact:
@@ -98,7 +136,8 @@ def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
         return f"Cannot look up {name}: the services are not loaded yet."
     near = [known for known, _ in names(snapshot, ordered)]
     if NODE_LOCAL.intersection(ordered) and unreached_nodes(snapshot):
-        return f"There is no {format_kinds(ordered)} {name}.{nearest(name, near, cutoff=0.65)}{ELSEWHERE}"
+        similar = nearest(name, near, cutoff=0.65)
+        return MaybeElsewhere.of(f"There is no {format_kinds(ordered)} {name}.{similar}", mistyped=bool(similar))
     listed = sum(kind is Kind.CONTAINER for kind, _ in snapshot.listed_on)
     partial = Kind.CONTAINER in ordered and 0 < listed < len(snapshot.nodes)
     note = f" Containers are listed for only {listed} of {len(snapshot.nodes)} nodes." if partial else ""
